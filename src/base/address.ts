@@ -16,8 +16,8 @@ export interface PeerAddress extends HostPort {
 export interface Founder extends PeerAddress {
   readonly nodeName: string
   /**
-   * The id of the founder's data folder. A broker with another folder is not this founder, even if it has the same name
-   * and address.
+   * The id of this initial voter's data folder. A broker with another folder does not count as this voter, even if it
+   * has the same name and address.
    */
   readonly directoryId: string
 }

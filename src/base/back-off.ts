@@ -20,7 +20,7 @@ export const jitterFraction = 0.2
  * @param random    adds jitter, so that clients that failed together do not retry together
  */
 export function backOffMs ({ firstMs, msMax, factor = 2 }: BackOff, failures: number, random?: RandomSource): number {
-  // The power may overflow to Infinity, and 0 * Infinity is NaN.
+  // The inner `min` keeps the power finite, because a `firstMs` of 0 times Infinity would be NaN.
   const ms = Math.min(firstMs * Math.min(factor ** (failures - 1), Number.MAX_VALUE), msMax)
   return random === undefined ? ms : Math.round(ms * (1 - jitterFraction * random.next()))
 }

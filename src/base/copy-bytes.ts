@@ -5,7 +5,7 @@
 import { assert } from './assert.ts'
 
 const { copy } = Buffer.prototype as Buffer
-/** Below this size the call into Node costs more than it saves. */
+/** Below this size, `set` is faster, because `Buffer.prototype.copy` has the overhead of a native call. */
 const nativeBytesMin = 256
 
 /** Copies all of `source` to `target`, from position `at` on. */

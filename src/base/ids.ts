@@ -5,9 +5,9 @@ import type { Brand } from './brand.ts'
 export type Offset = Brand<number, 'Offset'>
 /** A Raft term, called `leaderEpoch` on the wire. It is an int32, and at least 1 once a leader has written. */
 export type Term = Brand<number, 'Term'>
-/** The permanent logical address of an actor in this process, which is its slot in the placement table. */
+/** An actor's permanent address in this process: its index in the table that maps actors to threads. */
 export type ActorId = Brand<number, 'ActorId'>
-/** The 0-based index of a reactor thread. */
+/** The 0-based index of a reactor thread, which is one of the threads that run the broker's actors. */
 export type ThreadIndex = Brand<number, 'ThreadIndex'>
 /**
  * A topic's UUID as 32 lower-case hex digits. Folders and Raft groups are named by this id, never by the topic's name.

@@ -5,10 +5,10 @@
 
 /** @throws Error  the package cannot be loaded; the message names the package and the reason */
 export function loadPackage<Package> (name: string): Package {
-  // webpack rewrites calls of an imported `createRequire`.
+  // `createRequire` is looked up at run time, because webpack would rewrite its calls if it were imported.
   const { createRequire } = process.getBuiltinModule('node:module')
   let cause: unknown
-  // A CommonJS bundle has no `import.meta.url` (esbuild), or that of the machine that built it (webpack).
+  // Fall back to `__filename`: in CommonJS, `import.meta.url` is missing (esbuild) or a build-time path (webpack).
   for (const origin of [() => import.meta.url, () => __filename]) {
     try {
       return createRequire(origin())(name) as Package

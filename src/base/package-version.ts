@@ -1,4 +1,3 @@
-/** The version of this package. */
 import { readFileSync } from 'node:fs'
 
 /** Returns the version of the package's files, which an installation may have replaced since they were loaded. */

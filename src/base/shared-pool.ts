@@ -9,7 +9,7 @@ export class SharedPool {
   readonly #held = new Map<string, number>()
   #used = 0
 
-  /** @param shareMin  what an owner gets even from an exhausted pool, out of a reserve of half its size */
+  /** @param shareMin what each owner may hold even if the pool is exhausted; for this, it is overdrawn by up to 50% */
   constructor (size: number, shareMin = 0) {
     this.#size = size
     this.#shareMin = shareMin

@@ -14,21 +14,19 @@
  */
 export const protocolRange = { min: 1, max: 1 } as const
 
-/** The feature name under which ApiVersions and UpdateFeatures expose the level to Kafka's clients. */
+/** The name under which ApiVersions and UpdateFeatures expose the cluster's feature level to Kafka's clients. */
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
 export const featureRange = { min: 1, max: 14 } as const
 
 /**
- * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
- * write.
+ * From this feature level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such
+ * topics write.
  */
 export const dedupLevel = 7
 
-/**
- * From this level on, jobs can be postponed and their crashes are counted. Earlier versions cannot replay the count.
- */
+/** The feature level from which jobs can be postponed and have a crash count, which older versions cannot replay. */
 export const jobCrashesLevel = 8
 
 /**
@@ -38,30 +36,30 @@ export const jobCrashesLevel = 8
  */
 export const compactionLevel = 9
 
-/** From this level on, the metadata stores broker settings. Earlier versions do not know that record. */
+/** From this feature level on, the metadata log stores broker settings. Earlier versions do not know that record. */
 export const brokerConfigLevel = 9
 
 /**
- * From this level on, the metadata stores users, ACLs, quotas and further listeners, and brokers ask each other for
- * offsets over their links instead of their client ports.
+ * From this feature level on, the metadata stores users, ACLs, quotas and additional listeners, and brokers ask each
+ * other for offsets over their peer connections instead of their client ports.
  */
 export const securityLevel = 10
 
 /**
- * From this level on, the logs of a thread may share their syncs through a journal. Earlier versions would not replay
- * it, so a broker must not use one while a rolling upgrade can still be undone.
+ * From this feature level on, the logs of a thread may share one fsync by writing to a common journal file. Earlier
+ * versions would not replay it, so a broker must not use one while a rolling upgrade can still be undone.
  */
 export const journalLevel = 11
 
 /**
- * From this level on, brokers serve the console: they accept clients on their links, and know the APIs and the metadata
- * records that it needs.
+ * From this feature level on, brokers serve the web console: they accept clients on their broker-to-broker connections,
+ * and know the APIs and the metadata records that the console needs.
  */
 export const consoleLevel = 12
 
 /**
- * From this level on, logs hold schedules, conditions, results, flows, tube limits and compressed waiting messages.
- * Earlier versions would skip steps silently, and take rows in the new states for jobs or half messages.
+ * From this feature level on, logs hold schedules, conditions, results, flows, tube limits and compressed waiting
+ * messages. Earlier versions would silently skip some of these entries, and mistake others for jobs or half messages.
  */
 export const schedulesLevel = 13
 
@@ -75,27 +73,28 @@ export function schedulesLevelProblem (features: string, featureLevel: number): 
 }
 
 /**
- * From this level on, the offsets that clients are told exclude hidden batches, and fetches return no fillers. An
- * earlier version could find a consumer out of range that waits before hidden batches which retention has removed.
+ * From this feature level on, the offsets reported to clients exclude the broker's internal batches, and fetches return
+ * no placeholders for them. A consumer may thus wait just before such batches, and an earlier version could find it out
+ * of range once retention has removed them.
  */
 export const visibleOffsetsLevel = 14
 
 /**
- * From this level on, the data folders of a removed broker are rejected until an operator admits it. Earlier versions
- * do not know the record that admits it.
+ * From this feature level on, a removed broker cannot rejoin with its data folders until an operator admits it. Earlier
+ * versions do not know the metadata record for that admission.
  */
 export const admissionLevel = 14
 
 /**
- * From this level on, logs hold what the control of jobs and schedules needs, such as debounce ids and the tokens of
- * retries. Earlier versions cannot replay it.
+ * From this feature level on, logs hold more data for managing jobs and schedules, such as debounce ids and the tokens
+ * that identify retried requests. Earlier versions cannot replay that data.
  */
 export const jobControlLevel = 14
 
-/** From this level on, a topic's claim on failed messages has an owner. Earlier controllers would reject it. */
+/** From this feature level on, a topic's claim to receive dead letters has an owner. Older controllers reject that. */
 export const claimOwnersLevel = 14
 
-/** The level of a cluster whose metadata log records none. */
+/** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
 /** The features that each level introduced, for docs/operations/upgrade.md. */

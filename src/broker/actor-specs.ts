@@ -31,8 +31,8 @@ export const wheelId = (threads: number, thread: number): ActorId => threads + 3
 export const peersId = (threads: number, thread: number): ActorId => 2 * threads + 3 + thread as ActorId
 
 /**
- * The thread of the job queue's partition. All other threads serve the job clients, whose sockets would take two thirds
- * of this thread's time.
+ * The thread that runs the job queue's partition. Job clients connect to the other threads, because their sockets would
+ * otherwise take two thirds of this thread's time.
  */
 export const jobsThread = 0 as ThreadIndex
 
@@ -63,25 +63,25 @@ export type ReactorSpec =
 /** Plain data that the broker hands to each thread. */
 export interface ReactorInit {
   readonly config: BrokerConfig
-  /** The main thread derives these two, so that no other thread loads the settings' parser. */
+  /** The main thread computes `defaults` and `listenerConfigs`, so that no other thread loads the settings parser. */
   readonly defaults: BrokerConfig
   readonly listenerConfigs: readonly ListenerConfig[]
   /** The settings as operators see them, for DescribeBroker. */
   readonly shownSettings?: readonly ShownSetting[]
   readonly metrics: SharedArrayBuffer
-  /** See base/metrics/topic-metrics.ts. */
+  /** The per-topic metrics of all threads; see base/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer
-  /** See runtime/threads/load-board.ts. */
+  /** Where each thread publishes how busy it is, for load balancing; see runtime/threads/load-board.ts. */
   readonly loadBoard: SharedArrayBuffer
-  /** The slots for compaction rounds; see cleaner-queue.ts. */
+  /** Limits how many threads compact a log at a time; see cleaner-queue.ts. */
   readonly cleanerSlots: SharedArrayBuffer
   /** Limits how many threads check a password or token at a time. */
   readonly loginSlots: SharedArrayBuffer
-  /** See runtime/threads/connection-counts.ts. Empty if security is off. */
+  /** The number of open connections of each user and address, for connection quotas. Empty if security is off. */
   readonly connectionCounts: SharedArrayBuffer
-  /** The state of the replication throttle; see runtime/threads/shared-buckets.ts. */
+  /** The token buckets of Kafka's replication throttles; see runtime/threads/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer
-  /** The same for `replication_throttle`; see log/reading/read-throttle.ts. */
+  /** The token buckets of the broker's own setting `replication_throttle`; see log/reading/read-throttle.ts. */
   readonly readBuckets: SharedArrayBuffer
   /** The memory that the broker may use, if it is known. */
   readonly memoryBytes?: number
@@ -103,14 +103,14 @@ export interface ReactorInit {
   readonly directoryId: string
   /** The address at which other brokers reach this one; undefined for a standalone broker. */
   readonly raftAddress: HostPort | undefined
-  /** A random number that differs for each start. */
+  /** A random number that identifies this run of the broker, so that a restart can be recognized. */
   readonly incarnation: number
   /** Whether the machine went down without a clean stop, so that writes that were not synced may be lost. */
   readonly amnesia: boolean
   /** Whether the last run ended without a clean stop, for any reason. */
   readonly wasUnclean?: boolean
-  /** The way to the console's process; undefined if no listener serves the console. */
+  /** The local socket to the web console's process; undefined if no listener serves the console. */
   readonly consoleSocket?: LocalSocket | undefined
-  /** The only part that changes while the broker runs. Undefined if the broker has no such files. */
+  /** The contents of the files in `security.dir`, if any. This is the only field that changes at run time. */
   readonly securityFiles?: FileContents
 }

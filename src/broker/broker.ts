@@ -134,9 +134,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
     jobsPort: 0,
     ...settings,
-    // The console starts a process, which a program that embeds a broker must ask for.
+    // The web console runs in a child process, so it is off unless the embedding program asks for it.
     httpConsole: settings.httpConsole ?? 'off',
-    // The faster paths rely on experimental parts of Node, which must not put another program at risk unasked.
+    // The faster I/O modes use experimental Node APIs, so an embedding program must opt in to that risk.
     io: settings.io ?? 'portable',
     monitorIntervalMs: settings.monitorIntervalMs ?? 0,
     ...portOption === undefined ? {} : { bindPort: portOption }
@@ -167,7 +167,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   }
   if (sizing.warning !== undefined && !inMemory) {
     log.logger.warn({}, sizing.warning)
-    // The start of the threads may already be too much.
+    // Write the warning now, because the process may run out of memory as soon as the threads start.
     log.flush()
   }
   const stopped = new AbortController()
@@ -314,7 +314,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     if (logging.file !== undefined) {
       log.logger.fatal({ reason: (error as Error).message }, 'RingMQ could not start')
     }
-    // This is not a clean stop, so the folder keeps the state that the last run left.
+    // A failed start must not mark the data folder as cleanly stopped, because the previous run may have crashed.
     await place.then(async ({ directory }) => await directory?.close(false), () => {})
     await log.close()
     throw error
@@ -336,7 +336,7 @@ function withListener (logger: Logger, onInfo: ((text: string) => void) | undefi
 /** The broker's folder, its ports and its membership in the cluster. */
 interface Place {
   readonly directory: DataDirectory | undefined
-  /** The first is `default`. */
+  /** The listeners with their reserved ports, beginning with the one named `default`. */
   readonly listeners: readonly ReservedListener[]
   readonly membership: Membership
 }
@@ -425,17 +425,17 @@ function reactorInit (
     listeners: others,
     bootId: directory?.bootId ?? '',
     membership,
-    // A broker in memory has no folder, but registers as the founder of its cluster.
+    // An in-memory broker has no data folder, so it uses the directory id of its cluster's initial voter: itself.
     directoryId: directory?.identity.directoryId ?? membership.metadataInitialVoters[0]!.directoryId,
     raftAddress: raftAddresses(config)?.address,
     incarnation: cryptoRandom.uint32(),
     wasUnclean: directory?.cleanStop === false,
-    // The machine went down during the last run. Logs that sync every write have still lost nothing.
+    // True if the machine went down during the last run, so that writes that were not synced may have been lost.
     amnesia: directory !== undefined && !directory.cleanStop && !directory.sameBoot
   }
 }
 
-/** Runs the whole broker on this thread. The reactor's modules are loaded here only in this case. */
+/** Runs the whole broker on the calling thread, which only in this case has to load the worker threads' modules. */
 async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime> {
   const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([
     import('../runtime/local-runtime.ts'),
@@ -457,7 +457,7 @@ function discoveryMetrics (row: MetricRow): DiscoveryMetrics {
   }
 }
 
-/** Returns a module with this file's own extension: `.ts` from a checkout, `.js` when built. */
+/** Returns a module's URL, with the same extension as this file: `.ts` in a checkout, `.js` when built. */
 function moduleUrl (path: string): URL {
   return new URL(path + import.meta.url.slice(import.meta.url.lastIndexOf('.')), import.meta.url)
 }

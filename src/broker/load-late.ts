@@ -1,6 +1,6 @@
 /**
- * Guards code that writes data and may be loaded weeks after the start. By then another version may have replaced the
- * files, and its modules must not run on top of those that are already loaded.
+ * Guards lazy imports of code that writes data. Such an import may happen weeks after the start, when another version
+ * has replaced the files, and modules of two versions must not be mixed in one process.
  */
 import { installedVersion, version } from '../base/package-version.ts'
 

@@ -2,14 +2,14 @@
 import type { TicketName } from '../log/journal/journal-format.ts'
 import type { ScanRequest } from '../log/recovery/scan.ts'
 
-/** See shared-scans.ts. */
+/** A file scan that the main thread runs on behalf of the worker threads; see shared-scans.ts. */
 export type SharedScan =
   { readonly kind: 'find-groups', readonly ticket: TicketName } |
   { readonly kind: 'scan-segment', readonly request: ScanRequest }
 
 export type MainRequest =
   SharedScan |
-  /** Only the main thread writes the folder's identity. */
+  /** Records in the data folder's identity file that journals are in use. Only the main thread writes that file. */
   { readonly kind: 'mark-journal-use' } |
-  /** The cluster has removed, replaced or outgrown this broker, which must stop if it serves clients already. */
+  /** The cluster has removed or replaced this broker, or needs a newer version. If it is serving, it must stop. */
   { readonly kind: 'report-removal', readonly reason: string, readonly isServing: boolean }

@@ -68,18 +68,18 @@ const closeUnusedEveryS = 15
 const listenPollMs = 5
 /** A start that waits longer than this logs what it is waiting for. */
 const logWaitMs = 1000
-/** Elections take about a second, so only partitions that stay without a leader are worth a log line. */
+/** How often leaderless partitions are logged. It is well above the second that an ordinary election takes. */
 const leaderlessEveryS = 10
-/** The time for handing over all leaderships. Each transfer takes a few milliseconds, and many run concurrently. */
+/** The time that a shutdown allows for handing over all leaderships. They run concurrently and take a few ms each. */
 const leaveMs = 3000
 /**
- * The time from the hand-over until connections close, in which clients find the new leaders and requests in flight
- * complete. Together with {@link leaveMs}, it leaves a third of a stop's 10 s for closing the logs.
+ * During a shutdown, the time from the leadership hand-over until connections close, for clients to find the new
+ * leaders and requests to complete. With {@link leaveMs}, it leaves a third of a stop's 10 s for closing the logs.
  */
 const drainMs = 3000
 /** The part of `drainMs` in which new requests are still served. The last second is for outstanding responses. */
 const lingerMsMax = 2000
-/** The silence after which clients count as gone. They refresh metadata and move within a few round trips. */
+/** During a shutdown, clients count as gone after this long without a request. They move within a few round trips. */
 const quietMs = 300
 const drainPollMs = 5
 const jobsReleaseMs = 250
@@ -93,7 +93,7 @@ export function reactorProgram (
   return {
     codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs, ...transactionCodecs],
     open: async context => {
-      // The connections and other things that a dead predecessor of this thread had counted are gone.
+      // This thread may replace a crashed one, whose gauges still count connections and other things that are gone.
       new MetricRow(context.init.metrics, 1 + context.thread).resetGauges()
       const ports = openPorts(context)
       const isOff = context.init.config.securityMode === 'off'
@@ -131,14 +131,14 @@ class Reactor {
   readonly #partitions: PartitionFactory
   /** Returns the sum of a metric over all threads. */
   readonly #total: (metric: Metric, index?: number) => number
-  /** These three belong to the current incarnation of the network actor. */
+  /** These three fields are replaced whenever the network actor restarts. */
   #gateway: Gateway | undefined
   #kafka: KafkaServer | undefined
   #pages: BrokerPages | undefined
   readonly #listeners: Array<{ close(): void }> = []
-  /** Belongs to the current incarnation of the network actor; undefined until the first job client connects. */
+  /** The server for job clients. It is created for the first one, and dropped when the network actor restarts. */
   #jobs: JobsServer | undefined
-  /** Set only on the thread that runs the in-memory coordinator. */
+  /** The in-memory coordinator of consumer groups. It is set only on the thread that runs it. */
   #groups: GroupsInMemory | undefined
   #wheel: TimingWheelActor | undefined
   #monitor: OpenMonitor | undefined
@@ -282,9 +282,9 @@ class Reactor {
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
       this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
       this.#leaders.writeLost()
-      // All threads know the same metadata.
+      // Only thread 0 logs the leaderless partitions, because all threads have the same metadata.
       if (++seconds % leaderlessEveryS === 0 && this.#context.thread === 0 && !this.#draining) {
-        // The network actor does not exist until the slowest thread has started.
+        // `#pages` is created with the network actor, which does not exist until the slowest thread has started.
         if (this.#pages !== undefined) this.#leaders.writeLeaderless(this.#pages.ownPartitions().leaderless)
       }
     })
@@ -397,7 +397,7 @@ class Reactor {
   readonly #acceptDelegated = (handle: PreparedHandle): void =>
     this.#kafka!.acceptDelegated(handle, this.#context.init.listenerConfigs[0]!)
 
-  /** Returns a function that returns the current incarnation's server, and creates it for the first client. */
+  /** Loads the job server's code. Returns a getter that creates the server when a client first needs it. */
   async #loadJobs (): Promise<() => JobsServer> {
     const openJobs = await this.#ports.openJobs()
     return () => (this.#jobs ??= openJobs({
@@ -448,7 +448,7 @@ class Reactor {
       }
       if (this.#unfit !== undefined) throw this.#unfit
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
-      // Many threads poll less often, or they would take the cores from the one that they are waiting for.
+      // The more threads there are, the less often each polls, to leave CPU time to the one that loads the metadata.
       await this.#ports.sleep(Math.max(listenPollMs, 2 * this.#context.threads))
     }
     const serve = jobs !== undefined
@@ -475,7 +475,7 @@ class Reactor {
     this.#jobs?.quiesce()
     const isBusy = (): boolean => this.#kafka?.connections.isDrained === false || (this.#jobs?.openCommands ?? 0) > 0
     while (isBusy() && clock.monotonicMs() < end) await this.#ports.sleep(drainPollMs)
-    // The partitions close next, so allow time for the release of the workers' jobs to be written.
+    // Disconnecting workers releases their reserved jobs. Allow time to write that before the partitions close.
     if (this.#jobs?.end() === true) await this.#ports.sleep(jobsReleaseMs)
   }
 
@@ -494,9 +494,8 @@ class Reactor {
   }
 
   /**
-   * Keeps responding after the hand-over, mostly with the new leaders. A client that loses its connection instead
-   * assumes that the broker died, and backs off before it looks up the leader. Ends when produce and fetch requests
-   * stop.
+   * Keeps serving after leadership was handed over, mostly to point clients to the new leaders, until produce and fetch
+   * requests stop. A disconnected client would assume that the broker died, and back off before finding the leader.
    */
   async #linger (): Promise<void> {
     const { clock } = this.#ports

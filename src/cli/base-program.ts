@@ -1,4 +1,4 @@
-/** The command line with only its `broker` command, and how a command is run and its exit code determined. */
+/** Builds a minimal command line that has only the `broker` command. Also runs commands and picks the exit code. */
 import { type Command, CommanderError } from 'commander'
 import { isClientFile } from '../config/config-file.ts'
 import { settingFlag, settingNames } from '../config/config.ts'
@@ -46,7 +46,7 @@ export function brokerProgram (): Command {
   return program
 }
 
-/** Commander puts its suggestion on a second line, but every failure is reported in one. */
+/** Joins Commander's usage error and its "Did you mean" suggestion, because the CLI reports failures in one line. */
 const usageLine = (text: string): string =>
   `${printable(text.trim().replace(/^error: |\.$/g, '').replaceAll('\n', ' '))}; use --help for usage`
 

@@ -46,7 +46,7 @@ export function addClientCommand<Flags extends object> (
     })
 }
 
-/** The commands that a client file can name accept all flags of that file, even those that they do not use. */
+/** Adds the keys of a client's config file as hidden flags, so that the command accepts even those it ignores. */
 export function acceptClientFileFlags (command: Command): void {
   for (const name of ['topic', 'partition', 'message', 'offset', 'count', 'partitions', 'replicas']) {
     if (command.options.some(option => option.name() === name)) continue
@@ -56,7 +56,7 @@ export function acceptClientFileFlags (command: Command): void {
 
 /**
  * Adds a group of client commands.
- * @param load  imports their module, which happens only when one of them runs
+ * @param load imports the module that implements the commands, and is called only when one of them runs
  * @returns a function like {@link addClientCommand}, whose `select` picks the command's function from that module
  */
 export function addClientGroup<Module> (

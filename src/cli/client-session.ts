@@ -53,10 +53,10 @@ export function readConfigFile (path: string): ConfigFile {
 
 export interface Session {
   readonly config: ClientConfig & Pick<FailurePlace, 'targetFlags' | 'profile' | 'defaultBrokers'>
-  /** The settings that a flag, a variable or the file has set. */
+  /** The settings that were set explicitly, by a flag, an environment variable or the configuration file. */
   readonly given: LoadedClientConfig['given']
   readonly cluster: Cluster
-  /** Those with which `cluster` connects. */
+  /** The credentials with which `cluster` connects. */
   readonly credentials: Credentials
   /** The client's logger, or undefined if no log file is configured. */
   readonly logger: Logger | undefined

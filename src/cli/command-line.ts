@@ -1,8 +1,6 @@
 /** Builds command lines that the user can copy. */
 
-/**
- * The command that starts this program: through npm in a checkout, through npx if that started it, or else its name.
- */
+/** How suggested commands start this program: with npm in a checkout, with npx if that was used, else by name. */
 export const programName = import.meta.filename.endsWith('.ts')
   ? 'npm run -s ringmq --'
   : process.env.npm_command === 'exec'
@@ -15,20 +13,20 @@ export const shellWord = (name: string): string =>
 
 const defaultBroker = '127.0.0.1:9092'
 
-/** Returns the flag that names these brokers, after a space, or nothing for the default broker. */
+/** Returns ` --broker LIST` to append to a suggested command, or '' if the list is just the default broker. */
 export function brokerFlag (brokers: readonly string[]): string {
   const list = brokers.join(',')
   return list === defaultBroker ? '' : ` --broker ${list}`
 }
 
-/** The flags that name the brokers and the profile of the current command, each after a space. */
+/** The current command's --broker and --profile flags, each after a space, for appending to suggested commands. */
 export interface TargetFlags {
   readonly targetFlags: string
 }
 
 /**
  * Returns a command line that the user can copy.
- * @param target  that of the current command, which the suggested command should use too
+ * @param target the current command's broker and profile flags, so that the suggestion reaches the same cluster
  */
 export const commandLine = (words: string, target?: TargetFlags): string =>
   `${programName} ${words}${target?.targetFlags ?? ''}`

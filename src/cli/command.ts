@@ -7,7 +7,7 @@ import { type AddHelpTextPosition, type Argument, Command, Help, Option, type Pa
 /** An argument with one of these names can also be given as a flag: `topic create --topic orders`. */
 const flagArguments = new Set(['topic', 'message', 'tube', 'group', 'id'])
 
-/** A flag's other name applies in each command that does not use that name for something else. */
+/** Maps a flag to a hidden alias, which every command accepts unless it has its own flag of that name. */
 const otherFlagNames: Readonly<Record<string, string>> = {
   delay: 'after',
   'idempotency-key': 'own-id',
@@ -28,7 +28,7 @@ export class CliCommand extends Command {
   override addArgument (argument: Argument): this {
     if (flagArguments.has(argument.name())) {
       const option = new Option(`--${argument.name()} <value>`).hideHelp()
-      // A command that changes one group or transaction must see a second one, to refuse it.
+      // Repeated --group or --id flags are collected, so that a command that takes only one can reject the rest.
       this.addOption(
         argument.variadic || ['group', 'id'].includes(argument.name()) ? option.argParser(collect) : option
       )
@@ -45,7 +45,7 @@ export class CliCommand extends Command {
     return super.addOption(option)
   }
 
-  /** Gives an argument and its flag the same value, whichever was typed, so that a command can read either. */
+  /** Keeps a positional argument and its flag form (`orders`, `--topic orders`) equal, so code can read either. */
   override parseOptions (args: string[]): ParseOptionsResult {
     const { operands, unknown } = super.parseOptions(args)
     for (const [index, argument] of this.registeredArguments.entries()) {
@@ -67,7 +67,7 @@ export class CliCommand extends Command {
     return super.addHelpText(position, () => String(text).replace(/^\S.*/gm, wrap))
   }
 
-  /** Acts as if the flag had been typed. Commander's types omit that a command is an event emitter. */
+  /** Sets a flag as if it had been typed. The cast is needed because Commander's types omit its event emitter. */
   #give (flag: string, value: string): void {
     const events = this as unknown as NodeJS.EventEmitter
     events.emit(`option:${flag}`, value)
@@ -76,7 +76,7 @@ export class CliCommand extends Command {
 
 const termWidthMax = 28
 
-/** Puts a long flag on a line of its own. Commander would widen the column for it, and then stop wrapping. */
+/** Help that puts a long flag on its own line. Commander would widen the flag column and stop wrapping the text. */
 class NarrowHelp extends Help {
   override formatItem (term: string, termWidth: number, description: string, helper: Help): string {
     const width = Math.min(termWidth, termWidthMax)

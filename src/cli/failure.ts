@@ -49,16 +49,16 @@ export class CliError extends Error {
 export interface FailurePlace extends TargetFlags {
   /** Names the command's profile, if it has one. */
   readonly profile?: string | undefined
-  /** The brokers of the profile `default`, if it was skipped because the command names others. */
+  /** The brokers of the profile `default`, if that profile was not used because the command names other brokers. */
   readonly defaultBrokers?: readonly string[] | undefined
   readonly brokers: readonly string[]
-  /** Whether a broker has responded and named others, so that one failed connection says nothing about the rest. */
+  /** Whether the cluster is known to have several brokers, so that one failed connection may be a partial outage. */
   readonly isCluster?: boolean
   readonly topic: string
   readonly timeoutMs: number
 }
 
-/** @param place  the brokers and topic of the command, or undefined if it failed before they were known */
+/** Returns an error's text and exit code. `place` has the command's brokers and topic, if they are known yet. */
 export function describeFailure (
   error: unknown,
   place?: FailurePlace
@@ -106,7 +106,7 @@ function describeError (error: unknown, place: FailurePlace | undefined): string
   return error instanceof Error ? error.message : String(error)
 }
 
-/** The SDK's messages name its options, whose values the command line takes from a profile. */
+/** Returns a hint about profiles, because the SDK's TLS and login errors name options that a profile sets here. */
 function profileAdvice ({ profile, defaultBrokers }: FailurePlace): string {
   if (profile !== undefined) return `the settings for TLS and the login are those of ${profile}`
   const skipped = defaultBrokers === undefined

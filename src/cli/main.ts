@@ -18,10 +18,10 @@ module.enableCompileCache()
 // default size of 4 is too small for the group commits of many logs.
 process.env.UV_THREADPOOL_SIZE ??= String(Math.min(Math.max(16, 4 * availableParallelism()), 64))
 
-// The allocator inside the CRC package reads this when it loads. It would take a huge page of 2 MiB for a few bytes.
+// Without this, mimalloc, the allocator in the native CRC package, would take a 2 MiB huge page for a few bytes.
 process.env.MIMALLOC_ALLOW_THP ??= '0'
 
-// A broker would keep the other commands in memory for as long as it runs.
+// For `ringmq broker`, the other commands are not loaded, because they would stay in memory as long as it runs.
 const args = process.argv.slice(2)
 const { brokerProgram, runWith } = await import('./base-program.ts')
 const program = args[0] === 'broker' ? brokerProgram() : (await import('./program.ts')).buildProgram()

@@ -44,7 +44,7 @@ export function buildProgram (): Command {
   }
   program.helpCommand('help [command]', 'show the help of a command')
   for (const command of program.commands) {
-    // A broker's flags are settings, which wrappers override on purpose.
+    // These two do not warn about repeated flags, because wrapper scripts override broker settings that way.
     if (!['broker', 'config'].includes(command.name())) noteRepeatedFlags(command)
   }
   return program

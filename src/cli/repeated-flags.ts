@@ -1,13 +1,13 @@
-/** A flag with one value keeps the last one. Scripts may rely on that, so a repetition only gets a note. */
+/** Warns if a single-value flag is repeated. That is no error, because scripts may rely on the last one winning. */
 import type { Command } from 'commander'
 
-/** Makes a command and its subcommands name the flags that lose a value. Values may be secret, and are not shown. */
+/** Makes a command and its subcommands warn about repeated flags. The values may be secret, so are not shown. */
 export function noteRepeatedFlags (command: Command): void {
   for (const inner of command.commands) noteRepeatedFlags(inner)
   for (const option of command.options.filter(({ required }) => required)) {
     const values = new Set<unknown>()
     command.on(`option:${option.name()}`, value => values.add(value)).hook('preAction', () => {
-      // A flag that collects its values has a result that equals none of them.
+      // A repeatable flag gets no warning. It is recognized by its combined value, which equals no single value.
       if (values.size < 2 || !values.has(command.getOptionValue(option.attributeName()))) return
       console.error(`ringmq: ${option.long} takes one value, so only the last one is used`)
     })

@@ -48,7 +48,7 @@ export function readAs<T> (path: string | 0, what: string, decode: (bytes: Buffe
   }
 }
 
-/** Reads until the end, because a pipe such as `<(vault read …)` has no size. */
+/** Reads a file of up to 4 MiB. It does not ask for the size first, as a pipe like `<(vault read …)` has none. */
 function readBounded (path: string | 0): Buffer {
   const descriptor = path === 0 ? 0 : openSync(path, 'r')
   try {
@@ -72,7 +72,7 @@ export function readSecret (path: string | 0, what: string): string {
   const lines = readText(path, `the ${what}`).split('\n').filter(line => line.trim() !== '')
   const [line = ''] = lines
   if (lines.length === 1 && line === line.trim()) return line
-  // Some programs trim such a file and others do not, so they would disagree about the password.
+  // Surrounding spaces are rejected, because some programs trim them and others take them as part of the secret.
   const problem = lines.length === 1
     ? `has a space before or after the ${what}; remove it, or use a variable if it belongs to the ${what}`
     : `must have the ${what} as its only line, but has ${lines.length} lines`
@@ -93,7 +93,7 @@ export function createFiles (files: readonly NewFile[], remedy: string): void {
       writeFileSync(path, text, { flag: 'wx', mode: isPublic ? 0o644 : 0o600, flush: true })
       created.push(path)
     } catch (error) {
-      // A full disk leaves an empty file, whereas a file that appeared meanwhile belongs to another process.
+      // Remove this file too if it was created but not written. If opening failed, it may be another process's file.
       if ((error as NodeJS.ErrnoException).syscall === 'write') created.push(path)
       for (const path of created) rmSync(path)
       throw new CliError(`cannot write ${path}: ${(error as Error).message}`)

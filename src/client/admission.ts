@@ -22,8 +22,7 @@ export class Admission {
 
   /**
    * Counts a call as in flight, or rejects it. An admitted call must end with {@link leave}, with the same `bytes`.
-   * @param isPart  whether this is a step of a call that was admitted earlier, and so is admitted even after
-   *   {@link close}
+   * @param isPart whether this is a step of a call that was admitted earlier. It is admitted even after `close`.
    * @throws RingMQError  TOO_MANY_WAITING, CLOSED
    */
   enter (bytes: number, isPart = false): void {
@@ -44,7 +43,7 @@ export class Admission {
     this.letGo()
   }
 
-  /** Makes {@link close} wait until {@link letGo}, for work whose steps are admitted one after the other. */
+  /** Counts multi-step work as in flight until {@link letGo}, so that {@link close} also waits between steps. */
   hold (): void {
     this.#calls++
   }

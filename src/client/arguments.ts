@@ -119,7 +119,8 @@ export function requireObject (name: string, value: unknown, example: string): v
 
 /**
  * Returns an error for the first unknown option, if any. A misspelt option would otherwise be silently ignored.
- * @param advice  for the options of other libraries, what to use here. With it, an error without a hint lists `names`.
+ * @param advice maps option names of other libraries to a hint on what to use instead. If it is given, an error that
+ *   has no hint lists all valid `names`.
  */
 export function optionsProblem (
   options: object | undefined,

@@ -4,8 +4,8 @@
  * - A call is retried with exponential back-off and jitter until its `timeoutMs` has passed.
  * - The first attempt always runs to completion, bounded only by its request timeouts (connection.ts). A retry is
  *   abandoned at the call's deadline, and the call then fails with the error that caused the retry.
- * - If a deadline passes while the event loop is blocked, the process reads its sockets before the deadline takes
- *   effect.
+ * - If a deadline passes while the event loop is blocked, the process first reads its sockets, because the response may
+ *   already have arrived.
  */
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
@@ -15,7 +15,7 @@ import { publishRetry } from './tracing/diagnostics.ts'
 import { RingMQError } from './errors/error.ts'
 import { sleep, startTimer } from './timers.ts'
 
-/** An election takes a fraction of a second, so the first retries come early. The maximum matches Kafka's clients. */
+/** The first retries come early, as a leader election takes under a second. The maximum matches Kafka's clients. */
 const retryBackOff: BackOff = { firstMs: 50, msMax: 1000 }
 /** A timer that fires at least this late shows that the event loop was blocked. */
 const lateMsMin = 100
@@ -30,7 +30,7 @@ const brokerShare = 0.8
 /** Whether the same request may succeed later. */
 export const isRetriable = (error: unknown): boolean => error instanceof RingMQError && error.canRetry
 
-/** Returns the `timeoutMs` field for a request whose response the client waits `waitMs` for. */
+/** Returns the `timeoutMs` to put in a request, given that the client waits `waitMs` for the response. */
 export const brokerTimeoutMs = (waitMs: number): number => Math.ceil(waitMs * brokerShare)
 
 /**
@@ -75,9 +75,9 @@ export async function beforeDeadline<T> (step: Promise<T>, atMs: number, failure
 }
 
 /**
- * Wraps a step of an attempt so that a retry stops waiting for it at the call's deadline. The step keeps running. So it
- * must be a lookup, or a request that is already sent and whose outcome the caller treats as unknown after a retriable
- * error.
+ * Wraps an asynchronous step so that, during a retry, the caller stops waiting for it at the call's deadline. The step
+ * is not cancelled and may still take effect. So wrap only a lookup, or a request that is already sent and whose
+ * outcome the caller treats as unknown after a retriable error.
  */
 export type InTime = <T>(step: Promise<T>) => Promise<T>
 
@@ -89,16 +89,16 @@ export interface Outage {
 }
 
 /**
- * Messages share the deadline of their batch. So during an outage a batch accepts new messages only for this fraction
- * of the timeout.
+ * The fraction of the timeout for which a batch accepts new messages during an outage. Messages share the deadline of
+ * their batch, so a message that was added later would time out too early.
  */
 export const fillingShare = 0.1
 
 const toItsEnd: InTime = step => step
 
 /**
- * Returns the wrapper for the steps of an attempt. Without an outage, it lets them run to completion. During an outage,
- * it rejects with the outage's error at the deadline.
+ * Returns the {@link InTime} wrapper for the steps of an attempt. Without an outage, it waits for each step to
+ * complete. During an outage, it stops waiting at the deadline and rejects with the outage's error.
  */
 export function inTimeFor (outage: Outage | undefined): InTime {
   return outage === undefined ? toItsEnd : async step => await beforeDeadline(step, outage.deadlineMs, outage.failure)

@@ -39,8 +39,8 @@ export interface OpenClient {
   /** Resolves after the stop signal, when the member has left its group. */
   readonly consume: (options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) => Promise<void>
   /**
-   * The classes that pass messages to handlers. The consumer modules load with the package, so they get these classes
-   * from here instead of importing them.
+   * The classes that pass messages to handlers. The public consumer classes get them from here, because importing them
+   * would load them together with the package instead of on first use.
    */
   readonly works: typeof works
   readonly readTopic: (options: TopicReadingOptions) => Promise<TopicReading>

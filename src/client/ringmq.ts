@@ -87,7 +87,7 @@ export class RingMQ {
     return new Admin(this.#open)
   }
 
-  /** Returns the API for waiting messages and schedules. Without options, every call returns the same instance. */
+  /** Returns the API for delayed messages and schedules. Without options, every call returns the same instance. */
   delayedProducer<Key = Bytes, Value = Bytes> (
     options?: DelayedProducerOptions<Key, Value>
   ): DelayedProducer<Key, Value> {

@@ -25,9 +25,9 @@ export interface CloseOptions {
 }
 
 export interface RunSignals {
-  /** Aborted when the run must take no new message. */
+  /** Aborted when the consumer must stop taking new messages. */
   readonly stop: AbortSignal
-  /** Aborted when the run must stop waiting for its handlers. */
+  /** Aborted when `close` has timed out, so the consumer must stop waiting for its handlers. */
   readonly expired: AbortSignal
 }
 
@@ -38,7 +38,7 @@ export interface RunSignals {
 export interface PulledRun {
   /** After a `close` without a timeout, the program has this long to ask for the next message. */
   readonly graceMs: number
-  /** Stops waiting for the program. */
+  /** Stops waiting for the program to ask for the next message, so that the consumer can close. */
   readonly end: () => void
 }
 
@@ -53,7 +53,7 @@ export type Handlers = Pick<Runs, 'draining' | 'track'>
 interface Run {
   readonly ended: Promise<void>
   readonly pulled?: PulledRun | undefined
-  /** Whether the run ends soon after `close` times out, even if its handlers keep running. */
+  /** Whether this call ends soon after `close` times out, even if the program's handlers keep running. */
   readonly expires: boolean
 }
 
@@ -75,7 +75,7 @@ const ownHandlerMs = 500
  */
 const ownLoopMs = 10_000
 
-/** The runs that the current async context belongs to. They nest, as when a consumer's handler runs a transaction. */
+/** The tracked calls that enclose the current async context. They nest, as when a handler runs a transaction. */
 const callers = new AsyncLocalStorage<readonly Run[]>()
 
 export class Runs {
@@ -86,7 +86,7 @@ export class Runs {
   #takesHandlers = true
 
   /**
-   * @param parent  the client's runs; closing the parent also closes these
+   * @param parent  the client's instance of this class; closing it also closes this instance
    * @param after   the steps that follow once all runs have ended
    */
   constructor (name: 'client' | 'consumer' | 'table', parent?: Runs, after?: LifecycleSteps) {
@@ -205,7 +205,7 @@ async function endsWithin (work: Promise<void>, ms: number): Promise<boolean> {
  * Returns the timeout of a `close`. If `close` is used as a listener, it gets a signal name or an event as `options`.
  */
 function timeoutOf (options: CloseOptions | undefined): number {
-  // 0 causes no warning, because it is the usual argument of a `beforeExit` listener.
+  // Do not warn about 0, because `close` receives that exit code when it is used as a `beforeExit` listener.
   if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")
   if (options?.constructor !== Object) return Infinity
   const problem = optionsProblem(options, ['timeout'])

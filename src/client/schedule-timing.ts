@@ -1,4 +1,4 @@
-/** The timing of a schedule as programs write it, for messages and for jobs. */
+/** The options that say when a schedule of messages or jobs runs, and their validation. */
 import { normalCron } from '../base/timing/cron.ts'
 import { defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../base/timing/timing.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from './arguments.ts'
@@ -13,13 +13,13 @@ export interface ScheduleTiming {
   readonly cron?: string | undefined
   /** The time zone of `cron`, such as `'Europe/Berlin'`; `'UTC'` by default, on every machine. */
   readonly timeZone?: string | undefined
-  /** An interval of at least a second. It runs at its multiples since 1970, so `'1h'` runs at each full hour. */
+  /** The time between runs, at least a second. Runs fall on its multiples since 1970: `'1h'` means each full hour. */
   readonly every?: Duration | undefined
   /** Shifts the runs of `every`: `'10m'` with `'1h'` runs at ten past each hour. */
   readonly offset?: Duration | undefined
-  /** After an outage, every run that is less late than this is made up; `'1m'` by default. At most 1,000 runs. */
+  /** After an outage, missed runs that are overdue by less than this still happen, up to 1,000; `'1m'` by default. */
   readonly window?: Duration | undefined
-  /** Whether older runs merge into one (`'once'`, the default), or are dropped (`'skip'`). */
+  /** Whether missed runs older than `window` merge into one run (`'once'`, the default) or are dropped (`'skip'`). */
   readonly missed?: 'once' | 'skip' | undefined
 }
 
@@ -36,7 +36,8 @@ const names = ['cron', 'timeZone', 'every', 'offset', 'window', 'missed']
 const advice = new Map([['pattern', 'use cron'], ['tz', 'use timeZone']])
 
 /**
- * Checks the types and fills in the defaults. `timingProblem` judges the result, wherever the schedule is stored.
+ * Checks the types of the timing options and fills in the defaults. The values themselves are validated later, by
+ * `timingProblem`, when the schedule is stored.
  * @throws RingMQError  INVALID_ARGUMENT
  */
 export function timingOf (options: JobScheduleTiming, kind: 'messages' | 'jobs'): Timing {

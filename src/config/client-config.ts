@@ -63,7 +63,7 @@ export const clientSettings = {
 
 export type ClientConfig = Values<typeof clientSettings>
 
-/** The flags whose names differ from those of their settings. */
+/** The command-line flag for each setting whose flag is not named after the setting. */
 const flagNames: Readonly<Record<string, string>> = { brokerAddrs: 'broker', timeoutMs: 'timeout', logFile: 'log' }
 
 type ClientFlags = Partial<Record<keyof typeof clientSettings, unknown>>
@@ -71,7 +71,7 @@ type Environment = Readonly<Record<string, string | undefined>>
 
 export interface LoadedClientConfig {
   readonly config: ClientConfig
-  /** The source of each setting that was given, by setting name. */
+  /** Where each explicitly given setting came from (a flag, the environment or the file), by setting name. */
   readonly given: ReadonlyMap<string, string>
   readonly warnings: readonly string[]
 }

@@ -4,7 +4,7 @@ import type { Document, LineCounter, YAMLError } from 'yaml'
 import { suggestion } from '../base/text/nearest.ts'
 import { ConfigError, type Given, type Setting, shownValue } from './setting.ts'
 
-/** The package is loaded with the first file, so a broker that is configured by flags does not pay for it. */
+/** Loads the yaml package on first use, so that a broker configured only by flags does not pay for loading it. */
 const yaml = (): typeof import('yaml') => createRequire(import.meta.url)('yaml')
 
 export interface ConfigFile {
@@ -31,9 +31,7 @@ interface Entry {
 
 /** The maximum number of syntax errors that are reported, because one mistake can cause many. */
 const errorsMax = 10
-/**
- * Limits the nesting depth, because a section can contain itself through an alias. No known key has this many parts.
- */
+/** The maximum nesting depth, above that of any known key. A YAML alias could make a section contain itself. */
 const partsMax = 5
 
 /**
@@ -102,7 +100,7 @@ export function withTopLevelKey (file: ConfigFile, key: string, value: object | 
   const { document } = parseFile(file)
   if (value === undefined) document.delete(key)
   else document.set(key, document.createNode(value, { flow: false }))
-  // A map without keys is written as `{}`, and would keep that style when keys are added later.
+  // Force block style. An empty map is written as `{}`, and would keep that inline style when keys are added later.
   if (yaml().isMap(document.contents)) document.contents.flow = false
   return document.toString({ lineWidth: 0 })
 }

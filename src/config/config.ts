@@ -40,7 +40,7 @@ import {
 
 export { ConfigError }
 
-/** A request is passed to another thread in one message, which is limited to 128 MiB including its envelope. */
+/** The upper bound of `max_request_bytes`. A request must fit, with its envelope, in a 128 MiB thread message. */
 const requestBytesMax = 127 * 1024 * 1024
 
 const never = (instead: string): { unused: Unused } => ({ unused: { instead } })
@@ -498,7 +498,7 @@ export interface ConfigSources {
 
 export interface LoadedConfig {
   readonly config: BrokerConfig
-  /** The source of each setting that was given explicitly. */
+  /** Where each explicitly given setting came from: a flag, an environment variable or a line of the file. */
   readonly given: ReadonlyMap<SettingName, string>
   /** Warnings about values that are allowed but probably not intended. */
   readonly warnings: readonly string[]
@@ -598,7 +598,7 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
   return {
     ...config,
     ...!given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener) && { jobsPort: 0 },
-    // A broker whose session ends loses its partitions, so the default session must not cut the election timeout short.
+    // Raise the default session timeout to the election timeout, or a silent broker would lose its partitions early.
     ...!given.has('brokerSessionMs') && { brokerSessionMs: Math.max(config.brokerSessionMs, electionTimeoutMs(config)) }
   }
 }

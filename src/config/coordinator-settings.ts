@@ -1,6 +1,6 @@
 /**
- * The limits that coordinators put on the timeouts that clients ask for. The errors of Kafka's clients tell the user to
- * change these settings, so their keys have the words of Kafka's names.
+ * The settings that limit the transaction and session timeouts that clients may ask for. Their keys resemble Kafka's,
+ * because the error messages of Kafka clients tell the user to change these settings by their Kafka names.
  */
 import { duration, setting, type Values } from './setting.ts'
 

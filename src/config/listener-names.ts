@@ -1,4 +1,4 @@
-/** Constants that reactor threads need. Importing listeners.ts would make each thread load the settings' parser. */
+/** Listener constants, kept apart from listeners.ts so that worker threads need not load the settings parser. */
 
 export const defaultListenerName = 'default'
 /** The name of the listener on `jobs_port`. */

@@ -32,27 +32,27 @@ export type ListenerMechanism = typeof saslMechanisms[number]
 
 /** An entry of the setting `listeners`, with the keys of a configuration file. */
 export interface ListenerEntry {
-  /** The same on all brokers. An entry named `default` sets the policy of the listener on `bind_port`. */
+  /** The listener's name, the same on all brokers. The entry `default` configures the listener on `bind_port`. */
   readonly name: string
-  /** Default: `kafka`, which also serves HTTP. */
+  /** The protocol that clients speak on this listener. Default: `kafka`, which also serves HTTP. */
   readonly protocol?: 'kafka' | 'jobs' | 'http'
   /** `HOST:PORT` on which the broker listens. Port 0 chooses a free one. */
   readonly bind?: string
-  /** `HOST:PORT` that clients connect to, if it differs. */
+  /** `HOST:PORT` that clients connect to, if it differs from `bind`. */
   readonly advertised?: string
-  /** The port of the first thread with `thread_addresses`. Default: this listener has no thread addresses. */
+  /** With `thread_addresses`, the first thread's port. By default, threads get no own ports on this listener. */
   readonly thread_port?: number
-  /** Default: `required` under `security.mode: on`, otherwise `optional` if there is a `security.dir`. */
+  /** Whether to use TLS. Default: `required` under `security.mode: on`, else `optional` given a `security.dir`. */
   readonly tls?: 'required' | 'optional' | 'off'
-  /** SASL mechanisms and `certificate`, or `none` for anonymous clients. */
+  /** How clients may log in: any of the SASL mechanisms and `certificate`, or `none` for anonymous clients. */
   readonly auth?: string | readonly string[]
   /** The principal of all clients of this listener, which then do not log in. */
   readonly principal?: string
-  /** `cn`: a client certificate's common name is a local user name. Default: `subject`. */
+  /** What names a client certificate's user: its `subject` (default), or its common name as a local user (`cn`). */
   readonly certificate_name?: 'subject' | 'cn'
   /** Maps certificate subjects to user names. Default: `security.principal_mapping_rules`. */
   readonly principal_mapping_rules?: string
-  /** The claim of a token that is a local user name. Default: none, so the principal is `User:oauth:SUBJECT`. */
+  /** The OAuth token claim to use as a local user name. Default: none, so the principal is `User:oauth:SUBJECT`. */
   readonly token_name?: string
   /**
    * `monitoring` limits HTTP to `/health`, `/metrics` and `/cluster/status`. That is the default for an `http` listener
@@ -67,35 +67,35 @@ export interface ListenerEntry {
 export interface ListenerConfig {
   readonly name: string
   readonly protocol: 'kafka' | 'jobs' | 'http'
-  /** Port 0 stands for a free one. */
+  /** The address to listen on. Port 0 lets the operating system choose a free port. */
   readonly bind: HostPort
-  /** An empty host and port 0 stand for those that were bound. */
+  /** The address that clients are told to connect to. An empty host or port 0 means the bound host or port. */
   readonly advertised: HostPort
-  /** The port of the first thread; 0: chosen by the broker; undefined: the threads have no addresses here. */
+  /** The first of the per-thread ports: 0 if the broker chooses it, undefined if this listener has no such ports. */
   readonly threadPort: number | undefined
-  /** Whether clients are not told the threads of any broker. */
+  /** Whether the per-thread addresses of all brokers are hidden from the clients of this listener. */
   readonly hidesThreads?: boolean
-  /** `expected` occurs under `migrate`: plaintext is accepted and reported, because `on` would reject it. */
+  /** The TLS policy. `expected` (in security mode `migrate`) accepts plaintext but reports it, as `on` rejects it. */
   readonly tls: 'required' | 'expected' | 'optional' | 'off'
   /**
-   * `expected` occurs under `migrate`: a client that does not log in is anonymous, and is reported. With `none`, every
-   * client is {@link principal}.
+   * Whether clients must log in. With `expected`, used in security mode `migrate`, a client that does not log in is
+   * accepted as anonymous and reported. With `none`, every client acts as {@link principal}.
    */
   readonly login: 'required' | 'expected' | 'none'
   /** The principal of a client that does not log in, where that is accepted. */
   readonly principal: string
-  /** The SASL mechanisms that are offered. HTTP Basic goes with PLAIN or SCRAM, and Bearer with OAUTHBEARER. */
+  /** The SASL mechanisms offered. PLAIN or SCRAM also enables HTTP Basic, and OAUTHBEARER enables HTTP Bearer. */
   readonly mechanisms: readonly ListenerMechanism[]
   /** Whether the broker asks for a client certificate, and accepts a verified one as a login. */
   readonly certificate: boolean
   readonly certificateName: 'subject' | 'cn'
-  /** The rules for certificate subjects, if any apply. */
+  /** The rules that map client certificate subjects to user names, if any apply. */
   readonly mappingRules?: string
-  /** The claim that is taken as a local user name, or undefined. */
+  /** The OAuth token claim whose value is used as a local user name, if one is configured. */
   readonly tokenName: string | undefined
-  /** Which clients get the console. `logged-in` occurs under `migrate`, where others are admitted to Kafka. */
+  /** Who may use the web console. `logged-in` keeps out the anonymous clients that security mode `migrate` admits. */
   readonly http: 'all' | 'logged-in' | 'monitoring'
-  /** IP addresses, or networks such as `10.0.0.0/8`. */
+  /** The IP addresses or networks, such as `10.0.0.0/8`, whose connections must begin with a PROXY v2 header. */
   readonly proxies: readonly string[]
 }
 
@@ -274,7 +274,10 @@ function policyOf (
   }
 }
 
-/** A port that was opened to other machines for `/metrics` must not begin to let them delete topics over HTTP. */
+/**
+ * Decides who may use the web console on a listener. By default it needs a login or a loopback address, so that a port
+ * opened to other machines for `/metrics` does not also let them delete topics over HTTP.
+ */
 function httpOf (
   { protocol, principal, http }: Fields,
   login: ListenerConfig['login'],

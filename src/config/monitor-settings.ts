@@ -4,10 +4,10 @@ import { suggestion } from '../base/text/nearest.ts'
 import { parseText } from './config-file.ts'
 import { duration, entries, integer, listOf, type Setting, setting, text, type Values } from './setting.ts'
 
-/** One entry of `alerts.webhooks`. A value with a `_file` form is read from that file for each request. */
+/** One entry of `alerts.webhooks`. The files named by the `_file` fields are read again for each request. */
 export interface WebhookEntry {
   readonly name: string
-  /** `alertmanager` by default. A `heartbeat` gets no alerts, but a request at each `alerts.heartbeat`. */
+  /** The payload format; default `alertmanager`. `heartbeat` sends no alerts, only a ping each `alerts.heartbeat`. */
   readonly format?: 'alertmanager' | 'slack' | 'heartbeat'
   readonly url?: string
   readonly url_file?: string
@@ -121,7 +121,7 @@ export type MonitorConfig = Values<typeof monitorSettings>
 
 const webhookKeys = ['name', 'format', 'url', 'url_file', 'secret', 'secret_file', 'ca_file']
 
-/** Returns a line for each invalid value. The lines quote no value of a webhook, because its address may be secret. */
+/** Returns a message for each invalid monitoring setting. Webhook values are not quoted, as a URL may be secret. */
 export function monitorProblems ({ monitorIntervalMs, alertsDisabled, alertsWebhooks }: MonitorConfig): string[] {
   const problems = alertsDisabled.filter(name => !ruleNames.some(rule => rule === name)).map(name =>
     `alerts.disabled: ${JSON.stringify(name)} is no rule${suggestion(name, ruleNames)}`

@@ -31,7 +31,7 @@ export const rateSettings = [
     type: 'long',
     doc: "The bytes per second that a broker's throttled replicas receive while they are catching up."
   },
-  // Kafka's reassignment tool sets it on request, and gives up if it cannot.
+  // This setting is accepted only because Kafka's reassignment tool may set it, and gives up if that fails.
   {
     name: 'replica.alter.log.dirs.io.max.bytes.per.second',
     type: 'long',
@@ -41,7 +41,7 @@ export const rateSettings = [
 
 export const isRate = (name: string): boolean => rateSettings.some(setting => setting.name === name)
 
-/** Returns a broker's rate in bytes per second, or undefined if it has none. */
+/** Returns a broker's replication throttle in bytes per second: its own, else the cluster's default, if any. */
 export function rateOf (configs: BrokerConfigs, nodeId: number, side: Side): number | undefined {
   const rate = configs[nodeId]?.[rateName(side)] ?? configs[allBrokers]?.[rateName(side)]
   return rate === undefined ? undefined : Number(rate)

@@ -130,21 +130,21 @@ export const securitySettings = {
 
 type SecurityConfig = Values<typeof securitySettings>
 
-/** Settings that work only together. */
+/** Groups of settings that work only together: if one in a group is set, all the others must be set too. */
 const groups: ReadonlyArray<ReadonlyArray<keyof SecurityConfig>> = [
   ['oauthIssuer', 'oauthAudience', 'oauthJwksUrl'],
   ['etcdCertFile', 'etcdKeyFile'],
   ['etcdUser', 'etcdPasswordFile']
 ]
 
-/** Settings that need another one, which also works alone. */
+/** Pairs of settings in which the first requires the second, although the second also works alone. */
 const needs = [
   ['oauthClientId', 'oauthIssuer'],
   ['oauthClientId', 'httpPublicUrl'],
   ['oauthClientSecretFile', 'oauthClientId']
 ] as const
 
-/** Returns a line for each setting that another one needs and that is missing. */
+/** Returns an error message for each setting that is missing although another setting requires it. */
 export function missingSecuritySettings (config: SecurityConfig): string[] {
   const problems = groups.flatMap(group => {
     const given = group.find(name => config[name] !== '')

@@ -20,7 +20,7 @@ export type ReadValue =
 
 const longMax = 2n ** 63n - 1n
 const intMax = 2n ** 31n - 1n
-/** 19 digits are enough for 64 bits, and a limit keeps BigInt fast on hostile input. */
+/** Matches an integer of up to 19 digits, enough for 64 bits. The limit keeps BigInt fast on hostile input. */
 const wholeNumber = /^([+-]?)0*(\d{1,19})$/
 const decimal = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?[df]?$/i
 /** Returns the value in its canonical spelling, or a `problem` that says what is allowed. */
@@ -98,7 +98,6 @@ export function allowedValues (range: ValueRange): string {
   }
 }
 
-/** Splits the text of a list into its elements. */
 export const listElements = (text: string): string[] => text === '' ? [] : text.split(',').map(item => item.trim())
 
 /** A broker's setting as DescribeConfigs returns it. */

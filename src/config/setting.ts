@@ -19,8 +19,8 @@ export interface Kind<T> {
   readonly schema: v.GenericSchema<unknown, T>
   readonly allowed: string
   /**
-   * The unit of a plain number in the options of an embedded broker, whose names end with that unit. In a file, a plain
-   * number may have another unit.
+   * The unit of a plain number given as an option of an embedded broker. The option's name shows it, as in
+   * `logRetentionMs`. In a configuration file, a plain number may have another unit.
    */
   readonly unit?: 'ms' | 'B'
   /** Set if a value in a file is taken verbatim even when it looks like a number, such as `1.10` or `001`. */
@@ -35,7 +35,7 @@ export interface Setting<T = unknown> extends Kind<T> {
   readonly meaning: string
   /** An alternative key that files may use. */
   readonly alias?: string
-  /** A shorter name that replaces the key in the flag, and that a variable may use. */
+  /** A shorter name to use instead of `key` in the command-line flag, and optionally in the environment variable. */
   readonly short?: string
   /** Set if the value is validated but has no effect. */
   readonly unused?: Unused
@@ -43,7 +43,7 @@ export interface Setting<T = unknown> extends Kind<T> {
   readonly isSecret?: true
 }
 
-/** Returns a setting's value for logs, errors and other output. */
+/** Returns a setting's value for logs, errors and other output, with a secret replaced by `[hidden]`. */
 export const shownValue = ({ isSecret }: Setting, value: unknown): unknown =>
   isSecret === true && String(value) !== '' ? '[hidden]' : value
 
@@ -118,7 +118,7 @@ export const size = (minBytes: number, maxBytes: number, bare: SizeUnit = 'B'): 
   allowed: `a size from ${exactSize(minBytes)} to ${exactSize(maxBytes)}, such as 1MiB ` +
     `(a number without a unit means ${bare})`
 })
-/** -1 stands for "no limit", as it does in Kafka's topic settings. */
+/** Makes a numeric setting also accept -1 or `unlimited` for "no limit". Kafka's topic settings use -1 too. */
 export const orUnlimited = (kind: Kind<number>): Kind<number> => ({
   ...kind,
   schema: prepared(
@@ -192,7 +192,7 @@ export const bindAddress: Kind<string> = {
   schema: v.pipe(v.string(), v.trim(), v.check(text => parseBindAddress(text) !== undefined)) as Kind<string>['schema'],
   allowed: 'HOST:PORT (an IPv6 address in brackets; port 0 chooses a free one)'
 }
-/** An endpoint keeps its `https://`, which only etcd's may have. */
+/** Normalizes a discovery endpoint, but keeps a leading `https://`, which is allowed only for etcd. */
 const canonicalEndpoint = (text: string): string => {
   const [, secure] = /^https:\/\/(.*?)\/?$/i.exec(text) ?? []
   return secure === undefined ? canonical(text) : `https://${canonical(secure)}`
@@ -260,7 +260,7 @@ export const entries = <T>(countMax: number, parse: (text: string) => unknown): 
   allowed: `a list of at most ${countMax} entries with keys and values, in YAML or JSON`
 })
 const isScalar = (value: unknown): boolean => typeof value !== 'object' || value === null
-/** Nesting is rejected, because a YAML alias can make an entry contain itself. */
+/** Whether a value is an object without nested objects. With nesting, a YAML alias could make it contain itself. */
 const isFlatObject = (value: unknown): boolean =>
   !isScalar(value) && !Array.isArray(value) && Object.values(value as object).flat().every(isScalar)
 const shaped = (isAllowed: (text: string) => boolean, allowed: string): Kind<string> => ({
@@ -324,15 +324,15 @@ export class ConfigError extends Error {
 }
 
 /**
- * Returns a hint for values such as `"C:\temp"`. The `\t` is parsed as a tab, but the error prints it just as the user
- * typed it.
+ * Returns a hint about backslash escapes if a value has a control character. In `"C:\temp"`, the `\t` is parsed as a
+ * tab, but the error message prints it as `\t` again, so the user would see nothing wrong.
  */
 const hintOn = (value: unknown): string =>
   typeof value === 'string' && /\p{Cc}/u.test(value)
     ? '; \\t, \\n and the like are escapes in double quotes: write a Windows path in single quotes, or with /'
     : ''
 
-/** Returns a rejected value for an error message, without the user and password of an address in it. */
+/** Formats a rejected value for an error message, hiding the user name and password of any URL in it. */
 function quoted (value: unknown): string {
   try {
     return String(JSON.stringify(value)).replaceAll(/(?<=:\/\/)[^"]*@/g, '[hidden]@')
@@ -345,7 +345,7 @@ const secondMs = 1000
 /** For a setting that usually takes seconds, a plain number below this was probably not meant as milliseconds. */
 const suspiciousMs = 100
 
-/** Returns a warning for each value that is probably a mistake: `timeout: 5` in a file, `6M`, or a folder named `~`. */
+/** Warns of likely mistakes, such as `timeout: 5` (read as 5 ms), an ambiguous `6M`, or a folder named `~`. */
 export function suspiciousValues (
   settings: Record<string, Setting>,
   given: ReadonlyMap<string, Given>,

@@ -4,12 +4,12 @@ import { Pattern } from '../base/text/pattern.ts'
 const patternLengthMax = 2000
 const ruleSyntax = /(?:DEFAULT|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))?\s*(?:,\s*|$)/y
 
-/** Returns undefined if the rule does not apply. */
+/** Maps a certificate subject to a user name, or returns undefined if the rule does not match the subject. */
 type Rule = (subject: string) => string | undefined
 
 export class SubjectRules {
   readonly #rules: Rule[] = []
-  /** Whether a rule adds spaces of its own to a name. */
+  /** Whether any rule's replacement text contains a space, which then becomes part of the user name. */
   readonly addsSpaces: boolean = false
 
   /** @throws SyntaxError */
@@ -39,14 +39,14 @@ export class SubjectRules {
 
 const parsed = new Map<string, SubjectRules>()
 
-/** Parses the text of a setting, once for each thread. @throws SyntaxError */
+/** Parses a text of mapping rules, and caches the result for this thread. @throws SyntaxError */
 export function subjectRules (text: string): SubjectRules {
   if (!parsed.has(text)) parsed.set(text, new SubjectRules(text))
   return parsed.get(text)!
 }
 
 function ruleOf (source: string, replacement: string, letters: string): Rule {
-  // RE2 would read Java's nested and intersected classes as plain characters, and so match other subjects.
+  // Reject Java's nested and intersected character classes: RE2 would read them literally, and match other subjects.
   const hasNestedClass = /\[[^\]]*(\[|&&)/.test(source.replaceAll(/\\./g, '_'))
   const pattern = hasNestedClass ? undefined : Pattern.compile(source, patternLengthMax)
   if (pattern === undefined) {
@@ -61,7 +61,7 @@ function ruleOf (source: string, replacement: string, letters: string): Rule {
   }
 }
 
-/** Splits a replacement into texts and numbers of groups. As in Kafka, a number without a group stays as it is. */
+/** Splits a replacement into text and capture group numbers. As in Kafka, `$N` without such a group stays text. */
 function partsOf (replacement: string, { groupCount, namedGroups }: Pattern): Array<string | number> {
   return [...replacement.matchAll(/\\(.)|\$(\d+)|\$\{(\w+)\}|./gs)].flatMap(([whole, escaped, digits, name]) => {
     if (!whole.startsWith('$')) return [escaped ?? whole]

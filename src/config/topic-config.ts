@@ -403,10 +403,10 @@ export const topicSettings: readonly TopicSetting[] = [
   }
 ]
 
-/** The longest string that the protocol can send. Only lists can exceed it, by appending. */
+/** The maximum length of a value, which is the protocol's string limit. Only appending to a list can exceed it. */
 const valueCharsMax = 32_767
 
-/** The brokers store the owner of `ringmq.retry.of` beside it. It is never described, so that no tool copies it. */
+/** An internal setting that records who set `ringmq.retry.of`. DescribeConfigs omits it, so no tool copies it. */
 export const claimOwnerKey = 'ringmq.retry.owner'
 
 const byName = new Map(topicSettings.map(setting => [setting.name, setting]))

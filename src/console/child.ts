@@ -1,21 +1,21 @@
-/** Runs the console's process, which serves the connections that the broker passes on, and ends with it. */
+/** Runs the web console's child process, which serves connections from the broker and exits when the broker does. */
 import type { Socket } from 'node:net'
 import { getPriority, setPriority } from 'node:os'
 import type { ConsoleNews, ConsoleStart } from '../security/delegation.ts'
 import { type Apps, ConsoleServer } from './server.ts'
 
 /**
- * This leaves the process a tenth of a core that a thread of the broker wants too. The lowest priority would leave it a
- * seventieth, and the console of an overloaded broker would not load.
+ * How far the console's process lowers its CPU priority. It then gets a tenth of a core that it shares with a busy
+ * broker thread. At the lowest priority it would get a seventieth, and would not load on an overloaded broker.
  */
 const niceness = 10
 
 export function serveBroker (apps: Apps): void {
   const tell = (news: ConsoleNews): unknown => process.send!(news, () => {})
   process.on('disconnect', () => process.exit())
-  // A terminal's Ctrl-C reaches this process too, but open requests may finish while the broker stops.
+  // Ignore a terminal's Ctrl-C, which reaches this process too, so open requests can finish while the broker stops.
   process.on('SIGINT', () => {})
-  // One request's forgotten promise must not end the others.
+  // An unhandled rejection in one request must not crash the process and so end all other requests.
   process.on('unhandledRejection', error => console.error('ringmq: console:', error))
   process.once('message', ({ key, idleMs }: ConsoleStart) => {
     const server = new ConsoleServer(apps, key)
@@ -24,7 +24,7 @@ export function serveBroker (apps: Apps): void {
     process.on('message', (_message, socket?: Socket) => {
       connections++
       idle.refresh()
-      // The socket is missing if this process had no descriptor for it.
+      // The socket is missing if this process had no free file descriptor to receive it.
       if (socket === undefined) return
       open++
       server.accept(socket.once('close', () => {
@@ -36,7 +36,7 @@ export function serveBroker (apps: Apps): void {
   try {
     setPriority(Math.min(19, getPriority() + niceness))
   } catch {
-    // Some sandboxes forbid the call.
+    // Some sandboxes forbid changing the priority, so the process keeps the one it has.
   }
   tell({ kind: 'ready' })
 }

@@ -1,4 +1,4 @@
-/** Keeps the clients of each caller between requests, so that a page that refreshes itself does not reconnect. */
+/** Caches each HTTP caller's SDK clients between requests, so that an auto-refreshing page does not reconnect. */
 import { Cluster } from '../client/cluster/cluster.ts'
 import { ClientSecurity } from '../client/security/client-security.ts'
 import { securityOf } from '../client/security/security-options.ts'
@@ -8,10 +8,10 @@ import { type Clients, clientsOn } from './door.ts'
 
 const idleCountMax = 64
 const idleMsMax = 60_000
-/** Shorter than the SDK's default, because a person is waiting, and proxies give up after a minute. */
+/** This timeout is below the SDK's default, because a person is waiting, and proxies give up after a minute. */
 const timeoutMs = 15_000
 const responseTimeoutMs = 10_000
-/** Callers cannot restart these clients, and expect a change of a topic to apply to their next messages. */
+/** How long topic metadata is cached. HTTP callers cannot restart these clients to make a topic change apply. */
 const topicAgeMsMax = 2000
 
 interface Entry {
@@ -22,9 +22,9 @@ interface Entry {
 
 export class ClientCache {
   readonly #entries = new Map<string, Entry>()
-  /** The keys of the entries without a user, oldest first. */
+  /** The keys of the cached clients that no request is using, longest idle first. */
   readonly #idle = new Set<string>()
-  /** The socket of the thread that sent the latest request. An earlier thread may have been replaced. */
+  /** The local socket for reaching brokers. It comes from the latest request, as broker threads can be replaced. */
   #dialAt: LocalSocket | undefined
 
   /** Returns the caller's clients, which stay open at least until `signal` is aborted. */

@@ -1,6 +1,6 @@
 /**
- * Opens a Kafka connection to a broker as a caller. It goes through a local socket or the broker's link port, because
- * the addresses that brokers advertise are often unreachable from inside a container.
+ * Opens a Kafka connection to a broker on behalf of an HTTP caller. It uses a local socket or the inter-broker port,
+ * because the addresses that brokers advertise are often unreachable from inside a container.
  */
 import { once } from 'node:events'
 import net from 'node:net'
@@ -27,7 +27,7 @@ async function dialLink (route: LinkRoute): Promise<net.Socket> {
   const frame = await exchange(socket, Buffer.from(route.hello, 'base64'))
   if (frame.length >= 2 && frame.readInt16BE(0) === route.welcomeKey) return socket.setTimeout(0)
   socket.destroy()
-  // A rejection has its text after the frame's header and a code.
+  // The broker rejected the connection. Its reason follows the frame's header and an error code, at byte 10.
   throw new Error(new Reader(frame, 10, frame.length).string())
 }
 
@@ -39,7 +39,7 @@ async function secure (
   const pskCallback = () => ({ identity, psk: Buffer.from(psk, 'base64') })
   const socket = limited(connect({ ...options, ...address, pskCallback }))
   await once(socket, 'secureConnect')
-  // A server without the key can complete a handshake with a certificate. Only the key makes it a resumed session.
+  // A session counts as resumed only if the server knew the pre-shared key, rather than just showing a certificate.
   if (socket.isSessionReused()) return socket
   socket.destroy()
   throw new Error('the peer does not know the cluster secret')
@@ -50,7 +50,7 @@ function limited<Socket extends net.Socket> (socket: Socket): Socket {
   return socket.on('error', () => {}).setTimeout(openingMsMax, late)
 }
 
-/** Sends a frame, and returns the response without its length. The broker sends nothing more until it is asked. */
+/** Sends a frame, and returns the response without its length prefix. The broker sends no more until asked again. */
 async function exchange (socket: net.Socket, frame: Uint8Array): Promise<Buffer> {
   socket.write(frame)
   return await new Promise((resolve, reject) => {

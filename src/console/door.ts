@@ -12,9 +12,9 @@ import type { Caller } from '../security/caller.ts'
 /** The clients of one caller. They share one pool of connections and outlive a request, so no route may close them. */
 export interface Clients {
   readonly client: RingMQ
-  /** The metadata and the connections. A long poll needs a connection of its own, from `openTo`. */
+  /** The cluster's metadata and connection pool. A long poll must open its own connection with `openTo`. */
   readonly cluster: Cluster
-  /** The SDK's inner parts, for what `client` does not offer. */
+  /** The SDK's internal components, for operations that the public `client` does not offer. */
   readonly parts: OpenClient
   readonly jobs: JobClient
   /** Sends one request, without retries. @param broker  the id of the broker to ask; any broker by default */
@@ -28,10 +28,10 @@ export interface Clients {
 
 export interface Door extends Clients {
   readonly caller: Caller
-  /** Whether the caller has logged in with the form. */
+  /** Whether the caller is authenticated by a cookie from the console's login form. */
   readonly hasCookie?: boolean
   readonly clusterId?: string
-  /** The path of `http.public_url`. */
+  /** The path prefix under which a proxy serves the console, taken from the setting `http.public_url`. */
   readonly pathPrefix?: string | undefined
   /** The id of the broker that received the HTTP request. */
   readonly nodeId: number
@@ -39,7 +39,7 @@ export interface Door extends Clients {
   readonly signal: AbortSignal
 }
 
-/** Hono's environment: a handler finds the door at `context.env.door`. */
+/** The environment type for the Hono router. Handlers find the caller and its clients at `context.env.door`. */
 export interface DoorEnv {
   readonly Bindings: { readonly door: Door }
 }

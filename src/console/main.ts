@@ -1,7 +1,7 @@
 /** The entry point of the console's process, which a broker starts for the first request for `/ui` or `/api`. */
 import module from 'node:module'
 
-// The cache covers only modules that are loaded after this call.
+// The compile cache covers only modules that are loaded after this call, hence the dynamic imports below.
 module.enableCompileCache()
 
 const [{ serveBroker }, { api }, { ui }] = await Promise.all([

@@ -1,4 +1,4 @@
-/** Limits the open requests of the console's process, so that neither one user nor waiting requests can take all. */
+/** Limits the console's concurrent requests, so that neither a single user nor long polls can use up all slots. */
 import type { Caller } from '../security/caller.ts'
 import { SharedPool } from '../base/shared-pool.ts'
 
@@ -11,7 +11,7 @@ export class RequestSlots {
 
   /**
    * Takes a slot until `signal` is aborted.
-   * @param caller  undefined for a file of the page, which needs no login
+   * @param caller  undefined for a static file of the web UI, which needs no login
    * @returns why the request is rejected, or undefined if it has a slot
    */
   take (caller: Caller | undefined, waits: boolean, signal: AbortSignal): string | undefined {

@@ -1,4 +1,4 @@
-/** The HTTP server of the console's process. Its clients are the broker's threads, which have done the login. */
+/** The HTTP server of the console's process. Broker threads authenticate each request, then forward it here. */
 import http from 'node:http'
 import type { Socket } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
@@ -14,9 +14,9 @@ import { SharedPool } from '../base/shared-pool.ts'
 const bodyPoolBytes = 128 * 1024 * 1024
 const bodyShareBytesMin = 4 * 1024 * 1024
 const shortBodyBytes = 64 * 1024
-/** The time in which a new connection must show the key. */
+/** A new connection has this long to send the secret key which proves that it comes from the broker. */
 const keyMsMax = 10_000
-/** A thread accepts headers of 64 KiB, and adds its own. */
+/** The header limit has room for the 64 KiB that a broker thread accepts, plus the headers it adds to forward. */
 const headerBytesMax = 128 * 1024
 
 export interface Apps {
@@ -35,7 +35,7 @@ export class ConsoleServer {
 
   constructor ({ api, pages }: Apps, key: string) {
     this.#key = Buffer.from(key)
-    // The door selects the app, because the thread and the router may read a path such as /ui/../api differently.
+    // Send only requests with a caller to the API. The broker and the router may parse /ui/../api differently.
     this.#dispatch = getRequestListener(async (request, { incoming }) => {
       const door = this.#doors.get(incoming)
       return await (door === undefined ? pages.fetch(request) : api.fetch(request, { door }))
@@ -80,8 +80,8 @@ export class ConsoleServer {
   }
 
   /**
-   * Reads the whole body, so that no route acts on a part of one. A rejected body is read too, because the thread would
-   * miss a response while it is still sending.
+   * Reads the whole body, so that no route acts on a partial one. A rejected body is read too, because the broker
+   * thread that forwards the request would miss a response that arrived while it was still sending.
    * @returns undefined if the body is not wanted, or there is no memory for it
    */
   async #readBody (
@@ -110,7 +110,7 @@ export class ConsoleServer {
   }
 }
 
-/** Whether the request may be a long poll or a stream. A group's read has its wait in the body. */
+/** Whether a request may be a long poll or a stream. A group read always counts, as its `wait` is in the body. */
 function mayWait (request: http.IncomingMessage): boolean {
   const url = URL.parse(request.url!, 'http://localhost')
   return url !== null &&

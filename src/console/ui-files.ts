@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises'
 import { Hono } from 'hono'
 import { etag } from 'hono/etag'
 
-/** The path is the same from src/console and from dist/console. */
+/** The folder of the built web UI. This relative path works both from src/console and from dist/console. */
 const folder = new URL('../../dist/ui/', import.meta.url)
 
 const assetTypes = new Map([
@@ -15,7 +15,7 @@ const assetTypes = new Map([
   ['licenses.txt', 'text/plain; charset=utf-8']
 ])
 
-/** Producers control what operators view, so the page can neither run nor load anything but its own files. */
+/** The page shows untrusted message content, so this policy lets it run and load nothing but its own files. */
 const contentSecurityPolicy = [
   "default-src 'none'",
   ...['script', 'style', 'img', 'connect'].map(kind => `${kind}-src 'self'`),
@@ -28,7 +28,7 @@ const headers = {
   'x-content-type-options': 'nosniff',
   'referrer-policy': 'same-origin',
   'cross-origin-resource-policy': 'same-origin',
-  // File names carry no hash: during a rolling upgrade, a load balancer may send each request to another release.
+  // Always revalidate. File names have no hash, as in a rolling upgrade each request may reach a different release.
   'cache-control': 'no-cache'
 }
 
@@ -39,7 +39,7 @@ export const ui = new Hono()
     const type = assetTypes.get(name)
     return type === undefined ? context.notFound() : fileResponse(name, type)
   })
-  // The page finds its screen from the address.
+  // Serve index.html for every other path, because the single-page app chooses its screen from the URL.
   .get('/ui/*', ({ req }) => fileResponse('index.html', 'text/html; charset=utf-8', page => relativeTo(req.path, page)))
 
 /** Makes the page's addresses relative, so that it works both directly and under any prefix of a proxy. */

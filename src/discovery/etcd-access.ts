@@ -8,10 +8,10 @@ import { securitySettings } from '../config/security-settings.ts'
 import { Secret } from '../base/secret.ts'
 
 type FileSetting = 'etcdCaFile' | 'etcdCertFile' | 'etcdKeyFile' | 'etcdPasswordFile'
-/** An absent setting is the same as an empty one. */
+/** The settings for TLS and for logging in to etcd. An absent setting is treated as an empty one. */
 export type EtcdAccess = Partial<Pick<BrokerConfig, FileSetting | 'etcdUser'>>
 
-/** Returns the options for an `https://` endpoint. Node verifies its certificate, whatever the environment says. */
+/** Returns the TLS options for etcd. Its certificate is verified even if NODE_TLS_REJECT_UNAUTHORIZED is 0. */
 export async function tlsOptionsOf (access: EtcdAccess) {
   const [ca, cert, key] = await Promise.all(
     (['etcdCaFile', 'etcdCertFile', 'etcdKeyFile'] as const).map(async setting => await read(access, setting))
@@ -31,9 +31,9 @@ async function read (access: EtcdAccess, setting: FileSetting): Promise<string |
   const bytes = await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
     throw new Error(`${key} ${path} cannot be read (${code})`)
   })
-  // The decoder drops a byte order mark.
+  // Use TextDecoder, because it drops a leading byte order mark.
   const text = new TextDecoder().decode(bytes)
-  // Node would take an empty CA for none, and trust the public authorities.
+  // Reject an empty file. Node would treat an empty CA as unset, and trust the public authorities instead.
   if (text.trim() === '') throw new Error(`${key} ${path} is empty`)
   return text
 }

@@ -6,7 +6,7 @@
  * All endpoints belong to one etcd cluster. A call goes to the endpoint that responded last, and moves to the next if
  * that one is unreachable or has no quorum. A failed call may still have taken effect, so every call is safe to retry.
  *
- * With a user, calls carry a token, which is requested for the first call and again whenever etcd rejects it.
+ * If an etcd user is set, calls carry an auth token, requested for the first call and whenever etcd rejects it.
  */
 import http from 'node:http'
 import { parseAddress } from '../base/address.ts'
@@ -14,7 +14,7 @@ import { Secret } from '../base/secret.ts'
 import { type EtcdAccess, passwordOf, tlsOptionsOf } from './etcd-access.ts'
 
 const responseBytesMax = 4 * 1024 * 1024
-/** The limit on listed keys, which exceeds the size of any cluster. */
+/** The maximum number of keys that `list` returns. It exceeds the number of brokers in any cluster. */
 const keysMax = 10_000
 
 /** A lease id. It has 64 bits, so it is kept as a string. */
@@ -53,7 +53,7 @@ const unauthenticated = 16
 /** The status codes that every endpoint would return alike, so that trying the next one is pointless. */
 const definite: ReadonlySet<number> = new Set([notFound])
 
-/** An expired token is unauthenticated. One from before a change of users or roles gets one of the other codes. */
+/** The codes that call for a new login: the first for an expired token, the others after users or roles changed. */
 const tokenRejections: ReadonlySet<number> = new Set([unauthenticated, invalidArgument, permissionDenied])
 
 const remedies: ReadonlyArray<[pattern: RegExp, remedy: string]> = [
@@ -70,7 +70,7 @@ export class EtcdClient implements EtcdPort {
   readonly #endpoints: readonly string[]
   readonly #timeoutMs: number
   readonly #access: EtcdAccess
-  /** The token for each endpoint. A simple token is not valid on a member that has restarted. */
+  /** The auth token for each endpoint. They are separate, as etcd's "simple" tokens die when a member restarts. */
   readonly #tokens = new Map<string, Secret>()
   readonly #closing = new AbortController()
   #next = 0
@@ -166,7 +166,7 @@ export class EtcdClient implements EtcdPort {
     return await this.#post(endpoint, path, body, await this.#logIn(endpoint))
   }
 
-  /** Returns undefined without a user, or while etcd needs none, so that brokers can get their password first. */
+  /** Logs in. Returns no token if no user is set or etcd's auth is off, so passwords can be deployed in advance. */
   async #logIn (endpoint: string): Promise<Secret | undefined> {
     const { etcdUser: name = '' } = this.#access
     if (name === '') return undefined
@@ -227,7 +227,7 @@ function post (
       else reject(error)
     }
     request.once('error', fail)
-    // Without this handler, an upgrade would produce neither a response nor an error.
+    // Without this handler, an HTTP 101 (Upgrade) reply would produce neither a response event nor an error.
     request.once('upgrade', ({ statusCode = 0 }, socket) => {
       socket.destroy()
       resolve({ status: statusCode, text: '' })
@@ -252,7 +252,7 @@ function readResponse ({ status, text }: HttpResponse): Json {
   try {
     response = object(JSON.parse(text))
   } catch {
-    // The gateway sends this one rejection as plain text.
+    // etcd's HTTP gateway rejects a client certificate that has a common name in plain text, rather than in JSON.
     if (text.startsWith('CommonName of client')) throw new Error('the CommonName of client certificates is rejected')
     throw new Error(`not etcd 3.4 or newer: HTTP ${status}`)
   }

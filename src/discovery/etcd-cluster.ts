@@ -22,7 +22,7 @@ const idPattern = /^[\w-]{1,64}$/
 
 export interface ClusterRecord extends HostPort {
   readonly clusterId: string
-  /** The founder's `node_id`. The remaining fields also describe the founder. */
+  /** The `node_id` of the broker that founded the cluster. The remaining fields also describe that broker. */
   readonly nodeName: string
   readonly directoryId: string
 }

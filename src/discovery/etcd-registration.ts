@@ -17,7 +17,7 @@ const roundMs = 5000
 export interface DiscoveryMetrics {
   /** Reports whether this broker's address is registered in etcd. */
   registered(yes: boolean): void
-  /** Counts a round in which a call to etcd failed. */
+  /** Counts a periodic refresh of the registration in which a call to etcd failed. */
   failed(): void
 }
 
@@ -28,10 +28,10 @@ export interface RegistrationOptions {
   readonly founder: ClusterRecord
   readonly logger: Logger
   readonly metrics: DiscoveryMetrics
-  /** The interval between rounds, for tests. */
+  /** Overrides the interval at which the registration in etcd is refreshed, for tests. */
   readonly roundMs?: number
   readonly leaseSeconds?: number
-  /** How long `close` waits for the current round, and then for the lease to be revoked. */
+  /** How long `close` waits for a running refresh of the registration, and then for the lease to be revoked. */
   readonly closeMs?: number
   /** Called with the addresses of the other members when they change. */
   readonly onPeers?: (peers: readonly PeerAddress[]) => void
@@ -42,10 +42,10 @@ export class EtcdRegistration {
   readonly #stop = new AbortController()
   readonly #ended: Promise<void>
   #lease: Lease | undefined
-  /** The lease that the address was written under. */
+  /** The etcd lease under which this process last wrote the broker's address. */
   #written: Lease | undefined
   #peers: readonly PeerAddress[] = []
-  /** Whether the last round succeeded. Undefined before the first round has ended. */
+  /** Whether the last refresh of the registration in etcd succeeded. Undefined until the first one has ended. */
   #reachable: boolean | undefined
   #isOtherCluster = false
 
@@ -83,9 +83,8 @@ export class EtcdRegistration {
       await this.#checkCluster()
       const lease = await this.#renew()
       const brokers = await cluster.brokers()
-      // The record may have been deleted by hand. An unchanged record is not rewritten, because etcd keeps every
-      // version. But a record from an earlier run of this broker is attached to the old lease, and would expire with
-      // it.
+      // Write this broker's record only when needed, because etcd keeps every version. It is needed if the record was
+      // deleted by hand, or is attached to an older lease, such as that of an earlier run, and would expire with it.
       const isRegistered = this.#written === lease && brokers.some(broker => sameRecord(broker, self))
       if (!isRegistered && !await cluster.register(self, lease)) throw new Error('the lease in etcd was lost')
       this.#written = lease
@@ -113,7 +112,7 @@ export class EtcdRegistration {
     const { cluster, self, founder, logger } = this.#options
     const { clusterId } = await cluster.found(founder)
     const isOtherCluster = clusterId !== self.clusterId
-    // Keep running, because this broker holds acknowledged data. Its next start will fail.
+    // If etcd names another cluster, only log it, as this broker holds acknowledged data. Its next start will fail.
     if (isOtherCluster && !this.#isOtherCluster) {
       logger.error(
         { cluster: self.clusterId, inEtcd: clusterId },

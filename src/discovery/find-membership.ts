@@ -65,14 +65,12 @@ export interface FindOptions {
   /** Aborts the wait when the operator stops the broker. */
   readonly signal: AbortSignal
   readonly random: RandomSource
-  /**
-   * The address that is advertised to clients. It is sent with the registration, as are the supported feature levels.
-   */
+  /** The address advertised to clients. It is sent in the join request, as are the supported feature levels. */
   readonly client: HostPort
   readonly features: FeatureRange
   readonly sleep?: Sleep
   readonly clock?: Pick<Clock, 'monotonicMs'>
-  /** Replaces the etcd at the endpoints, for tests. */
+  /** A stand-in that tests provide for the etcd at `discovery.endpoints`. */
   readonly etcd?: EtcdCluster | undefined
 }
 
@@ -89,7 +87,8 @@ export async function findMembership (options: FindOptions): Promise<Membership>
   const directoryId = directory?.identity.directoryId ?? uuidHex(random)
   const known = directory === undefined ? undefined : joinedOf(directory.identity)
   if (addresses !== undefined) {
-    // A broker that probes during this check gets a neutral response, which claims to be neither fresh nor a member.
+    // Check that `raft_addr` is free by listening on it briefly. A broker that probes it meanwhile gets a neutral
+    // response, which claims neither that this broker is a member nor that it is free to found a cluster.
     const { bind, address } = addresses
     await reserve(options.calls, bind, {
       nodeName: config.nodeId,
@@ -128,8 +127,8 @@ export async function findMembership (options: FindOptions): Promise<Membership>
 }
 
 /**
- * Checks that no other process listens on `raft_addr`. The threads share that port, so two processes would silently
- * share it too.
+ * Checks that no other process listens on `raft_addr`. The broker's threads later bind that port in shared mode, which
+ * would silently succeed even if another broker process were using it.
  */
 async function reserve (calls: PeerCalls, bind: HostPort, meanwhile: Discovered): Promise<void> {
   let listening
@@ -272,7 +271,7 @@ async function checkCluster (options: FindOptions, known: Joined): Promise<void>
         calls.discover(parseAddress(endpoint)!, timeoutMs).then(readDiscovered, () => undefined)
       ).catch(() => undefined)
       waiting.throwIfStopped()
-      // A broker that is itself still joining does not prove a mismatch.
+      // Only an actual member of another cluster proves a mismatch. A broker that is still joining one does not.
       if (response?.clusterId !== undefined && response.member > 0 && response.clusterId !== known.clusterId) {
         throw clusterMismatch(known.clusterId, response.clusterId, endpoint)
       }

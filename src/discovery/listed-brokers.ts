@@ -16,8 +16,8 @@
  * - A broker that responds "fresh" discards the responses to its own earlier probes (`#freshResponses`). So it cannot
  *   join another cluster later because of a stale response, such as one from the first broker before its disk was
  *   erased.
- * - A broker that learns of a cluster stops responding "fresh" in the same turn, so it never appears fresh while it
- *   joins.
+ * - A broker that learns of a cluster stops responding "fresh" in the same event loop turn, so it never appears fresh
+ *   while it joins.
  * - A broker that is alone in its list has no broker to probe, so it listens for members that try to reach it. If none
  *   is running, it founds a new cluster.
  *
@@ -33,23 +33,23 @@ import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'
 
 /**
- * How long to listen for members of an earlier cluster. Members reconnect at least every 2 s, and a busy machine is a
- * little late.
+ * How long a lone broker listens for members of an earlier cluster before it founds a new one. Members reconnect at
+ * least every 2 s, and the rest is a margin for busy machines.
  */
 const soughtMsMax = 2500
 
-/** The response of a listed broker, or the reason why there is none. */
+/** The response to a probe of a broker in `discovery.endpoints`, or the reason why there is none. */
 type ProbeResult = Discovered | string
 
 export class ListedBrokers {
   readonly #self: Newcomer
   readonly #endpoint: string
   readonly #others: readonly string[]
-  /** The number of times that this broker has responded that it is fresh. */
+  /** How often this broker has told a probing broker that it is fresh, meaning that it belongs to no cluster. */
   #freshResponses = 0
   /** The response of the member from which this broker learned of a cluster. */
   #found: Discovered | undefined
-  /** The description of the conflict, if the last round found members of two clusters. */
+  /** A description of the conflict, if the last round of probes found members of two different clusters. */
   #conflict: string | undefined
   /** The cluster whose members have tried to reach this broker. */
   #soughtBy: string | undefined
@@ -81,7 +81,7 @@ export class ListedBrokers {
     for (;;) {
       const results = await this.#probeAll()
       const members = [...results.values()].filter(isMember)
-      // No probe is in flight here, so the cluster found in an earlier round can be dropped safely.
+      // No member responded, so forget any cluster found earlier. That is safe here, because no probe is in flight.
       if (members.length === 0) this.#found = undefined
       const joined = members.length > 0 ? await this.#enter(members) : await this.#foundWith(results)
       if (typeof joined !== 'string') return joined
@@ -128,7 +128,7 @@ export class ListedBrokers {
     if (!isMember(response)) return response
     // Keep the address at which the member responded, because its advertised address may not be reachable from here.
     const found = { ...response, ...address }
-    // This broker has responded "fresh" since it sent the probe, and others may rely on that, so discard the response.
+    // Discard the response if this broker has since told others that it has no cluster, as they may rely on that.
     if (this.#freshResponses !== freshBefore) return 'must be probed again'
     this.#found ??= found
     return found
@@ -144,8 +144,8 @@ export class ListedBrokers {
     const outsider = members.find(member => member.clusterId !== clusterId)
     if (outsider !== undefined) {
       const conflict = `${where(members[0]!)} belongs to ${clusterId}, ${where(outsider)} to ${outsider.clusterId}`
-      // One of the two may have been erased since it responded. If the conflict repeats, both clusters existed at the
-      // same time.
+      // Fail only if the same conflict is seen twice, which proves that both clusters exist at the same time. After one
+      // sighting, either broker's disk may have been erased since it responded.
       if (conflict === this.#conflict) {
         throw new DiscoveryError(`discovery.endpoints names brokers of two clusters: ${conflict}`)
       }
@@ -168,7 +168,7 @@ export class ListedBrokers {
   }
 
   /**
-   * Founds the cluster, if this broker is first in the list and all others are reachable and fresh.
+   * Founds the cluster, if this broker is first in the list and all others are reachable and have no cluster.
    * @returns the membership, or a description of what the broker is waiting for
    */
   async #foundWith (results: ReadonlyMap<string, ProbeResult>): Promise<Joined | string> {
@@ -205,8 +205,8 @@ export class ListedBrokers {
   }
 
   /**
-   * Returns the founding brokers in list order, if all are fresh and have the same list. Otherwise returns a
-   * description of what the broker is waiting for.
+   * Returns the founding brokers in list order, if none has a cluster yet and all have the same `discovery.endpoints`.
+   * Otherwise returns a description of what this broker is waiting for.
    *
    * @throws DiscoveryError  if waiting would not help
    */

@@ -9,7 +9,7 @@ export interface Joined {
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly member: MemberId
-  /** The voters in the first configuration of the metadata group. */
+  /** The brokers that founded the cluster, which are the initial voters of the metadata Raft group. */
   readonly founders: readonly Founder[]
   readonly peers: readonly PeerAddress[]
 }
@@ -18,7 +18,7 @@ export interface Membership {
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly member: MemberId
-  /** The first configuration of the metadata group. Later configurations in its log take precedence. */
+  /** The initial voters of the metadata Raft group. Later configurations in its log take precedence. */
   readonly metadataInitialVoters: readonly Founder[]
   /** The last known addresses of the other members, used until the metadata provides them. */
   readonly peers: readonly PeerAddress[]
@@ -112,8 +112,8 @@ export function discoveredOf (
 }
 
 /**
- * Returns each member of the other nodes once, by ascending id. If a member appears twice, the later entry wins.
- * Earlier data folders of this node are omitted.
+ * Lists the other members by ascending id. If a member appears twice, the later entry wins. Members with this broker's
+ * own node id are omitted, including those that stand for its earlier data folders.
  */
 function others (peers: readonly PeerAddress[], self: NodeId): PeerAddress[] {
   const byMember = new Map(peers.map(({ member, nodeId, host, port }) => [member, { member, nodeId, host, port }]))
@@ -125,7 +125,7 @@ export function sortedEndpoints (endpoints: readonly string[]): string[] {
   return [...new Set(endpoints)].sort()
 }
 
-/** A broker that takes part in founding a cluster, with its address as the list spells it. */
+/** A broker that takes part in founding a cluster, with its address as written in `discovery.endpoints`. */
 export interface FoundingBroker {
   readonly endpoint: string
   readonly nodeName: string
@@ -133,12 +133,12 @@ export interface FoundingBroker {
 }
 
 /**
- * Returns the cluster that these brokers found together. The result depends only on the brokers' addresses, names and
- * data folders, so every computation gives the same cluster with the same members.
+ * Computes the id and members of the cluster that these brokers create together. The result depends only on their
+ * addresses, names and data folders, so every computation gives the same cluster with the same members.
  */
 export function foundedBy (brokers: readonly FoundingBroker[]): Pick<Joined, 'clusterId' | 'founders'> {
   const inOrder = brokers.toSorted((a, b) => a.endpoint < b.endpoint ? -1 : 1)
-  // Reactor threads import this file too, and have no use for the module.
+  // Load node:crypto only here, because the worker threads import this file too and do not need that module.
   const { createHash } = process.getBuiltinModule('node:crypto')
   const hash = createHash('sha256').update(inOrder.map(({ directoryId }) => directoryId).sort().join(' '))
   return {

@@ -12,7 +12,7 @@ export interface Discovered extends HostPort {
   readonly directoryId: string
   /** The sorted `discovery.endpoints` from which the broker would found a cluster. Empty if it would found none. */
   readonly endpoints: readonly string[]
-  /** The cluster that the broker belongs to or is about to join. Undefined if the broker is fresh. */
+  /** The cluster that the broker belongs to or is about to join, or undefined if it knows of none yet. */
   readonly clusterId: string | undefined
   /** The broker's member id, or 0 if it is not a member yet. */
   readonly member: number
@@ -23,7 +23,7 @@ export interface Discovered extends HostPort {
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */
 export interface JoinRequest extends BrokerRegistration {
-  /** Set if the data folder must not take its node back from one that has replaced it. Since feature level 14. */
+  /** Set if this data folder must not reclaim its node id from a folder that replaced it. Since feature level 14. */
   readonly yields?: boolean
 }
 
@@ -36,19 +36,19 @@ export type JoinResponse =
     readonly member: number
     readonly peers: readonly PeerAddress[]
   } |
-  /** A retry may succeed, for example once there is a leader. */
+  /** The broker cannot be registered right now. A retry may succeed, for example once there is a leader. */
   { readonly kind: 'later', readonly reason: string } |
-  /** Another data folder of this node is still registered. A retry may succeed once its session has expired. */
+  /** This node is still registered with another data folder. A retry may succeed once that session has expired. */
   { readonly kind: 'taken', readonly reason: string } |
   /** The broker was removed from the cluster, or replaced. Only an operator can change that. */
   { readonly kind: 'removed', readonly reason: string } |
-  /** A retry would not help. */
+  /** The controller has rejected the broker permanently, so a retry would not help. */
   { readonly kind: 'refused', readonly reason: string }
 
 export interface PeerCalls {
   /** @throws if no response arrived in time. The message says why. */
   discover(to: HostPort, timeoutMs: number): Promise<unknown>
-  /** Fails in the same way as {@link discover}. */
+  /** Asks a member to register this broker in its cluster. Throws if no response arrives in time. */
   join(to: HostPort, request: JoinRequest, timeoutMs: number): Promise<unknown>
   /**
    * Listens on `raft_addr` and serves only `discover`, until the reactor threads take over the port. `onSought` is

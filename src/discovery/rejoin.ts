@@ -27,7 +27,7 @@ export interface CameBack {
   readonly peers: readonly PeerAddress[]
   /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
-  /** Set if the reason comes from the active controller, and is that the broker was removed or replaced. */
+  /** Set if the active controller has rejected this broker because it was removed or replaced. */
   readonly isRemoved?: true
 }
 
@@ -56,7 +56,7 @@ async function ask (
   address: HostPort
 ): Promise<JoinResponse | undefined> {
   try {
-    // The address may now belong to another cluster, which would admit this broker, or reject it because of its name.
+    // Check the cluster id first: the address may now belong to another cluster, which must not get the join request.
     if (readDiscovered(await calls.discover(address, config.discoveryTimeoutMs)).clusterId !== membership.clusterId) {
       return undefined
     }

@@ -50,7 +50,7 @@ export function readJoinResponse (value: unknown): JoinResponse {
     const reason = typeof fields.errorMessage === 'string'
       ? fields.errorMessage.slice(0, reasonMax)
       : errorName(errorCode)
-    // The name may be held by this same node from before its disk was erased. That session expires after a while.
+    // The name may still be registered to this node from before its disk was erased, until that session expires.
     if (errorCode === ErrorCode.DUPLICATE_RESOURCE) return { kind: 'taken', reason }
     if (errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED) return { kind: 'removed', reason }
     return { kind: isRetriable(errorCode) ? 'later' : 'refused', reason }

@@ -9,7 +9,7 @@ import type { Logger } from '../base/logging/logger.ts'
 import type { RandomSource } from '../base/prng.ts'
 
 const pauseBackOff = { firstMs: 100, msMax: 1000, factor: 1.5 }
-/** A new reason is logged after `changedMs`, and the same reason is logged again after `repeatMs`. */
+/** The minimum time between "waiting for" log lines: `changedMs` if the reason has changed, else `repeatMs`. */
 const changedMs = 1000
 const repeatMs = 30_000
 
@@ -30,7 +30,7 @@ export class Waiting {
   readonly #signal: AbortSignal
   readonly #sleep: Sleep
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  /** Consecutive pauses for the same reason. */
+  /** The number of consecutive pauses for the same reason, which determines the back-off. */
   #pauses = 0
   #last = ''
   #lastReported = ''

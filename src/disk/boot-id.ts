@@ -1,17 +1,17 @@
 /**
- * Names the life of the page cache that holds a folder's unsynced data. It ends with a reboot, but also when the file
- * system is mounted again or the folder is replaced, as when a snapshot is restored. All three count as a new boot.
+ * Computes a "boot id" that changes whenever a folder's unsynced data in the page cache may have been lost: after a
+ * reboot, after the file system is mounted again, or after the folder is replaced, as by restoring a snapshot.
  */
 import { readWhole } from './checked-file.ts'
 import type { Disk } from './disk.ts'
 
 /**
- * These file systems create `/sys/fs/<type>/<device>` when they are mounted, and sysfs gives each new folder a higher
- * inode number. Unlike a mount id, that number is the same in every container that shares the mount.
+ * The file systems whose remounts can be detected. Each mount creates `/sys/fs/<type>/<device>` with a higher inode
+ * number. Unlike a mount id, that number is the same in every container that shares the mount.
  */
 const typesInSysfs = ['ext4', 'xfs', 'f2fs']
 
-/** Returns undefined if the operating system does not identify its boots. */
+/** Returns an id that changes with a reboot, a remount or a replaced folder; undefined if the OS has no boot id. */
 export async function readBootId (disk: Disk, folder: string): Promise<string | undefined> {
   const boot = await readText(disk, '/proc/sys/kernel/random/boot_id')
   if (boot === undefined) return undefined
@@ -20,7 +20,7 @@ export async function readBootId (disk: Disk, folder: string): Promise<string | 
 }
 
 async function mountOf (disk: Disk, device: number): Promise<number | undefined> {
-  // See makedev(3): twelve bits of the major number lie between the two parts of the minor number.
+  // Split the device number as in makedev(3): the 12 major bits lie between the two parts of the minor number.
   const [major, minor] = [device >>> 8 & 0xfff, device & 0xff | device >>> 12 & 0xfff00]
   const name = /^DEVNAME=(.+)$/m.exec(await readText(disk, `/sys/dev/block/${major}:${minor}/uevent`) ?? '')?.[1]
   if (name === undefined) return undefined

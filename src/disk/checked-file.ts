@@ -13,7 +13,7 @@ import { dirname } from 'node:path'
 const magic = 0x524d5166
 const headerBytes = 16
 
-/** `DiskFile.read` as a promise, for use off the hot path. An error names the file, which Node's does not. */
+/** `DiskFile.read` as a promise, for use off the hot path. It adds the file's path to errors, as Node omits it. */
 export function readAt (file: DiskFile, into: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     file.read(
@@ -80,7 +80,7 @@ export async function replaceWhole (disk: Disk, path: string, parts: readonly Ui
   try {
     await writeAt(file, parts, 0, true)
   } catch (error) {
-    // On a full disk the partial file would use up the last free space.
+    // Remove the partly written file, because on a full disk it would use up the last free space.
     await disk.remove(fresh).catch(() => {})
     throw error
   } finally {
@@ -90,7 +90,7 @@ export async function replaceWhole (disk: Disk, path: string, parts: readonly Ui
   await disk.syncFolder(dirname(path))
 }
 
-/** Replaces a checked file durably. `version` is the format version of the content. */
+/** Durably replaces a file with `content`, behind a header that has its checksum and its format `version`. */
 export async function writeChecked (disk: Disk, path: string, version: number, content: Uint8Array): Promise<void> {
   const header = new Uint8Array(headerBytes)
   const view = new DataView(header.buffer)
@@ -101,7 +101,7 @@ export async function writeChecked (disk: Disk, path: string, version: number, c
   await replaceWhole(disk, path, content.length === 0 ? [header] : [header, content])
 }
 
-/** Returns a checked file's content, or undefined if it is missing, damaged, or has a version above `versionMax`. */
+/** Reads a file from {@link writeChecked}. Returns undefined if it is missing, damaged or above `versionMax`. */
 export async function readChecked (
   disk: Disk,
   path: string,

@@ -25,31 +25,31 @@ import { endRemovals } from './folder-removal.ts'
 
 const formatVersion = 1
 /**
- * The format version of an identity with founders. A release that knows only version 1 would run a cluster member as a
+ * The format version of a cluster member's identity file. A release that knows only version 1 would run the member as a
  * standalone broker, so it must be unable to read the file. A standalone broker still writes version 1.
  */
 const clusterFormatVersion = 2
 /**
- * The format version of the identity once the folder has had a journal. A release that does not replay journals would
- * lose acknowledged records, so it must be unable to read the file.
+ * The format version of the identity file once the folder has had a write-ahead journal. A release that does not replay
+ * journals would lose acknowledged records, so it must be unable to read the file.
  */
 const journalFormatVersion = 3
 const reserveBytes = 16 << 20
 const reservePieceBytes = 1 << 20
 /**
- * The free space below which a start releases the reserve. A start needs less than this to write the `running` file,
- * vote, and begin leading the metadata.
+ * With less free space than this, a starting broker deletes the file that reserves space for emergencies. This much is
+ * enough to write the `running` file, vote, and become the leader of the metadata log.
  */
 const startBytes = 1 << 20
 
 export interface DirectoryIdentity {
-  /** 32 hex digits, generated when the folder was created. A voter is identified by node and directory. */
+  /** The folder's id: 32 hex digits, generated at its creation. A Raft voter is identified by node and folder. */
   readonly directoryId: string
   /** Undefined until the broker has joined a cluster. */
   readonly clusterId: string | undefined
   /** The broker's permanent int32 id in the cluster; undefined until it has registered. */
   readonly nodeNumber: number | undefined
-  /** The member id under which this folder votes. It is assigned together with the node number. */
+  /** The id under which the broker with this data folder votes in Raft. It is assigned along with `nodeNumber`. */
   readonly member: number | undefined
   /** The first voters of the cluster's metadata group. Empty for a standalone broker that others cannot join. */
   readonly founders: readonly Founder[]
@@ -76,7 +76,7 @@ export class DataDirectory {
   readonly #name: string
   readonly #lock: FolderLock | undefined
   #identity: DirectoryIdentity
-  /** See {@link readBootId}. */
+  /** An id that changes whenever unsynced writes may have been lost, as in a reboot. See {@link readBootId}. */
   readonly bootId: string | undefined
   /** Whether the last run shut down cleanly, or there was no earlier run. */
   readonly cleanStop: boolean
@@ -138,8 +138,8 @@ export class DataDirectory {
         bootId,
         running === undefined ? undefined : text.decode(running)
       )
-      // After a machine crash the old boot id stays in the file. This process may be killed before its replicas have
-      // caught up, and the next process must then suspect lost writes as well.
+      // Record the current boot id, except after a machine crash. Then the old id must stay, so that the next process
+      // still suspects lost writes if this one is killed before its replicas have caught up.
       if (directory.cleanStop || directory.sameBoot) {
         await writeChecked(disk, join(meta, 'running'), formatVersion, new TextEncoder().encode(bootId ?? ''))
       }
@@ -174,26 +174,26 @@ export class DataDirectory {
     await this.#write({ clusterId, nodeNumber, ...place })
   }
 
-  /** See {@link markJournalUse}. */
+  /** Makes older releases, which do not replay journals, refuse this folder. See {@link markJournalUse}. */
   async markJournalUse (): Promise<void> {
     await markJournalUse(this.#disk, this.metaFolder)
   }
 
   /**
-   * Fills the reserve file with real bytes, so that the space is allocated. The file takes at most a quarter of the
-   * free space, so that a nearly full disk can still accept writes.
+   * Fills the reserve file, which is deleted to free space when the disk is full. Real bytes are written to allocate
+   * the space. The file takes at most a quarter of the free space, so that a nearly full disk still accepts writes.
    *
    * @returns whether the reserve has its full size
    */
   async fillReserve (): Promise<boolean> {
     const path = join(this.metaFolder, 'reserve')
     const size = (await this.#disk.stat(path))?.size ?? 0
-    // A killed process or a full disk may have left a partial piece, which is written again.
+    // Round down to whole chunks. A partial chunk, left by a killed process or a full disk, is written again.
     const present = size - size % reservePieceBytes
     if (present >= reserveBytes) return true
     const wanted = Math.min(reserveBytes, (present + await this.#disk.freeBytes(this.path)) / 4)
     if (wanted < present + reservePieceBytes) return false
-    // Most calls end above. An idle thread rarely collects garbage, so a buffer for each call would pile up.
+    // Allocate only now, as most calls return earlier. Buffers would pile up, since an idle thread rarely runs GC.
     const piece = new Uint8Array(reservePieceBytes).fill(1)
     const file = await this.#disk.open(path, 'write')
     try {
@@ -235,14 +235,14 @@ export class DataDirectory {
         await this.#disk.syncFolder(this.metaFolder)
       }
     } finally {
-      // Release the lock even if the folder was removed: its inode names the lock, and may be reused for a new folder.
+      // Release the lock even if the folder was removed: the lock is named after its inode, which may be reused.
       await this.#lock?.release()
     }
   }
 }
 
 interface LockedFolder {
-  /** See {@link nameOf}. Empty for a disk in memory. */
+  /** The folder's device and inode numbers, which identify it on this machine. Empty for a disk in memory. */
   readonly name: string
   readonly lock: FolderLock | undefined
 }
@@ -289,7 +289,7 @@ function identityOf (
   return { directoryId, clusterId, nodeNumber, member, founders, peers }
 }
 
-/** The newest change of an identity in each file system. */
+/** The last queued change of an identity file in each file system. The next change waits for it. */
 const lastChanges = new WeakMap<object, Promise<void>>()
 
 /**
@@ -298,7 +298,7 @@ const lastChanges = new WeakMap<object, Promise<void>>()
  */
 async function changeIdentity (disk: Disk, metaFolder: string, change: (path: string) => Promise<void>): Promise<void> {
   const work = async (): Promise<void> => await change(join(metaFolder, 'identity'))
-  // All real disks reach the same files.
+  // All RealDisk instances see the same files, so they must share one queue of changes.
   const fileSystem = disk instanceof RealDisk ? RealDisk : disk
   const changed = lastChanges.get(fileSystem)?.then(work, work) ?? work()
   lastChanges.set(fileSystem, changed)
@@ -306,8 +306,8 @@ async function changeIdentity (disk: Disk, metaFolder: string, change: (path: st
 }
 
 /**
- * Raises the version of the identity for good, before a journal is created. It is durable after the next sync of
- * `metaFolder`. Other threads than the one that has opened the folder must ask that thread to call it.
+ * Permanently raises the identity file's version before a journal is created, so that older releases refuse the folder.
+ * It is durable after the next sync of `metaFolder`. Only the thread that opened the folder may call it.
  */
 export async function markJournalUse (disk: Disk, metaFolder: string): Promise<void> {
   await changeIdentity(disk, metaFolder, async path => {
@@ -318,8 +318,8 @@ export async function markJournalUse (disk: Disk, metaFolder: string): Promise<v
 }
 
 /**
- * Releases the reserve, so that a broker can start and vote on a full disk. It is idempotent, so any thread may call
- * it.
+ * Deletes the file that reserves disk space, so that a broker can start and vote on a full disk. It is idempotent, so
+ * any thread may call it.
  */
 export async function spendReserve (disk: Disk, metaFolder: string): Promise<void> {
   await disk.remove(join(metaFolder, 'reserve'))

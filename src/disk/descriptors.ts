@@ -11,15 +11,15 @@
 import fs from 'node:fs'
 
 const keptMax = 1024
-/** A broker with a lower limit may reach it in ordinary use. */
+/** The recommended minimum for the open file limit. A broker with a lower limit may reach it in ordinary use. */
 const recommendedLimit = 4096
 
 export class Descriptors {
-  /** The limit, or Infinity if the platform does not report it. */
+  /** The process's limit on open file descriptors, or Infinity if the platform does not report it. */
   readonly max: number
-  /** Descriptors that new clients and new partitions must leave free. */
+  /** The number of file descriptors that new clients and new partitions must leave free. */
   readonly kept: number
-  /** Descriptors that existing partitions must leave free. */
+  /** The number of descriptors that even existing partitions must leave free for HTTP, other brokers and shutdown. */
   readonly keptLast: number
 
   constructor (max: number) {
@@ -34,12 +34,12 @@ export class Descriptors {
     try {
       limits = fs.readFileSync('/proc/self/limits', 'utf8')
     } catch {
-      // Only Linux has this file.
+      // Only Linux has /proc/self/limits. On other systems the limit counts as infinite.
     }
     return new Descriptors(Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity))
   }
 
-  /** Returns why this descriptor must not be used, or undefined if it may. */
+  /** Returns an error text if this file descriptor is among the last `kept` below the limit, which must stay free. */
   shortageAt (descriptor: number, kept = this.kept): string | undefined {
     return descriptor < this.max - kept
       ? undefined
@@ -55,7 +55,7 @@ export class Descriptors {
       lowestFree = fs.openSync('/dev/null', 'r')
       fs.closeSync(lowestFree)
     } catch {
-      // No descriptor is free.
+      // No file descriptor is free, so `lowestFree` stays at the limit.
     }
     return this.shortageAt(lowestFree + partitions, kept)
   }

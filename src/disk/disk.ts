@@ -18,7 +18,7 @@ export type DiskDone = (error: Error | undefined, bytes: number) => void
 
 export interface FileStat {
   readonly size: number
-  /** Distinguishes two files that had the same path, as long as either is open. */
+  /** The inode number. It distinguishes two files that had the same path, as long as either is open. */
   readonly id: number
   /** The device that holds the file. `id` is unique only within it. */
   readonly device?: number
@@ -61,9 +61,9 @@ export interface OpenOptions {
 }
 
 export interface Disk {
-  /** 'write' creates the file if it is missing and allows reads too. @throws ENOENT for 'read' of a missing file */
+  /** Opens a file. If it is missing, mode 'read' throws ENOENT, while 'write', which also allows reads, creates it. */
   open(path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile>
-  /** Makes the folder and any missing parents. Only the parents are synced. */
+  /** Creates a folder and any missing parents. Only the creation of the parents is synced to disk. */
   makeFolder(path: string): Promise<void>
   /** Makes creations, renames and removals in this folder durable. */
   syncFolder(path: string): Promise<void>
@@ -81,11 +81,11 @@ export interface Disk {
   removeFolder(path: string): Promise<void>
   /** Returns the free space that is available to this process. */
   freeBytes(path: string): Promise<number>
-  /** Absent if the disk has no fixed size. */
+  /** Returns the used and free space. A disk without a fixed size lacks this method. */
   usage?(path: string): Promise<DiskUsage>
 }
 
-/** The space that only a privileged process can use counts as neither used nor free, as in `df`. */
+/** A disk's used and free space. As in `df`, space reserved for privileged processes counts as neither. */
 export interface DiskUsage {
   readonly usedBytes: number
   readonly freeBytes: number
@@ -101,7 +101,7 @@ export function isDiskFull (error: unknown): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT'
 }
 
-/** Rethrows any other error than a full disk. It is for files that the broker can do without. */
+/** Swallows a disk-full error and rethrows any other. It is for writing files that the broker can do without. */
 export function ignoreDiskFull (error: unknown): void {
   if (!isDiskFull(error)) throw error
 }
@@ -119,7 +119,7 @@ export function isMissing (error: unknown): boolean {
 const usualModes = { file: 0o644, folder: 0o777 }
 export const privateModes = { file: 0o600, folder: 0o700 }
 
-/** The attempts to open a file while no descriptor is free. Together they last two seconds. */
+/** How often to try opening a file while no file descriptor is free. The attempts last two seconds in total. */
 const descriptorAttemptsMax = 100
 const descriptorRetryMs = 20
 
@@ -150,7 +150,7 @@ function statOf (stats: fs.Stats): FileStat {
   return { size: stats.size, id: stats.ino, device: stats.dev, modifiedMs: stats.mtimeMs, createdMs: stats.birthtimeMs }
 }
 
-/** How many operations of each class one thread may have in libuv's pool. */
+/** How many syncs, reads and other disk operations one thread may have in libuv's thread pool at a time. */
 export interface DiskQuotas {
   readonly syncsMax: number
   readonly readsMax: number
@@ -158,9 +158,9 @@ export interface DiskQuotas {
 }
 
 /**
- * Divides a pool of `poolSize` slots among `threads`: half for syncs, three eighths for reads, and one eighth for other
- * operations. One thread may do all the I/O, so its part is at least eight slots, or half of a smaller pool. If many
- * threads are busy, the excess waits in libuv's queue.
+ * Divides libuv's `poolSize` slots among `threads`. Of a thread's share, half is for syncs, three eighths for reads,
+ * and one eighth for other operations. One thread may do all the I/O, so each share is at least eight slots, or half
+ * the pool if that is less. If many threads are busy, the excess waits in libuv's queue.
  */
 export function diskQuotas (poolSize: number, threads: number): DiskQuotas {
   const slots = Math.max(poolSize / threads, Math.min(8, poolSize / 2))
@@ -234,11 +234,11 @@ class RealFile implements DiskFile, IoJob {
   readonly fd: number
   readonly quotas: Quotas
   readonly #descriptors: Descriptors
-  /** A second descriptor, opened with O_DSYNC, so that a synced write takes one trip to the pool instead of two. */
+  /** A second descriptor, opened with O_DSYNC, so that a write and its sync take one thread pool task, not two. */
   #syncFd = -1
   /**
-   * Whether synced writes use the first descriptor and a separate sync instead. They do when descriptors are scarce,
-   * and on platforms where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
+   * Whether a synced write is a plain write followed by fdatasync, instead of an O_DSYNC write. It is if descriptors
+   * are scarce, and where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
    */
   #syncsSeparately = process.platform !== 'linux'
   #isDirect: boolean
@@ -323,7 +323,7 @@ class RealFile implements DiskFile, IoJob {
     this.start()
   }
 
-  /** EINVAL means that the file system rejects direct I/O or its alignment, so the write continues without it. */
+  /** Fails the write, or retries it without direct I/O if the file system rejected that or its alignment (EINVAL). */
   #fail (error: NodeJS.ErrnoException): void {
     if (!this.#isDirect || error.code !== 'EINVAL') return this.#finish(error)
     const fd = this.#syncFd
@@ -410,7 +410,7 @@ export class RealDisk implements Disk {
   readonly #modes: typeof privateModes
   readonly #allowsDirect: boolean
 
-  /** `isPrivate`: only the owner may use new files and folders. `allowsDirect`: see {@link OpenOptions.isDirect}. */
+  /** `isPrivate` limits new files and folders to their owner. `allowsDirect` lets writes bypass the page cache. */
   constructor (
     quotas: DiskQuotas = diskQuotas(4, 1),
     descriptors = new Descriptors(Infinity),
@@ -433,7 +433,7 @@ export class RealDisk implements Disk {
   }
 
   async makeFolder (path: string): Promise<void> {
-    // One level at a time, because Node's `recursive` option loops for ever below /proc.
+    // Create one folder at a time, because Node's `recursive` option loops for ever on paths below /proc.
     try {
       return await this.#makeOneFolder(path)
     } catch (error) {
@@ -441,7 +441,7 @@ export class RealDisk implements Disk {
     }
     await this.makeFolder(dirname(path))
     await this.#makeOneFolder(path)
-    // A folder without read permission cannot be opened for a sync.
+    // Make the new parent durable. Ignore EACCES, as a folder without read permission cannot be opened for a sync.
     await this.syncFolder(dirname(dirname(path))).catch(error => {
       if (errorCode(error) !== 'EACCES') throw error
     })

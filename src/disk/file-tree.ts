@@ -6,8 +6,8 @@ export class FileTree<File> {
   readonly #files = new Map<string, File>()
   readonly #folders = new Set<string>()
   /**
-   * The names in each folder, with the number of files and created folders at or below each name. Every partition lists
-   * its folder when it opens, which must not take longer the more partitions there are.
+   * An index of the names in each folder, with the number of files and created folders at or below each name. Every
+   * partition lists its folder when it opens, and without the index that would scan the files of all partitions.
    */
   readonly #names = new Map<string, Map<string, number>>()
 
@@ -24,7 +24,6 @@ export class FileTree<File> {
     if (this.#files.delete(path)) this.#count(path, -1)
   }
 
-  /** Returns all files with their paths. */
   entries (): Array<[path: string, file: File]> {
     return [...this.#files]
   }
@@ -40,12 +39,10 @@ export class FileTree<File> {
     return false
   }
 
-  /** Returns the sorted names in the folder. */
   list (path: string): string[] {
     return [...this.#names.get(path)?.keys() ?? []].sort()
   }
 
-  /** Moves a folder with its contents. */
   moveFolder (from: string, to: string): void {
     for (const [name, file] of [...this.#files]) {
       if (!isIn(name, from)) continue
@@ -60,7 +57,6 @@ export class FileTree<File> {
     }
   }
 
-  /** Removes a folder with its contents. */
   removeFolder (path: string): void {
     for (const name of [...this.#files.keys()]) if (isIn(name, path)) this.delete(name)
     for (const name of [...this.#folders]) if (name === path || isIn(name, path)) this.#forgetFolder(name)
@@ -70,7 +66,7 @@ export class FileTree<File> {
     if (this.#folders.delete(path)) this.#count(path, -1)
   }
 
-  /** Counts a path in or out of all folders above it. */
+  /** Updates the name index of every ancestor folder when a path is added (1) or removed (-1). */
   #count (path: string, change: 1 | -1): void {
     const [root, ...steps] = path.split('/')
     let folder = root!

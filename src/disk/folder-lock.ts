@@ -17,7 +17,7 @@ export interface FolderLock {
   release(): Promise<void>
 }
 
-/** Another process holds the folder, which is an operator error. */
+/** Another process has locked the data folder, which is an operator's mistake. */
 export class FolderLockedError extends Error {
   override name = 'FolderLockedError'
 }
@@ -72,7 +72,7 @@ export async function lockFolder (
   }
   const taken = new FolderLockedError(`${folder} is in use by another broker: stop it, or choose another data_dir`)
   if (process.platform === 'linux') {
-    // Reactor threads import this file too, and have no use for the module.
+    // Load node:crypto only here, because the worker threads import this file too and do not need that module.
     const { createHash } = process.getBuiltinModule('node:crypto')
     const name = createHash('sha256').update(identity).digest('hex').slice(0, 32)
     const abstract = await listen(`\0ringmq-${name}`)

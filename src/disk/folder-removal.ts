@@ -11,7 +11,7 @@ const ending = '.gone'
 /** Removes the folder of a log that is not open. The removal is durable on return. A missing folder is not an error. */
 export async function removeLogFolder (disk: Disk, directory: string): Promise<void> {
   const gone = `${directory}${ending}`
-  // The remains of an earlier removal would block the rename.
+  // First delete any folder that an interrupted removal has left at this name, because it would block the rename.
   await disk.removeFolder(gone)
   try {
     await disk.rename(directory, gone)

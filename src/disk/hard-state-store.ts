@@ -34,11 +34,11 @@ interface Waiting {
 
 const headBytes = 8
 const fixedBytes = 8
-/** Far above any real entry. It bounds the checksums that the search for an entry in damaged bytes computes. */
+/** A size limit far above any real entry. It bounds the checksum work when scanning damaged bytes for an entry. */
 const entryBytesMax = 1024
 const compactBytesMin = 4096
 
-/** Returns both copies of an entry. */
+/** Encodes a Raft group's term and vote twice in a row, so that the vote survives damage to one copy. */
 function encodeEntry (group: string, state: HardState): Uint8Array {
   const name = new TextEncoder().encode(group)
   const bytes = new Uint8Array(headBytes + fixedBytes + name.length)
@@ -51,7 +51,7 @@ function encodeEntry (group: string, state: HardState): Uint8Array {
   return Buffer.concat([bytes, bytes])
 }
 
-/** Reads all valid entries. Returns the position at which the last one ends, and the invalid bytes before it. */
+/** Reads all valid entries into `states`. Returns where the last one ends, and how many bytes were skipped. */
 function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): { size: number, damagedBytes: number } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   let [at, size, damagedBytes] = [0, 0, 0]
@@ -66,14 +66,14 @@ function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): { si
     damagedBytes += at - size
     const group = new TextDecoder().decode(bytes.subarray(at + 16, end))
     const state = { term: view.getUint32(at + 8) as Term, vote: view.getInt32(at + 12) }
-    // What follows damage may be a block of an earlier version of the file.
+    // After damaged bytes, accept only newer states: what follows may be a block from an older version of the file.
     if (damagedBytes === 0 || isNewer(state, states.get(group))) states.set(group, state)
     at = size = end
   }
   return { size, damagedBytes }
 }
 
-/** Whether the bytes can be the start of an entry, as a write leaves it on a full disk. */
+/** Whether the file's invalid tail looks like the start of an entry whose write was cut off by a full disk. */
 function isCutShort (tail: Uint8Array): boolean {
   if (tail.length < headBytes + fixedBytes) return true
   const length = new DataView(tail.buffer, tail.byteOffset).getUint32(0)
@@ -92,9 +92,9 @@ export async function readVotedGroups (disk: Disk, folder: string): Promise<Read
 }
 
 export class HardStateStore {
-  /** The invalid bytes that {@link open} skipped, apart from a torn tail. */
+  /** The number of invalid bytes that {@link open} skipped, not counting those after the last valid entry. */
   damagedBytes = 0
-  /** Whether {@link open} found an invalid end that only a power loss or damage explains. */
+  /** Whether {@link open} found the file's end garbled, not just cut short. Only power loss or damage does that. */
   #hadGarbledTail = false
   readonly #disk: Disk
   readonly #path: string
@@ -104,7 +104,7 @@ export class HardStateStore {
   #liveBytes = 0
   #waiting: Waiting[] = []
   #writing: Promise<void> | undefined
-  /** After a failed write or damage, the file is rewritten before any further save succeeds. */
+  /** Set after a failed write or on finding damage. The whole file must then be rewritten before a save succeeds. */
   #mustRewrite = false
   #closed = false
 
@@ -124,8 +124,8 @@ export class HardStateStore {
     const states = new Map<string, HardState>()
     const bytes = await readWhole(disk, path) ?? new Uint8Array(0)
     const { size, damagedBytes } = decodeEntries(bytes, states)
-    // Raft will rely on this content, but after a kill it may be only in the page cache, and after a failed sync no
-    // other sync would write it. The file is therefore replaced, or written again in place if the disk is full.
+    // Make the content durable before Raft relies on it. After a kill it may be only in the page cache, and after a
+    // failed sync no later sync would write it. So replace the file, or rewrite it in place if the disk is full.
     const content = [bytes.subarray(0, size)]
     const isDurable = size === 0 || await replaceWhole(disk, path, content).then(() => true, ignoreDiskFull) === true
     const file = await disk.open(path, 'write')
@@ -149,12 +149,12 @@ export class HardStateStore {
     return this.#states.get(group)
   }
 
-  /** Whether damage may have destroyed saved states. A power loss garbles only the end that was not yet saved. */
+  /** Whether damage may have destroyed saved votes. After a power loss, a garbled tail is just an unfinished save. */
   mayLackStates (afterPowerLoss: boolean): boolean {
     return this.damagedBytes > 0 || (this.#hadGarbledTail && !afterPowerLoss)
   }
 
-  /** The groups that have a state. */
+  /** Returns the names of the Raft groups that have a saved term and vote. */
   groups (): IteratorObject<string> {
     return this.#states.keys()
   }

@@ -1,4 +1,4 @@
-/** Limits the number of disk operations of one class that are in flight. The others wait in order. */
+/** Limits how many disk operations of one kind, such as syncs or reads, are in flight. The others wait in order. */
 import { assert } from '../base/assert.ts'
 
 export interface IoJob {

@@ -3,7 +3,7 @@ import { chmod, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { privateModes } from './disk.ts'
 
-/** The entries of a data folder that serves no other purpose. */
+/** The names expected in a data folder. Any other name means that the folder is also used for something else. */
 const ownNames = new Set(['lock', 'lost+found', 'meta', 'topics'])
 
 /**
@@ -27,12 +27,12 @@ export async function makePrivate (dataDir: string): Promise<Error | undefined> 
     }
     await chmod(folder, privateModes.folder)
   }
-  // `meta` is changed last, so its mode shows that an earlier start has finished this work.
+  // `meta` is made private last, so if it already is, an earlier start has finished this work and it is skipped.
   if (((await stat(meta)).mode & 0o077) !== 0) {
     await attempt(restrict(join(dataDir, 'topics')))
     await attempt(restrict(meta))
   }
-  // The root of a mounted volume often belongs to another user. That does no harm, as the folders in it are private.
+  // Ignore a failure: a volume's root often belongs to another user, and the folders in it are private anyway.
   if ((await readdir(dataDir)).every(name => ownNames.has(name))) {
     await chmod(dataDir, privateModes.folder).catch(() => {})
   }

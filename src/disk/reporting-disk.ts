@@ -1,6 +1,6 @@
 /**
- * Logs every failed change of a disk as an error. Many callers retry or can do without the file, and because this sits
- * below all of them, none can hide a failing disk from the operator.
+ * Wraps a disk and logs every failed write, sync or other change as an error. Many callers retry or ignore such
+ * failures, so logging them here ensures that none can hide a failing disk from the operator.
  */
 import type { Logger } from '../base/logging/logger.ts'
 import { type Disk, type DiskDone, type DiskFile, errorCode, type FileStat, isMissing } from './disk.ts'
@@ -8,7 +8,7 @@ import { type Disk, type DiskDone, type DiskFile, errorCode, type FileStat, isMi
 type ErrorLogger = Pick<Logger, 'error'>
 
 function report (logger: ErrorLogger, operation: string, path: string, error: unknown): void {
-  // A topic may be deleted while its files are in use, which is no fault of the disk.
+  // Do not log a missing file. A topic may be deleted while its files are in use, which is no fault of the disk.
   if (isMissing(error)) return
   logger.error({ operation, path, code: errorCode(error), reason: (error as Error).message }, 'a disk operation failed')
 }

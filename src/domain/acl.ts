@@ -1,6 +1,6 @@
 /** The vocabulary of Kafka's access control lists, with the numbers that the protocol and the metadata log use. */
 
-/** `Any` occurs only in filters. RingMQ stores ACLs for `DelegationToken` and `User`, but no request needs them. */
+/** The ACL resource types. `Any` is only for filters. `DelegationToken` and `User` ACLs are stored but unused. */
 export const ResourceType = {
   Any: 1,
   Topic: 2,
@@ -12,11 +12,11 @@ export const ResourceType = {
 } as const
 export type ResourceType = typeof ResourceType[keyof typeof ResourceType]
 
-/** `Any` and `Match` occur only in filters. `Match` selects the ACLs that apply to a resource of the given name. */
+/** How an ACL matches names. Only filters use `Any`, and `Match`, which selects the ACLs that apply to a name. */
 export const PatternType = { Any: 1, Match: 2, Literal: 3, Prefixed: 4 } as const
 export type PatternType = typeof PatternType[keyof typeof PatternType]
 
-/** `Any` occurs only in filters. */
+/** The operations that an ACL can allow or deny. `Any` occurs only in filters that select ACLs. */
 export const Operation = {
   Any: 1,
   All: 2,
@@ -36,19 +36,19 @@ export const Operation = {
 } as const
 export type Operation = typeof Operation[keyof typeof Operation]
 
-/** `Any` occurs only in filters. */
+/** Whether an ACL allows or denies its operation. `Any` occurs only in filters that select ACLs. */
 export const Permission = { Any: 1, Deny: 2, Allow: 3 } as const
 export type Permission = typeof Permission[keyof typeof Permission]
 
 /** The name of the one resource of type `Cluster`. */
 export const clusterResource = 'kafka-cluster'
-/** As a literal resource name or as a host, matches all. */
+/** In an ACL, this matches every resource when used as a literal resource name, and every host when used as host. */
 export const wildcard = '*'
 export const anyPrincipal = 'User:*'
 
 /**
- * Returns the name of the `Topic` resource that stands for a tube, because Kafka's clients cannot name other types. No
- * topic's name has a colon, so no prefix of one covers a tube.
+ * Returns the ACL resource name of a tube. Tubes use the type `Topic`, because Kafka clients cannot name new types.
+ * Topic names have no colon, so a prefixed ACL that is meant for topics never covers a tube.
  */
 export const tubeResource = (tube: string): string => `:tube:${tube}`
 

@@ -1,4 +1,4 @@
-/** Alerts and silences, as brokers and clients know them. The rules themselves are in monitor/rules.ts. */
+/** The types for alerts and silences that brokers and clients share. The alert rules are in monitor/rules.ts. */
 
 export const ruleNames = [
   'BrokerDown',
@@ -54,19 +54,19 @@ export interface Alert {
 
 /** Keeps matching alerts from being sent to webhooks. They still fire and are listed. */
 export interface Silence {
-  /** Identifies the silence, in order to end it. */
+  /** The id of the silence, which is needed to end it early. */
   readonly id: string
   /** The name of a rule, or empty for all rules. */
   readonly rule: string
   /** The name of a broker, topic, group or tube, or empty for all. */
   readonly subject: string
-  /** The reason, for others to read. */
+  /** Why the alerts were silenced, as a note for other operators. */
   readonly comment: string
   /** The principal that created the silence. */
   readonly author: string
-  /** The time of its creation, in milliseconds since 1970. */
+  /** The time at which the silence was created, in milliseconds since 1970. */
   readonly startsAtMs: number
-  /** The time from which it has no effect. */
+  /** The time at which the silence expires, in milliseconds since 1970. */
   readonly endsAtMs: number
 }
 

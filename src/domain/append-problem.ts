@@ -1,6 +1,6 @@
 /**
- * The reasons for rejecting a batch that an error code alone would not explain. Actors pass the number; the client gets
- * a Kafka error code and a message.
+ * The detailed reasons for rejecting a produced batch, where a Kafka error code alone would be too vague. Inside the
+ * broker only this number is passed around; the client gets the matching error code and message.
  */
 import { schedulesLevel } from '../base/versions.ts'
 import { conditionHeaders, messagePriorityMax } from './conditions.ts'

@@ -1,6 +1,6 @@
 /**
- * The headers of conditional delivery, which clients write and a partition's leader reads. `ID` is the idempotency key
- * of a pending message in the same partition.
+ * The headers with which a producer can cancel, hold, release, replace or prioritize a delayed message. The partition's
+ * leader reads them. `ID` is the idempotency key of an undelivered message in the same partition.
  *
  * | header | effect |
  * |---|---|
@@ -21,10 +21,10 @@ export const conditionHeaders = {
   priority: 'ringmq-delay-priority'
 } as const
 
-/** What a signal does to the message that it names. The numbers of `cancel` and `release` are stored in the log. */
+/** What a header does to the delayed message it names. The values of `cancel` and `release` are stored in logs. */
 export const SignalAction = { none: 0, cancel: 1, release: 2, replace: 3 } as const
 export type SignalAction = typeof SignalAction[keyof typeof SignalAction]
 
-/** The priority of a message without the header, the same as a job's. */
+/** The priority of a delayed message without a `ringmq-delay-priority` header. Jobs have the same default. */
 export const defaultMessagePriority = 1024
 export const messagePriorityMax = 2 ** 31 - 1

@@ -1,4 +1,4 @@
-/** The claim by which a topic says that it holds the failed messages of a group, and the names of such topics. */
+/** Names the retry and dead-letter topics, and parses their claim: the setting that says whose failures they hold. */
 import { crc32c } from '../base/encoding/crc32c.ts'
 
 export interface Claim {
@@ -11,7 +11,7 @@ export const claimSetting = 'ringmq.retry.of'
 export const retrySuffix = '.retry'
 const nameCharsMax = 249
 
-/** Whether a topic holds dead letters. A retry topic has the same setting, but also has delays enabled. */
+/** Whether a topic holds dead letters. Retry topics have `ringmq.retry.of` too, but also have delays enabled. */
 export const holdsDeadLetters = (config: Readonly<Record<string, string>>): boolean =>
   Boolean(config[claimSetting]) && config['ringmq.delay'] !== 'true'
 
@@ -22,12 +22,12 @@ export function parseClaim (value: string): Claim | undefined {
 }
 
 /**
- * Returns a name such as `orders.billing.dlq`.
+ * Returns the name of a group's retry or dead-letter topic, such as `orders.billing.dlq`.
  *
  * A group name may contain any character, but a topic name may not. So each byte of the group name other than letters,
  * digits and `-` is escaped as `_xx`. The escaped name has no dot, so no two groups get the same topic. A name that
- * would be too long is truncated and gets a hash before its suffix. Only such names can collide, and the topic's claim
- * detects that.
+ * would be too long is truncated and gets a hash before its suffix. Only such names can collide, and the topic's
+ * setting `ringmq.retry.of` reveals that.
  */
 export function derivedName ({ topic, group }: Claim, suffix: string): string {
   const part = [...Buffer.from(group)].map(byte =>
@@ -41,6 +41,6 @@ export function derivedName ({ topic, group }: Claim, suffix: string): string {
   return stem.slice(0, nameCharsMax - end.length) + end
 }
 
-/** Whether the group's own consumers could have given a topic this name. */
+/** Whether `name` is the retry or dead-letter topic name for this topic and group, whatever its suffix. */
 export const isDerivedName = (name: string, claim: Claim): boolean =>
   name === derivedName(claim, name.slice(name.lastIndexOf('.')))

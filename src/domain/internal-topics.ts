@@ -5,7 +5,7 @@
 
 export interface InternalTopic {
   readonly name: string
-  /** The state that its partitions hold, which selects the actor that runs in place of an ordinary partition. */
+  /** The kind of state that the topic stores, which selects the special implementation that runs its partitions. */
   readonly holds: 'groups' | 'jobs' | 'transactions'
   /** The partition count never changes after creation, because the mapping of keys to partitions must stay the same. */
   readonly partitions: number
@@ -35,7 +35,7 @@ export const jobsTopic: InternalTopic = {
   level: 4,
   config: { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '0', 'ringmq.pending.max': '10000000' }
 }
-/** Transactional ids are mapped to partitions by their hash, as group ids are. */
+/** The internal topic for transaction state. Like group ids, transactional ids map to partitions by their hash. */
 export const transactionsTopic: InternalTopic = {
   name: '__transactions',
   holds: 'transactions',
@@ -69,7 +69,7 @@ export const closedConfig = (topic: InternalTopic): Readonly<Record<string, stri
 
 type Configured = { readonly config: Readonly<Record<string, string>> }
 
-/** Returns the state that an internal topic holds, or undefined for a user's topic. */
+/** Returns the kind of state in an internal topic (groups, jobs or transactions), or undefined for a user topic. */
 export const heldBy = ({ config }: Configured): string | undefined => config[mark]
 
 export const isInternal = (topic: Configured): boolean => heldBy(topic) !== undefined

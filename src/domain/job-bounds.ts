@@ -9,7 +9,7 @@ export const jobBounds = {
   /** The text of a worker's error is cut to this size. */
   errorBytesMax: 256,
   stackBytesMax: 4096,
-  /** The budget for the stack traces of all jobs. */
+  /** The maximum total size of the error stack traces that are stored for all jobs together. */
   stacksBytesMax: 64 * 2 ** 20,
   traceBytesMax: 1024,
   debounceIdBytesMax: 255,
@@ -22,18 +22,18 @@ export const jobBounds = {
   flowJobsMax: 10_000,
   flowBytesMax: 24 * 2 ** 20,
   childrenMax: 1000,
-  /** The number of jobs on the longest path from a flow's root to a leaf. */
+  /** The maximum depth of a flow (a tree of dependent jobs), counted in jobs from the root to a leaf. */
   flowDepthMax: 100,
   ratePeriodMsMax: 24 * 3_600_000,
-  /** The longest period in a cluster that cannot store the usage of a rate yet. */
+  /** The longest period of a tube's rate limit while the cluster cannot yet persist how much of the limit is used. */
   unrecordedPeriodMsMax: 60_000,
   /** The highest concurrency, rate or burst in a tube's limits. */
   limitMax: 2 ** 31 - 1,
-  /** A broker's row counts attempts in 16 bits, so a higher limit would never be reached. */
+  /** The highest attempt limit. The broker counts a job's attempts in 16 bits, so it could never reach more. */
   attemptsMax: 0xffff
 } as const
 
-/** The time that is reported for a pause without end. It is the longest that beanstalkd can state. */
+/** The duration reported for a tube that is paused indefinitely. It is the longest that beanstalkd can express. */
 export const endlessPauseMs = 1000 * (2 ** 32 - 1)
 
 export const jobDefaults = { priority: 1024, ttrMs: 60_000 } as const

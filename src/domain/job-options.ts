@@ -1,15 +1,15 @@
-/** Checks the options of new jobs, and the shape of the flows that they form, before anything is stored. */
+/** Validates the options of new jobs, and the flows (trees of dependent jobs) they form, before anything is stored. */
 import { jobBounds } from './job-bounds.ts'
 
 export interface JobOptions {
   readonly key?: string | undefined
   readonly keepMs?: number | undefined
-  /** The index of the job's parent in the same list. */
+  /** The index of the job's parent in the list of jobs that are added together. */
   readonly parent?: number | undefined
   readonly onChildFailure?: 'fail' | 'run' | undefined
   /** How long the job may stay buried before it is cancelled. */
   readonly keepFailedMs?: number | undefined
-  /** The job replaces the tube's waiting job with this id. */
+  /** If a job with the same debounce id is waiting in the tube, the new job replaces it. */
   readonly debounceId?: string | undefined
 }
 
@@ -33,7 +33,7 @@ export const hasOptions = (job: JobOptions): boolean =>
   job.key !== undefined || job.keepMs !== undefined || job.parent !== undefined || job.onChildFailure !== undefined ||
   hasControlOptions(job)
 
-/** Returns why the jobs cannot be put together, or undefined if they can. */
+/** Validates jobs that are added in one request. Returns an error message, or undefined if they are valid. */
 export function problemOfJobs (jobs: readonly CheckedJob[]): string | undefined {
   // Children come before their parents, so a job's subtree is complete when the loop reaches it.
   const subtrees = new Map<number, Subtree>()

@@ -1,9 +1,9 @@
-/** Decides whether a job matches a search, so that brokers and all storages find the same jobs. */
+/** Decides whether a job matches a text search. Brokers and all storage backends share it, to find the same jobs. */
 import { bufferOf } from '../base/buffers.ts'
 
 export const searchBounds = {
   textBytesMax: 1024,
-  /** One step of a search ends once it has examined this many jobs, or bodies of this size. */
+  /** A search runs in steps, each of which ends after examining this many jobs or `stepBytesMax` of their bodies. */
   stepJobsMax: 1000,
   stepBytesMax: 4 * 2 ** 20
 } as const

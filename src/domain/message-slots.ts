@@ -15,38 +15,39 @@ export const allSlots = (): number[] => Array.from({ length: slotCount }, (_, sl
 /** The first feature level that supports slot tables. */
 export const slotsLevel = 6
 const free = 0xffff
-/** Partitions with this index or a higher one get no slots. */
+/** Message groups can be routed only to partitions below this index, as 0xffff marks a free slot in the table. */
 export const slotPartitionsMax = free
 
 /**
- * A big-endian uint16 partition index for each slot. A table is immutable, because several metadata states share it.
+ * Maps each hash slot of the message groups to its partition index, a big-endian uint16. A table is immutable, because
+ * several versions of the metadata share it.
  */
 export type SlotTable = Uint8Array
 
 /**
- * What a topic remembers so that its slots can be released, since feature level 13. Each release begins a *generation*
- * of the table, and producers name in each batch the generation that they routed it by.
+ * The state for releasing a topic's slots, which frees them to move to other partitions (since feature level 13). Each
+ * release starts a new generation of the slot table, and each batch states the generation it was routed by.
  */
 export interface SlotRelease {
   readonly generation: number
-  /** The last generation whose release has finished. */
+  /** The latest generation of the slot table whose release, the freeing of its slot assignments, has finished. */
   readonly finished: number
-  /** Whether a client that names no generation has received slots, which it may use for ever. */
+  /** Whether a client unaware of table generations has received slot assignments, which it may use for ever. */
   readonly isPinned: boolean
-  /** While a release is unfinished, the slots that producers have asked for in its generation. */
+  /** While slots are being freed, those that producers have asked for meanwhile, which keep their partitions. */
   readonly kept?: SlotTable | undefined
 }
 
 export interface TopicSlots {
-  /** Undefined until the topic's first slot is assigned. */
+  /** The table that maps message group slots to partitions. Undefined until the topic's first slot is assigned. */
   readonly slots?: SlotTable | undefined
-  /** Undefined if only clients that name no generation have used the topic. */
+  /** The state for freeing slots. Undefined if only clients unaware of table generations have used the topic. */
   readonly slotRelease?: SlotRelease | undefined
 }
 
 export const isPinned = ({ slots, slotRelease }: TopicSlots): boolean => slotRelease?.isPinned ?? slots !== undefined
 
-/** Returns the table of the slots that hold for the whole of the current generation. */
+/** Returns the slot assignments that stay valid for this table generation, without those that are being freed. */
 export const settledSlots = ({ slots, slotRelease }: TopicSlots): SlotTable | undefined => slotRelease?.kept ?? slots
 
 /** A reusable buffer for encoding one group name. Allocating a buffer per name would cost more than the hashing. */
@@ -83,7 +84,7 @@ export function withSlots (
   return changed
 }
 
-/** Returns a copy that keeps no larger buffer alive, such as that of a snapshot or a message. */
+/** Copies a topic's slot tables, so that they keep no larger buffer alive, such as a snapshot or a message. */
 export function copySlots ({ slots, slotRelease }: TopicSlots): TopicSlots {
   const kept = slotRelease?.kept?.slice()
   return {

@@ -1,11 +1,11 @@
-/** The client on whose behalf a broker acts later. It is stored as JSON, so the names of its fields are permanent. */
+/** The client for which a broker acts later, as in a schedule. It is stored as JSON, so never rename its fields. */
 export interface Owner {
   readonly principal: string
-  /** The address from which the client has asked, because ACLs may name hosts. */
+  /** The address from which the client sent its request. It is kept because ACLs may be limited to hosts. */
   readonly host: string
   readonly listener: string
-  /** Quotas may name it. */
+  /** The Kafka client id, which is kept because quotas may apply to it. */
   readonly clientId: string
-  /** Whether it has logged in as a stored user, which can be deleted. Tokens and certificates have only their ACLs. */
+  /** Whether the client logged in as a stored user, who may be deleted later, and not by token or certificate. */
   readonly isStoredUser: boolean
 }

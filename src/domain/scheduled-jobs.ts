@@ -1,5 +1,6 @@
 /**
- * Packs the jobs of a schedule into the bytes that it stores in place of a body, if its columns cannot describe them.
+ * Serializes the jobs that a schedule creates. A schedule stores this in place of a job body when its own fields cannot
+ * describe the jobs, as for a tree of dependent jobs.
  *
  * ```
  *  | length of the JSON: uint32 | JSON, with each body replaced by its length | the bodies, unchanged |
@@ -9,13 +10,13 @@ import { bufferOf } from '../base/buffers.ts'
 import { jobBounds } from './job-bounds.ts'
 
 export interface ScheduledJobs<Job> {
-  /** Children before their parents, and the root last. */
+  /** The jobs that each run of the schedule creates, with children before their parents and the root last. */
   readonly jobs: readonly Job[]
-  /** Undefined for a single job that is no flow. */
+  /** Whether a parent job fails or runs anyway when a child fails. Undefined for a single job outside a job tree. */
   readonly onChildFailure?: 'fail' | 'run' | undefined
 }
 
-/** The margin lets a single job have the largest body. */
+/** The maximum size of the packed jobs. The extra 4 KiB fit the JSON, so one job can still have the largest body. */
 const packedBytesMax = jobBounds.bodyBytesMax + 4096
 
 export function packJobs<Job extends { readonly body: Uint8Array }> (scheduled: ScheduledJobs<Job>): Buffer {
@@ -26,7 +27,7 @@ export function packJobs<Job extends { readonly body: Uint8Array }> (scheduled: 
   return packed
 }
 
-/** The bodies are views of the given bytes. */
+/** Decodes the result of {@link packJobs}. The job bodies point into `bytes`, and are not copied. */
 export function unpackJobs<Job> (bytes: Uint8Array): ScheduledJobs<Job> {
   const packed = bufferOf(bytes)
   let end = 4 + packed.readUInt32BE()

@@ -1,6 +1,6 @@
 /** The node ids under which clients see individual threads of a broker; see net/kafka/thread-addresses.ts. */
 
-/** Broker ids count up from 1 and stay far below this number. */
+/** The spacing of the node ids of a broker's threads. Broker ids count up from 1 and stay far below it. */
 const idsPerThread = 1_000_000
 
 export const threadNodeId = (broker: number, thread: number): number => (thread + 1) * idsPerThread + broker
@@ -9,8 +9,8 @@ export const threadNodeId = (broker: number, thread: number): number => (thread 
 export const brokerIdOf = (nodeId: number): number => nodeId % idsPerThread
 
 /**
- * Returns the broker that leads a partition. A leader that is in the replica list is a broker, because thread ids never
- * are. The size of an id does not tell: a Kafka cluster can have broker ids as high as RingMQ's thread ids.
+ * Returns the broker that leads a partition, where `leader` may be the node id of a thread. Only broker ids occur in
+ * the replica list. The id's size proves nothing, as Kafka's broker ids can be as high as RingMQ's thread ids.
  */
 export const leadingBroker = (
   { leader, replicas }: { readonly leader: number, readonly replicas: readonly number[] }

@@ -15,7 +15,7 @@ export class ClientQueue {
   readonly #core: QueueCore
 
   constructor (runs: Runs, open: () => Promise<Cluster>) {
-    // The client may have begun to close by the time the storage is loaded for an earlier call.
+    // Get the cluster now: the storage opens later, and by then the client may have begun to close.
     const opening = open()
     opening.catch(() => {})
     this.queue = new JobQueue({ storage: storageOn(() => opening) })
@@ -25,7 +25,7 @@ export class ClientQueue {
       await untilAborted(new Promise(() => {}), AbortSignal.any([stop, core.draining]))
       await untilAborted(core.isStopped ? this.stop() : core.stopWorkers(), expired)
       if (expired.aborted) await this.stop(0)
-      // The run fails if the client is closing already.
+      // `runs.run` rejects if the client is already closing. The workers must stop in that case too.
     }, {}).catch(async () => await core.stopWorkers())
   }
 
@@ -37,7 +37,7 @@ export class ClientQueue {
     await this.#core.stop(timeoutMs)
   }
 
-  /** Waits for the client to close, unless that waits for the caller, because it is a handler of this queue. */
+  /** Waits for the client to close, unless the caller is a job handler of this queue, which would deadlock. */
   async untilClosed (closing: Promise<void>): Promise<void> {
     await untilStopped(this.#core, closing)
   }

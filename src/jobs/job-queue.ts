@@ -120,7 +120,7 @@ export class JobQueue {
   /** @prefer close */
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
-    // The default of a later call, such as that of `await using`, must not shorten the stop.
+    // A repeated call without a timeout, as from `await using`, must not shorten the first call's timeout.
     const defaultMs = this.#core.isStopped ? Infinity : defaultStopMs
     await untilStopped(this.#core, this.#core.stop(checkedDuration('timeout', options.timeout, 0) ?? defaultMs))
   }
@@ -158,7 +158,8 @@ export class JobQueue {
   }
 
   /**
-   * Puts a job as {@link put} does, and also says whether it is new or its idempotency key was taken.
+   * Puts a job as {@link put} does, and also says whether the job is new, or a job with the same idempotency key
+   * already exists.
    *
    * @example const { id, isNew } = await queue.add('invoices', '17', { idempotencyKey: 'order-17', keep: '1d' })
    */
@@ -183,7 +184,7 @@ export class JobQueue {
 
   /**
    * Puts a tree of jobs atomically. Each job runs after its children have finished, and can read their results with
-   * {@link children}. If the root's idempotency key is taken, nothing is put.
+   * {@link children}. If a job with the root's idempotency key already exists, nothing is put.
    *
    * @returns the id of the root
    * @throws RingMQError  NOT_SUPPORTED
@@ -198,7 +199,7 @@ export class JobQueue {
     return await this.#core.put(jobs, jobs => storage.putFlow(jobs, onChildFailure))
   }
 
-  /** Puts a flow as {@link putFlow} does, and also says whether it is new or its idempotency key was taken. */
+  /** Like {@link putFlow}, but also returns `isNew`, which is false if a job already has the idempotency key. */
   async addFlow (flow: Flow): Promise<AddedJob> {
     const { jobs, onChildFailure } = newFlow(flow)
     const storage = withFeature(this.#core.storage, 'control')
@@ -235,8 +236,8 @@ export class JobQueue {
   }
 
   /**
-   * Completes a reserved job. Given an id, it completes the job if `reserve` of this queue has returned it, or if the
-   * job's own handler calls. For any other caller it cancels the job, which {@link cancel} says more clearly.
+   * Completes a reserved job. Given only an id, it completes the job if this queue's `reserve` returned that job, or if
+   * the caller is the job's handler. Otherwise it cancels the job; prefer {@link cancel} for that purpose.
    *
    * @throws RingMQError  NOT_RESERVED if the TTR has expired, so that another worker may have the job; NOT_FOUND
    */
@@ -247,8 +248,8 @@ export class JobQueue {
 
   /**
    * Cancels a job in any state, from any process. If the job is running, its handler's signal is aborted, its result is
-   * discarded, and it is not retried. In a flow, this also cancels the job's descendants and, unless the policy is
-   * `'run'`, all other unfinished jobs.
+   * discarded, and it is not retried. In a flow, this also cancels the job's descendants and, unless `onChildFailure`
+   * is `'run'`, all other unfinished jobs of the flow.
    *
    * @returns false if the job has finished already, and nothing has changed
    * @throws RingMQError  NOT_FOUND, also for a job that has finished without `keep`; NOT_SUPPORTED
@@ -344,7 +345,7 @@ export class JobQueue {
     })
   }
 
-  /** Kicks as many jobs as the storage returns in one call. */
+  /** Makes one page of up to `count` buried jobs ready, and returns how many became ready. */
   async #kickSome (topic: string, count: number): Promise<number> {
     const jobs = await this.#core.storage.first(topic, 'buried', count)
     const kicked = await Promise.all(
@@ -372,8 +373,8 @@ export class JobQueue {
   }
 
   /**
-   * Returns unfinished jobs of a topic whose body or last error contains the text, in upper or lower case. The search
-   * reads the topic's jobs until it has found `limit` of them, or 64 MiB.
+   * Returns unfinished jobs of a topic whose body or last error contains the text, ignoring case. The search stops when
+   * it has found `limit` jobs, or 64 MiB of them.
    *
    * @throws RingMQError  NOT_SUPPORTED
    *
@@ -403,7 +404,7 @@ export class JobQueue {
   }
 
   /**
-   * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}. Of large jobs it may return fewer. The
+   * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}, or fewer if the jobs are large. The
    * state `'failed'` lists the jobs of flows that wait for a buried descendant.
    *
    * @example for (const { id, lastError } of await queue.peekBatch('emails', 'buried', 100)) console.log(id, lastError)
@@ -521,9 +522,10 @@ export class JobQueue {
   }
 
   /**
-   * Creates or replaces a schedule, which puts the job once at each run. Every process may call it at its start: an
-   * unchanged timing keeps its next run. Brokers run schedules by themselves, and other storages while a worker waits
-   * for a job of the topic or holds one. The name belongs to the job's topic. With `children`, each run puts a flow.
+   * Creates or replaces a schedule, which puts the job once at each run, or a flow if the job has `children`. Every
+   * process may call this at startup: if the timing is unchanged, so is the next run. Brokers run schedules by
+   * themselves; other storages do so only while a worker waits for a job of the topic or has reserved one. Each topic
+   * has its own schedule names.
    *
    * @throws RingMQError  NOT_SUPPORTED
    *
@@ -540,12 +542,12 @@ export class JobQueue {
   /** Deletes a schedule. The jobs that it has put stay. @returns false if there was none with this name */
   async deleteSchedule (name: string, options: ScheduleChoice = {}): Promise<boolean> {
     const topic = chosenTopic(name, options)
-    // An older storage would ignore the topic, and delete the schedule of another one.
+    // A storage without this feature would ignore `topic`, and could delete another topic's schedule of that name.
     if (topic !== undefined) withFeature(this.#core.storage, 'scheduleControl')
     return await this.#core.use('schedules', storage => storage.deleteSchedule(name, topic))
   }
 
-  /** Returns all schedules with their last and next runs, by name and topic. */
+  /** Returns all schedules with their last and next runs, sorted by name and then by topic. */
   async listSchedules (): Promise<JobScheduleInfo[]> {
     const schedules = await this.#core.use('schedules', storage => storage.listSchedules())
     return schedules.sort((a, b) => (a.name === b.name ? a.topic < b.topic : a.name < b.name) ? -1 : 1)
@@ -557,7 +559,7 @@ export class JobQueue {
   }
 
   /**
-   * Stops a schedule's runs until it is resumed, even if it is set again.
+   * Stops a schedule's runs until it is resumed. Calling `setSchedule` again does not end the pause.
    *
    * @throws RingMQError  NOT_FOUND
    */
@@ -571,7 +573,7 @@ export class JobQueue {
   }
 
   /**
-   * Puts a schedule's job now, even if the schedule is paused. Its next run stays.
+   * Puts a schedule's job now, even if the schedule is paused. The time of its next run does not change.
    *
    * @returns the id of the job
    * @throws RingMQError  NOT_FOUND

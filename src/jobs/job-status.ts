@@ -31,7 +31,7 @@ export type TaskStatus<Result = unknown, Progress = unknown> =
   JobStatus<Json<Result>, Json<Progress>> &
   ({ readonly state: 'done', readonly result: Json<Result> } | { readonly state: Exclude<StatusState, 'done'> })
 
-/** The status of a child, as a handler gets it. */
+/** The status of a child job in a flow, as the parent's handler receives it. */
 export type TaskChildStatus<Result = unknown> = TaskStatus<Result> & Pick<ChildStatus, 'id' | 'topic'>
 
 /** Options of `queue.waitFor` and `task.waitFor`. */
@@ -44,7 +44,7 @@ export interface WaitForOptions<Progress = Buffer> {
   readonly onProgress?: ((progress: Progress) => void) | undefined
 }
 
-/** Workers without a task, such as shell scripts, also report text and bytes, which must not fail their reader. */
+/** Parses a result or progress as JSON, or else returns the text or bytes, which a shell script may have sent. */
 export function parsed (bytes: Buffer): unknown {
   if (!isUtf8(bytes)) return bytes
   try {

@@ -5,16 +5,16 @@ import { startTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
 import type { Outcome } from './storage/storage.ts'
 
-/** After the timeout of a stop, workers have this long to react to their signal before their jobs are given back. */
+/** When closing times out, workers have this long to react to their abort signal before their jobs are released. */
 export const reactMsMax = 100
-/** After its timeout, a stop waits this long for the storage to release the abandoned jobs. */
+/** When closing times out, the storage has this long to release the jobs that workers have abandoned. */
 export const giveBackMsMax = 500
 
 /** Makes a job ready again as if it had not been reserved. */
 export const givenBack: Outcome = { to: 'ready', delayMs: 0, postpone: true }
 
 export interface RunningHandler {
-  /** The task and the queue, whose stops wait for this handler. */
+  /** The handler's task and queue. Closing either of them waits for this handler. */
   readonly owners: readonly object[]
   readonly job: Job
   /** Notes that the handler asks about a job or reserves one, and so may be waiting for another handler. */
@@ -25,8 +25,8 @@ export interface RunningHandler {
 export const currentHandler = new AsyncLocalStorage<RunningHandler>()
 
 /**
- * Waits for a stop, unless the stop itself waits for the caller: a handler that awaits the stop of its own task or
- * queue continues in the next turn. If the handler has returned by then, it was not the one that awaited the stop.
+ * Waits until `owner` has stopped. One of its own handlers would deadlock here, so it waits for only one event loop
+ * turn. If that handler has returned by then, the caller was merely started by it, and can safely wait for the stop.
  */
 export async function untilStopped (owner: object, stopping: Promise<void>): Promise<void> {
   const handler = currentHandler.getStore()

@@ -5,7 +5,7 @@ import { ffiProblem, loadFfi } from './ffi.ts'
 const [normalPolicy, batchPolicy] = [0, 3]
 const callingThread = 0
 
-/** Returns undefined if the policy cannot be changed, or if the operator has chosen one. */
+/** Returns a function that toggles `SCHED_BATCH`, or undefined if it cannot or the operator has chosen a policy. */
 export function openBatchPolicy (): ((isBatch: boolean) => void) | undefined {
   if (ffiProblem() !== undefined) return undefined
   try {
@@ -22,7 +22,7 @@ export function openBatchPolicy (): ((isBatch: boolean) => void) | undefined {
   }
 }
 
-/** A systemd unit with `SystemCallFilter=~@resources` would have its process killed by the call. */
+/** Whether systemd filters system calls. `SystemCallFilter=~@resources` kills a process that sets its scheduler. */
 function mayBeFiltered (): boolean {
   return process.env.INVOCATION_ID !== undefined &&
     /^Seccomp:\s*[12]/m.test(readFileSync('/proc/self/status', 'latin1'))

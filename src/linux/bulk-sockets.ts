@@ -3,14 +3,15 @@
  * socket as it is.
  *
  * The kernel grows a send buffer by itself up to the last value of `tcp_wmem`. A larger response fills the socket, and
- * wakes the thread again for each further part. A few sockets therefore get a wide buffer, where `wmem_max` allows one.
+ * wakes the thread again for each further part. A few sockets therefore get a larger ("wide") send buffer, where
+ * `wmem_max` allows one.
  */
 import { readFileSync } from 'node:fs'
 import { loadFfi } from './ffi.ts'
 
-/** This holds the largest fetch response. */
+/** The most bytes of an enlarged socket send buffer, which is enough for the largest fetch response. */
 const wideBytesMax = 8 * 1024 * 1024
-/** A client that does not read keeps its whole buffer in the kernel's memory, so a thread widens only this many. */
+/** The most sockets per thread with an enlarged send buffer, which pins kernel memory if the client stops reading. */
 export const wideSocketsMax = 4
 
 /** SOL_SOCKET with SO_SNDBUF and SO_BUF_LOCK, IPPROTO_TCP with TCP_CONGESTION, and SIOCOUTQ. */
@@ -37,7 +38,7 @@ export class BulkSockets {
   readonly #wideBytes: number
   readonly #isPaced: boolean
   readonly #wide = new Set<Socket>()
-  /** Null if the C library cannot be called. */
+  /** The C library's socket functions: undefined until their first use, and null if they cannot be loaded. */
   #bound: Calls | null | undefined
 
   constructor (setting = readSetting) {
@@ -48,14 +49,14 @@ export class BulkSockets {
   }
 
   /**
-   * Replaces BBR on a loopback connection. BBR spaces the packets with a timer each, although no link can be congested
-   * there. Reno is part of every kernel, and needs no privilege.
+   * Switches a loopback connection from BBR congestion control to Reno. BBR paces packets with a timer each, although
+   * loopback cannot be congested. Reno is part of every kernel, and needs no privilege.
    */
   unpace (socket: Socket): void {
     if (this.#isPaced) this.#calls?.set(socket, tcpLevel, congestionControl, Buffer.from('reno'))
   }
 
-  /** Gives the socket a wide buffer if `bytes` need one, and one is free or can be taken from an idle socket. */
+  /** Enlarges the send buffer if `bytes` would not fit. At `wideSocketsMax`, an idle socket must shrink first. */
   widen (socket: Socket, bytes: number): void {
     if (Math.min(bytes, this.#wideBytes) <= this.#usualBytes || this.#wide.has(socket)) return
     if (this.#wide.size === wideSocketsMax) {
@@ -67,7 +68,7 @@ export class BulkSockets {
     this.#calls?.set(socket, socketLevel, sendBuffer, Int32Array.of(this.#wideBytes / 2))
   }
 
-  /** Takes a wide buffer back. From Linux 5.14 on, the kernel also resumes its own sizing. */
+  /** Shrinks an enlarged send buffer to the usual size. From Linux 5.14 on, the kernel also resumes auto-tuning it. */
   narrow (socket: Socket): void {
     if (!this.#wide.delete(socket)) return
     this.#calls?.set(socket, socketLevel, sendBuffer, Int32Array.of(this.#usualBytes / 2))

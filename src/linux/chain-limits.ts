@@ -1,15 +1,15 @@
 /**
- * Bounds the work that a stranger's certificate chain can cause. Node lets OpenSSL go on after it has found a chain
- * untrusted, so it verifies up to 100 signatures with keys that the stranger chose. Node has no option for the limits,
- * but it exports OpenSSL's functions and a context's `SSL_CTX` for addons.
+ * Bounds the work that an untrusted client's certificate chain can cause. Node lets OpenSSL go on after it has found a
+ * chain untrusted, so it verifies up to 100 signatures with keys that the client chose. Node has no option to limit the
+ * chain, but it exports OpenSSL's functions and a context's `SSL_CTX` for addons.
  */
 import type { SecureContext } from 'node:tls'
 import { inspect } from 'node:util'
 import { ffiProblem, loadFfi } from './ffi.ts'
 
-/** The CAs between a client's certificate and the trusted one. */
+/** The most intermediate CAs allowed between a client's certificate and the trusted CA. */
 const intermediatesMax = 3
-/** Java's limit for a message of the handshake. */
+/** The largest certificate chain accepted. It equals Java's limit for a TLS handshake message. */
 const chainBytesMax = 32n * 1024n
 /** SSL_CTRL_GET_MAX_CERT_LIST, SSL_CTRL_SET_MAX_CERT_LIST and SSL_MAX_CERT_LIST_DEFAULT in openssl/ssl.h. */
 const [getMaxCertList, setMaxCertList, defaultChainBytes] = [50, 51, 100n * 1024n]
@@ -21,7 +21,7 @@ const load = () =>
   })
 let openSsl: ReturnType<typeof load> | undefined
 
-/** @returns why the context keeps OpenSSL's own limits; undefined if they were lowered */
+/** Limits the length and size of client certificate chains. Returns why that failed, or undefined on success. */
 export function limitChains ({ context }: SecureContext): string | undefined {
   const problem = ffiProblem()
   if (problem !== undefined) return problem
@@ -33,7 +33,7 @@ export function limitChains ({ context }: SecureContext): string | undefined {
     return "this build of Node.js does not export OpenSSL's functions"
   }
   const pointer = BigInt(`0x${address}`)
-  // Nothing is written unless the address has what a new context must have.
+  // Before writing through the pointer, check that it is an `SSL_CTX`: it must report OpenSSL's default limit.
   if (openSsl.functions.SSL_CTX_ctrl(pointer, getMaxCertList, 0n, 0n) !== defaultChainBytes) {
     return 'this version of Node.js has an unknown kind of TLS context'
   }

@@ -8,16 +8,16 @@ type Read = (path: string) => string
 
 export interface Quota {
   readonly cores: number
-  /** The CPU time of all processes in the group. Undefined if version 1 accounts for it in another hierarchy. */
+  /** The CPU time of all processes in the cgroup. Undefined if cgroup v1 has `cpuacct` in another hierarchy. */
   readonly usedMs: number | undefined
   /** The number of periods in which the group has used up its quota. */
   readonly throttledPeriods: number
 }
 
-/** Returns the folders of this process's group and of all ancestors that it can see. */
+/** Returns the folders of this process's cgroup and of all ancestor cgroups that it can see. */
 export function cpuGroupFolders (read: Read): string[] {
   const groups = read('/proc/self/cgroup')
-  // A system may mount both versions, but the controller belongs to version 2 only if version 1 does not have it.
+  // A system may mount both cgroup versions, but the CPU controller belongs to v2 only if v1 does not have it.
   const firstVersionPath = /^\d+:(?:[^:]*,)?cpu(?:,[^:]*)?:(.*)/m.exec(groups)?.[1]
   const path = firstVersionPath ?? /^0::(.*)/m.exec(groups)?.[1]
   if (path === undefined) return []
@@ -33,7 +33,7 @@ export function cpuGroupFolders (read: Read): string[] {
   })
 }
 
-/** Returns undefined if the group has no quota, which version 1 writes as -1 and version 2 as `max`. */
+/** Reads a cgroup's CPU quota and usage. Returns undefined if it has no quota (-1 in cgroup v1, `max` in v2). */
 export function readQuota (read: Read, folder: string): Quota | undefined {
   const file = (name: string): string => read(`${folder}/${name}`).trim()
   const [quota, period] = (file('cpu.max') || `${file('cpu.cfs_quota_us')} ${file('cpu.cfs_period_us')}`).split(' ')

@@ -32,7 +32,7 @@ const thisMachine: Machine = {
   cores: availableParallelism
 }
 
-/** A number of cores, and two counters whose growth gives the number in use. */
+/** A limit on cores. Between two samples, the growth of `used` divided by that of `elapsed` is the cores in use. */
 interface Limit {
   readonly cores: number
   readonly used: number
@@ -49,7 +49,7 @@ export class IdleCores {
     this.#machine = machine
   }
 
-  /** Returns the mean since the last call. It is 0 for the first call, and after a limit has changed. */
+  /** Returns the mean number of idle cores since the last call; 0 at the first call, or if a CPU limit has changed. */
   measure (): number {
     const before = this.#last
     this.#last = this.#readLimits()
@@ -58,7 +58,7 @@ export class IdleCores {
 
   #readLimits (): Map<string, Limit> {
     const { read, nowMs, usedMs, cores } = this.#machine
-    // Where the system does not tell what all processes use, this one's use has to do.
+    // This process's own CPU time is the fallback where the system does not report that of all processes.
     const own = { used: usedMs(), elapsed: nowMs() }
     const limits = new Map([['cores', readAllowedCores(read) ?? { ...own, cores: cores() }]])
     for (const folder of this.#folders ??= cpuGroupFolders(read)) {
@@ -72,7 +72,7 @@ export class IdleCores {
 function idleBetween (before: Limit | undefined, after: Limit): number {
   if (before?.cores !== after.cores || after.elapsed <= before.elapsed) return 0
   if (after.throttledPeriods !== before.throttledPeriods) return 0
-  // Only a busy thread asks, and it needs a whole core even if it got less.
+  // Count at least one core as used: the caller is a busy thread, which needs a whole core even if it got less.
   return Math.max(0, after.cores - Math.max(1, (after.used - before.used) / (after.elapsed - before.elapsed)))
 }
 

@@ -12,7 +12,7 @@ const noWait = 8
 const aheadBytesMax = 1024
 /** MSG_DONTWAIT, MSG_NOSIGNAL and MSG_MORE. */
 const aheadFlags = 0x40 | 0x4000 | 0x8000
-/** The results are declared as 32 bits, which spares a BigInt for each call. */
+/** The limit for one `sendfile`. Its result is declared as a 32-bit integer, to avoid a BigInt for each call. */
 const sendBytesMax = 2 ** 30
 /** EPERM, EINVAL, ENOSYS and EOPNOTSUPP: a later call would fail too. */
 const lastingErrors = [1, 22, 38, 95]
@@ -34,8 +34,8 @@ export class PageCache {
   }
 
   /**
-   * Returns up to 64 bytes of a file if its first `bytesMin` at `position` are cached; otherwise undefined. The result
-   * is valid until the next call.
+   * Reads up to 64 bytes at `position` of a file from the page cache. Returns undefined if fewer than `bytesMin` of
+   * them are cached. The result is valid until the next call.
    */
   peek (file: number, position: number, bytesMin: number): Uint8Array | undefined {
     assert(position >= 0 && bytesMin <= peekBytes, 'a peek lies within its file and its buffer')
@@ -64,7 +64,7 @@ export class PageCache {
   }
 
   /**
-   * Sends a few bytes to a socket, which holds them back so that they share a packet with the bytes that must follow.
+   * Sends a short prefix with `MSG_MORE`, so that it shares a packet with the data that the caller must send next.
    * @returns how many bytes the socket took, as {@link send} does
    */
   sendAhead (socket: number, bytes: Uint8Array): number {
@@ -105,7 +105,7 @@ interface Calls {
 }
 
 /**
- * The kernel uses only one ArrayBuffer, which never moves and which `peeked` keeps alive:
+ * Binds the system calls. All their pointers lead into one ArrayBuffer, which never moves and `peeked` keeps alive:
  *
  * ```
  *  0 peeked bytes | 64 iovec: base, length | 80 sendfile's position | 88 bytes to send ahead

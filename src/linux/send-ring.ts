@@ -34,7 +34,7 @@ const sendsMax = 64
 /** The kernel makes the completion queue twice as long as the submission queue. */
 const completionsMax = 2 * sendsMax
 
-/** Returns why this process cannot use a {@link SendRing}; undefined if it can. The answer comes from a real send. */
+/** Returns why this process cannot use a {@link SendRing}, or undefined if it can. The first call tries a send. */
 export function sendRingProblem (): string | undefined {
   probed ??= { problem: ffiProblem() ?? probe() }
   return probed.problem
@@ -55,10 +55,10 @@ function probe (): string | undefined {
   }
 }
 
-/** A ring belongs to the thread that creates it. The kernel allows 16 in a thread's life. */
+/** An io_uring for sends. Only the thread that creates it may use it, and a thread can create 16 in its lifetime. */
 export class SendRing {
   readonly sendsMax = sendsMax
-  /** All sends come from this memory. */
+  /** The buffer into which callers copy the bytes that they want to send. */
   readonly memory: Uint8Array
   /** Why the ring takes no more sends; undefined while it works. */
   problem: string | undefined
@@ -118,7 +118,7 @@ export class SendRing {
     return this.#results
   }
 
-  /** Unmaps the queues. A thread that is terminated leaves these two or three pages behind, and nothing else. */
+  /** Unmaps the queues. A thread that is terminated without this call leaks only their two or three pages. */
   close (): void {
     this.problem ??= 'the ring is closed'
     this.#queued = 0
@@ -148,7 +148,8 @@ function openKernelRing (): KernelRing {
     close: { return: 'i32', arguments: ['i32'] },
     __errno_location: { return: 'pointer', arguments: [] }
   }).functions
-  // Small numbers spare the BigInts. The last argument is a signal mask, without which the kernel reads no further one.
+  // Bind `syscall` again for `io_uring_enter`, with 32-bit arguments to avoid BigInts. The last argument is the signal
+  // mask. It is always null, so the kernel does not read the mask's size, which is omitted.
   const { syscall: enter } = ffi.dlopen(null, {
     syscall: { return: 'i32', arguments: ['i32', 'i32', 'i32', 'i32', 'i32', 'u64'] }
   }).functions
@@ -179,8 +180,8 @@ function openKernelRing (): KernelRing {
     const entries = map(sendsMax * sqe.words, entriesMapOffset)
     for (let i = 0; i < sendsMax; i++) words[sqArray + i] = i
 
-    // The thread refers to a registered ring by an index, which ends with the thread. A descriptor would leak if the
-    // thread were terminated. This is an `io_uring_rsrc_update`, in which the kernel replaces the -1.
+    // Register the ring and use it by index: if the thread is terminated, the index is freed, but a descriptor would
+    // leak. `update` is an `io_uring_rsrc_update`, in which the kernel replaces the -1 with the index.
     const update = new Int32Array(new ArrayBuffer(16))
     update.set([-1, 0, descriptor])
     const registration = [BigInt(descriptor), BigInt(registerRingDescriptors), ffi.getRawPointer(update), 1n] as const

@@ -1,6 +1,6 @@
 /**
  * Gives a thread its own descriptor of another thread's socket. Node's transfer of handles calls `dup`, whose result
- * child processes inherit: they would keep the connection open after the broker has closed it. Setting the flag
+ * child processes inherit: they would keep the connection open after the broker has closed it. Setting close-on-exec
  * afterwards is too late, because a program that embeds the broker can start a process at any moment.
  */
 import { fstatSync } from 'node:fs'
@@ -8,10 +8,10 @@ import { loadFfi } from './ffi.ts'
 
 /** `F_DUPFD_CLOEXEC` */
 const duplicateCloseOnExec = 1030
-/** libuv never closes the descriptors of the standard streams. */
+/** A copy must not get descriptor 0, 1 or 2, because libuv takes those for standard streams and never closes them. */
 const descriptorMin = 3
 
-/** The number of a closed descriptor is reused, so the inode says which socket is meant. */
+/** Identifies a socket across threads. The inode is needed because the number of a closed descriptor is reused. */
 export interface SocketName {
   readonly fd: number
   readonly inode: number
@@ -35,7 +35,7 @@ export function nameSocket (fd: number): SocketName | undefined {
   }
 }
 
-/** Returns a new descriptor, or undefined if the named one has been closed or the system provides no other. */
+/** Duplicates the socket's descriptor. Returns undefined if it has been closed or cannot be duplicated. */
 export function copySocket ({ fd, inode }: SocketName): number | undefined {
   if (nameSocket(fd)?.inode !== inode) return undefined
   try {
@@ -45,7 +45,7 @@ export function copySocket ({ fd, inode }: SocketName): number | undefined {
   }
   const copy = calls.fcntl(fd, duplicateCloseOnExec, descriptorMin)
   if (copy < 0) return undefined
-  // The owner may have closed its descriptor since the first check.
+  // Check the inode again, because the owning thread may have closed `fd` meanwhile, and the number may be reused.
   if (nameSocket(copy)?.inode === inode) return copy
   calls.close(copy)
   return undefined

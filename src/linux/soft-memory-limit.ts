@@ -10,7 +10,7 @@ export function isSoftMemoryLimit (bytes: number, read = readText): boolean {
     return limit(soft) === bytes && limit(hard) !== bytes
   }
   if (version1 === undefined) return isSoft(/^0::(.*)$/m.exec(groups)?.[1] ?? '', 'high', 'max')
-  // A container sees its own group at the root.
+  // Also try the root folder, because that is where a container sees its own cgroup.
   return [version1, ''].some(group => isSoft(`/memory${group}`, 'soft_limit_in_bytes', 'limit_in_bytes'))
 }
 

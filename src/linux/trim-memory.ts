@@ -1,7 +1,7 @@
 /** Returns freed memory to the system. By itself, glibc returns only what lies at the end of one of its heaps. */
 import { ffiProblem, loadFfi } from './ffi.ts'
 
-/** Takes a few milliseconds, in which allocations on all threads may wait. Does nothing where that is not possible. */
+/** Calls glibc's `malloc_trim`, if available. Allocations on all threads may block for a few milliseconds. */
 export function trimMemory (): void {
   if (ffiProblem() !== undefined) return
   try {

@@ -3,8 +3,8 @@
  * (term, first offset). Raft also needs the term of the offset just before `logStartOffset`, so the entry that covers
  * it is kept.
  *
- * The list is stored in `leader-epochs`, a checked file of (term u32 | start offset f64) entries, which is rewritten
- * when a term is added or removed.
+ * The list is stored in `leader-epochs`, a checksummed file of (term u32 | start offset f64) entries, which is
+ * rewritten when a term is added or removed.
  */
 import type { Offset, Term } from '../base/ids.ts'
 import { assert } from '../base/assert.ts'
@@ -19,7 +19,7 @@ const entryBytes = 12
 
 export class LeaderEpochs {
   #entries: LeaderEpoch[]
-  /** Incremented by every change, so that the log writes the file before any checkpoint that depends on it. */
+  /** Incremented by every change. It tells the log that the list must be saved before the next checkpoint. */
   version = 0
 
   constructor (entries: readonly LeaderEpoch[] = []) {
@@ -45,10 +45,7 @@ export class LeaderEpochs {
     this.version++
   }
 
-  /**
-   * Returns the term of the entry at `offset`; undefined before the first known term. The caller checks the log's
-   * bounds.
-   */
+  /** Returns the term at `offset`; undefined before the first known term. The caller checks the log's bounds. */
   termAt (offset: Offset): Term | undefined {
     return this.#floor(offset)?.term
   }

@@ -19,7 +19,7 @@ export interface LogConfig {
   readonly retentionMs: number
   /** -1 means no size limit. */
   readonly retentionBytes: number
-  /** Whether the topic is compacted. Its log must then know its last visible batch from the moment it is opened. */
+  /** Whether the topic is compacted. If so, end offsets for clients omit broker-only batches even in an upgrade. */
   readonly isCompacted: boolean
 }
 

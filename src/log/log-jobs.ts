@@ -1,4 +1,4 @@
-/** Tracks a log's background jobs, at most one of each kind. A job starts as an effect and completes with a message. */
+/** Tracks a log's background jobs, at most one of each kind. Each posts a message to the log's actor when it ends. */
 import type { EffectSink, Post } from '../base/effect.ts'
 import { exclusiveJobs, type JobName, type LogJobDone, longJobs } from './log-message.ts'
 

@@ -41,7 +41,7 @@ export interface LogWritten extends LogMessage {
   error: unknown
 }
 
-/** Wakes a log whose journal has ended, so that it returns its ticket. */
+/** Tells a log that the shared journal accepts no more writes, so that the log syncs itself and stops using it. */
 export const journalEnded: LogMessage = { kind: 'log-journal-ended' }
 
 export interface LogJobDone extends LogMessage {
@@ -52,7 +52,7 @@ export interface LogJobDone extends LogMessage {
   readonly value: unknown
 }
 
-/** The jobs of a log other than group writes. Some are {@link exclusiveJobs}. */
+/** A log's background jobs: all its file work except writing batches. Some are {@link exclusiveJobs}. */
 export type JobName =
   'roll' |
   'sync-first' |
@@ -77,10 +77,10 @@ export type JobName =
 
 export type CompactionJob = 'clean-start' | 'clean-map' | 'clean-copy' | 'swap' | 'clean-end' | 'cleaned' | 'times'
 
-/** The jobs that may take minutes, and change no file of the log. An exclusive job does not wait for them. */
+/** The jobs that may take minutes but change no file of the log, so that a truncation or repair need not wait. */
 export const longJobs: ReadonlySet<JobName> = new Set<JobName>(['clean-map', 'clean-copy'])
 
-/** The jobs that need exclusive access to the files. No group is written while one runs. */
+/** The jobs that need exclusive access to the log's files. No batches are written while one of them runs. */
 export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([
   'roll',
   'sync-first',

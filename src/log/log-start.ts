@@ -20,7 +20,7 @@ export class LogStart {
     this.#files = files
     this.#jobs = jobs
     this.offset = offset
-    // An earlier run may have stopped before it deleted these segments.
+    // The previous process may have stopped before it deleted the segments below the log start.
     this.#obsolete.push(...files.takeBelow(offset))
   }
 
@@ -29,7 +29,7 @@ export class LogStart {
     return this.#files.startOffset > this.offset || this.#obsolete.length > 0
   }
 
-  /** Requests a new start. `canSave` says whether a checkpoint may be written now. */
+  /** Requests a new log start offset, and saves it if `canSave` says that a checkpoint may be written now. */
   move (offset: Offset, canSave: boolean, out: EffectSink): void {
     if (offset > this.#files.startOffset) this.#files.startOffset = offset
     if (canSave && !this.#jobs.has('move-start')) this.#jobs.start('move-start', out, () => this.#files.saveStart())

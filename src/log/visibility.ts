@@ -1,6 +1,6 @@
 /**
- * Knows where a log's visible batches end, which are those with messages or a transaction marker. It responds from the
- * {@link HiddenRuns} where it can, and otherwise reads the segments backwards. See docs/internals/offsets.md.
+ * Finds where a log's client-visible batches (messages and transaction markers) end. It uses {@link HiddenRuns}, the
+ * index of broker-only batches, or else reads the segments backwards. See docs/internals/offsets.md.
  */
 import type { Offset } from '../base/ids.ts'
 import type { Disk } from '../disk/disk.ts'
@@ -10,7 +10,10 @@ import type { RecoveredLog } from './recovery/recovery.ts'
 import { type LogReplay, walkLog } from './recovery/replay.ts'
 import type { Segment } from './segments/segment.ts'
 
-/** Retention tries about once a second. After this many failures it deletes a segment that it cannot read. */
+/**
+ * Retention reads a segment to find its last client-visible batch before deleting it, and retries about once a second.
+ * After this many failed reads, it deletes the segment anyway.
+ */
 const failedSearchesMax = 60
 
 type OpenTransactions = NonNullable<LogReplay['openTransactions']>
@@ -19,7 +22,7 @@ export class Visibility {
   readonly runs = new HiddenRuns()
   readonly #disk: Disk
   readonly #directory: string
-  /** The log's own list, which changes with the log. */
+  /** The log's own array of segments, not a copy, so it is always current. */
   readonly #segments: readonly Segment[]
   readonly #openTransactions: OpenTransactions
   #logStart = 0 as Offset
@@ -33,13 +36,13 @@ export class Visibility {
     this.#openTransactions = open
   }
 
-  /** The visible end of the durable log start. A consumer that stands here has missed no message. */
+  /** The end of the last client-visible batch below the log start. A consumer at this offset has missed nothing. */
   get start (): Offset {
     return this.#start
   }
 
   /**
-   * Finds the runs that the high watermark or the last stable offset can reach. Call it after the log's replay.
+   * Indexes the broker-only batches that the high watermark or last stable offset can reach. Call it after replay.
    * @throws if a read fails
    */
   async load ({ checkpoint, logStartOffset, logEndOffset }: RecoveredLog): Promise<void> {
@@ -47,7 +50,7 @@ export class Visibility {
     const saved = checkpoint?.state
     const savedStart = saved?.logStartOffset === logStartOffset ? saved.visible?.start : undefined
     this.reset(logStartOffset, savedStart ?? logStartOffset)
-    // Batches above the trusted offset may have been lost and replaced since the checkpoint was written.
+    // Use the checkpoint's ranges only up to this offset. Later batches may have been lost and replaced since.
     const trusted = Math.min(saved?.highWatermark ?? 0, checkpoint?.trusted.offset ?? 0, logEndOffset)
     const from = runs.completeFrom = Math.max(logStartOffset, trusted) as Offset
     if (saved?.longestRun !== undefined) runs.add(saved.longestRun.start, Math.min(saved.longestRun.end, trusted))
@@ -66,13 +69,13 @@ export class Visibility {
     })
   }
 
-  /** Forgets all runs, for a log that begins anew. */
+  /** Forgets all known ranges of broker-only batches, for a log that is opened or reset. */
   reset (logStart: Offset, start: Offset): void {
     this.runs.truncate(0)
     this.startMoved(logStart, start)
   }
 
-  /** Records a log start and the result of {@link findStart}, once both are durable. */
+  /** Records a new log start and the end of the last client-visible batch below it, once both are durable. */
   startMoved (logStart: Offset, start: Offset): void {
     this.#logStart = logStart
     this.#start = start
@@ -80,20 +83,21 @@ export class Visibility {
   }
 
   /**
-   * Records that the offsets in `[start, end)` are hidden.
+   * Records that `[start, end)` holds only batches that are hidden from clients.
    *
    * @param settledEnd  the end of the batches that are committed and written
    */
   hide (start: number, end: number, settledEnd: number): void {
     const { runs } = this
     if (runs.needsPruning) {
-      // The last stable offset stops at the log start if retention has removed the beginning of an open transaction.
+      // Keep the ranges at which the last stable offset can stop: at each open transaction, and at the log start if
+      // retention has removed a transaction's beginning.
       runs.prune(this.#logStart, settledEnd, [this.#logStart, ...this.#openTransactions(settledEnd)])
     }
     runs.add(start, end)
   }
 
-  /** Returns the result of {@link findEnd} if that needs no read. */
+  /** Returns the end of the last client-visible batch below `end`; undefined if finding it needs a file read. */
   knownEnd (end: number): Offset | undefined {
     const known = this.runs.visibleEnd(end)
     if (known <= this.#logStart) return this.#start
@@ -101,19 +105,20 @@ export class Visibility {
   }
 
   /**
-   * Returns the offset after the last visible one below `end`, and at least {@link start}. No segment may be replaced
-   * meanwhile.
+   * Returns the end of the last client-visible batch below `end`, and at least {@link start}. This may read the files,
+   * so no segment may be replaced while it runs.
    * @throws if a read fails
    */
   async findEnd (end: number): Promise<Offset> {
-    // Batches can only be read forwards, so each attempt reads a longer part before the previous one.
+    // Search backwards in windows of growing size. Each window is read forwards, the only way to parse batches.
     for (let back = 1; this.knownEnd(end) === undefined; back *= 4) {
       const to = this.runs.visibleEnd(end)
       const from = Math.max(this.#logStart, to - back) as Offset
       let hiddenFrom: number = from
       let readTo: number = from
       await walkLog(this.#disk, this.#directory, [...this.#segments], from, batch => {
-        // Offsets in a damaged part of a file count as visible.
+        // A jump in the offsets means that part of the file is damaged. Treat the missing offsets as visible to
+        // clients.
         if (baseOffsetOf(batch, 0) > readTo) hiddenFrom = baseOffsetOf(batch, 0)
         readTo = nextOffsetOf(batch, 0)
         if (!isHidden(batch, 0)) hiddenFrom = readTo
@@ -125,7 +130,7 @@ export class Visibility {
     return this.knownEnd(end)!
   }
 
-  /** Like {@link findEnd}, for a new log start. An unreadable segment must not keep retention from deleting it. */
+  /** Calls {@link findEnd} for a new log start. If reads keep failing it estimates, so that retention can proceed. */
   async findStart (logStart: Offset): Promise<Offset> {
     const start = await this.findEnd(logStart).catch((error: unknown) => {
       if (++this.#failedSearches < failedSearchesMax) throw error

@@ -6,7 +6,7 @@ import type { Sample } from './sample.ts'
 
 export interface Counters {
   readonly monotonicMs: number
-  /** The words of all metrics, combined over the threads. */
+  /** The values of all metrics, combined over the threads. Each metric's values begin at its `slot`. */
   readonly totals: Float64Array
   /** The values of each topic, in the order of {@link topicMetricList}. */
   readonly topics: ReadonlyMap<TopicId, readonly number[]>
@@ -53,7 +53,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('broker.delivered', rate(metrics.pendingDelivered))
   sample.set('broker.overdue', gauge(metrics.pendingOverdueSeconds))
   sample.set('broker.transactions', gauge(metrics.transactionsOpen))
-  // Without deliveries none is late, whereas NaN would keep an alert firing.
+  // Mark these as measured even if they get no value, as without deliveries. An unknown value keeps an alert firing.
   sample.measured('broker.lateP99', 'certificateLeft')
   const late = percentile(metrics.pendingLateSeconds, 0.99)
   if (!Number.isNaN(late)) sample.set('broker.lateP99', late)
@@ -94,7 +94,7 @@ export function sampleTopics (sample: Sample, before: Counters, after: Counters,
   }
 }
 
-/** Interpolates within a bucket, as `histogram_quantile` of Prometheus does. Returns NaN without observations. */
+/** Estimates a histogram's quantile as Prometheus's `histogram_quantile` does. Returns NaN without observations. */
 export function quantile (bounds: readonly number[], counts: Float64Array, share: number): number {
   let rank = share * counts.subarray(0, bounds.length + 1).reduce((sum, count) => sum + count)
   if (rank === 0) return NaN

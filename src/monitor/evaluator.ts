@@ -5,8 +5,8 @@
  *  condition holds -> pending -- for the rule's time --> firing -- condition ends --> past
  * ```
  * Every broker tracks the cluster-wide rules, but only the active controller reports them. A new controller therefore
- * knows the firing alerts at once: it sends each one more time, and later its resolution. A value that a sample lacks
- * changes nothing, so an election neither resolves an alert nor starts its time again.
+ * knows the firing alerts at once: it sends each one more time, and later its resolution. If a sample lacks a value,
+ * the alert keeps its state, so an election neither resolves an alert nor restarts its timer.
  */
 import type { MonitorConfig } from '../config/monitor-settings.ts'
 import { type Alert, type Silence, silenceOf } from '../domain/alert.ts'
@@ -16,13 +16,13 @@ import type { Sample } from './sample.ts'
 
 const alertsPerRuleMax = 100
 const pastMax = 200
-/** The name of a group may be 32 KB long. */
+/** Names are cut to this length in an alert's summary, because a consumer group's name may be 32 KB long. */
 const shownCharsMax = 500
 
 export interface SavedAlerts {
   readonly firing: ReadonlyArray<{ readonly alert: Alert, readonly wasSent: boolean }>
   readonly past: readonly Alert[]
-  /** The resolutions that wait for a webhook. Without them, its receiver would keep an incident open. */
+  /** Resolved alerts not yet sent to a webhook. If a restart lost them, the receiver would keep the incident open. */
   readonly unsent?: ReadonlyArray<{ readonly webhook: string, readonly alert: Alert }> | undefined
 }
 
@@ -37,17 +37,17 @@ export interface Moment {
 export interface Outcome {
   /** The alerts that this broker has begun to report, or has resolved. */
   readonly changed: Alert[]
-  /** The alerts for the webhooks. */
+  /** The firing and resolved alerts that must be sent to the webhooks now. */
   readonly toSend: Alert[]
 }
 
 interface Tracked {
-  /** Undefined while the alert is pending. */
+  /** The firing alert; undefined while the rule's condition has not held for long enough. */
   alert: Alert | undefined
   readonly sinceMs: number
   seenMs: number
   isReported: boolean
-  /** Whether webhooks expect a resolution. */
+  /** Whether the alert was sent to the webhooks, which must then also be told when it is resolved. */
   wasSent: boolean
   sentMs: number
 }
@@ -62,7 +62,7 @@ export class Evaluator {
   readonly rules: Readonly<Record<string, Rule>>
   readonly #config: MonitorConfig
   readonly #identity: Identity
-  /** By rule, then by the key in the sample. */
+  /** The pending and firing alerts, by rule name and then by subject, such as a topic's name. */
   readonly #tracked = new Map<string, Map<string, Tracked>>()
   #past: readonly Alert[] = []
 
@@ -73,14 +73,14 @@ export class Evaluator {
     for (const name of Object.keys(this.rules)) this.#tracked.set(name, new Map())
   }
 
-  /** The firing alerts that this broker reports, and its past ones. */
+  /** The state to keep across restarts: the firing alerts that this broker reports, and its resolved ones. */
   get saved (): SavedAlerts {
     const firing = [...this.#tracked.values()].flatMap(byKey => [...byKey.values()])
       .flatMap(({ alert, isReported, wasSent }) => isReported ? { alert: alert!, wasSent } : [])
     return { firing, past: this.#past }
   }
 
-  /** An alert that still fires is sent once more, because its last request may have been lost in the restart. */
+  /** Restores the alerts after a restart. Firing ones are sent again, as the last webhook call may have been lost. */
   restore ({ firing, past }: SavedAlerts, nowMs: number): void {
     this.#past = past
     for (const { alert, wasSent } of firing) {
@@ -140,7 +140,7 @@ export class Evaluator {
     const resolved = { ...alert, endsAtMs: Math.max(alert.startsAtMs, moment.wallMs) }
     this.#past = [resolved, ...this.#past.slice(0, pastMax - 1)]
     outcome.changed.push(resolved)
-    // An alert that this broker has not reported yet was sent by the previous controller.
+    // If this broker never reported the alert, assume that the previous controller sent it, unless it is silenced.
     const isInherited = !isReported && silenceOf(alert, moment.silences, moment.wallMs) === undefined
     if (wasSent || isInherited) outcome.toSend.push(resolved)
   }
@@ -164,7 +164,7 @@ export class Evaluator {
   }
 }
 
-/** Returns 16 hex digits, like the fingerprints of Alertmanager. */
+/** Hashes the parts into an alert's id of 16 hex digits, like the fingerprints of Alertmanager. */
 export function fingerprintOf (...parts: readonly string[]): string {
   const bytes = new TextEncoder().encode(JSON.stringify(parts))
   const hash = new Uint32Array(4)

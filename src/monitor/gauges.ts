@@ -18,7 +18,7 @@ const own: readonly Exported[] = [
   ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Messages per second that a group commits']
 ]
 
-/** All brokers have nearly the same values, but only those of the active controller are certain to be current. */
+/** Cluster-wide gauges. Only the active controller exports them, because other brokers' values may be out of date. */
 const ofCluster: readonly Exported[] = [
   ['isDown.broker', 'broker_down', 'broker', 'Whether a broker is fenced'],
   ['behind.broker', 'broker_replicas_behind', 'broker', 'Replicas of a broker that are out of sync'],

@@ -17,7 +17,7 @@ const tiers = {
 type Tier = (typeof tiers)[keyof typeof tiers]
 export const valuesPerSeries = tiers.hour.length + tiers.day.length
 
-/** Each scope has its own share of the limit, so that many topics leave room for groups and tubes. */
+/** The share of the limit on time series that each kind gets, so that topics cannot crowd out groups and tubes. */
 const shares: Readonly<Record<SeriesScope, number>> = {
   broker: Infinity,
   thread: Infinity,
@@ -30,14 +30,14 @@ export interface StoredSeries {
   readonly name: SeriesName
   readonly key: string
   readonly values: Float32Array
-  /** The last slot with a value above 0. */
+  /** The last time slot (wall-clock time / sampling interval) in which the series had a value above 0. */
   activeSlot: number
 }
 
 interface Series extends StoredSeries {
-  /** The last slot with any value. */
+  /** The last time slot (wall-clock time / sampling interval) in which the series had any value. */
   seenSlot: number
-  /** The number of samples in the newest coarse value. */
+  /** The number of samples merged so far into the newest value of the day's history, for its running average. */
   count: number
 }
 
@@ -49,20 +49,20 @@ export interface SeriesValues {
 
 export class History {
   readonly intervalMs: number
-  /** The number of series of the last sample for which there was no room. */
+  /** The number of time series in the last sample that were not stored, because the limit on series was reached. */
   omitted = 0
   readonly #seriesMax: number
   readonly #byName = new Map(seriesNames.map(name => [name, new Map<string, Series>()]))
   readonly #counts = new Map<SeriesScope, number>()
   #slot = 0
 
-  /** @param seriesMax  the limit for the series of topics, groups and tubes */
+  /** @param seriesMax the maximum number of time series for topics, consumer groups and tubes together */
   constructor (intervalMs: number, seriesMax: number) {
     this.intervalMs = intervalMs
     this.#seriesMax = seriesMax
   }
 
-  /** The slot of the newest sample. */
+  /** The time slot (wall-clock time / sampling interval) of the newest sample. */
   get slot (): number {
     return this.#slot
   }
@@ -97,7 +97,7 @@ export class History {
     this.#admit(fresh)
   }
 
-  /** @param key  null for all keys */
+  /** Returns the named series, oldest value first. `key` selects one topic, group or tube, and null selects all. */
   read (range: keyof typeof tiers, names: readonly SeriesName[], key: string | null) {
     const tier = tiers[range]
     const oldest = placeOf(tier, this.#slot) + 1
@@ -115,7 +115,7 @@ export class History {
     return { lastMs: Math.floor(this.#slot / tier.intervals) * stepMs, stepMs, series }
   }
 
-  /** Clears the slots that the clock has passed. If it was set back, these hold samples that now lie in the future. */
+  /** Moves to a new time slot and clears the outdated slots in between, also if the clock was set back. */
   #moveTo (slot: number): void {
     const [low, high] = [Math.min(slot, this.#slot), Math.max(slot, this.#slot)]
     for (const tier of Object.values(tiers)) {
@@ -150,7 +150,7 @@ export class History {
     if (value > 0) series.activeSlot = this.#slot
   }
 
-  /** Adds series. Without room, each replaces one whose topic, group or tube is gone, or has been idle for an hour. */
+  /** Adds new series. At the limit, each replaces one whose topic, group or tube is gone or was idle for an hour. */
   #admit (fresh: ReadonlyArray<readonly [SeriesName, string, number]>): void {
     this.omitted = 0
     const slot = this.#slot
@@ -200,7 +200,7 @@ export class History {
 const placeOf = ({ start, length, intervals }: Tier, slot: number): number =>
   start + Math.floor(slot / intervals) % length
 
-/** Returns the entries that a request for `key` means. The key does not apply to the series of brokers and threads. */
+/** Returns the entry of the topic, group or tube `key`; all entries for null, and for broker and thread series. */
 export function selectKey<T> (
   byKey: ReadonlyMap<string, T>,
   name: SeriesName,

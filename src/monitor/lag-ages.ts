@@ -1,10 +1,10 @@
 /**
- * Estimates how old a group's first unread message is, without reading it: from the times at which the partition's end
- * was seen to pass that offset. The timestamps of records, which producers choose, play no part. After a restart or a
- * change of the coordinator, an older backlog counts from the first reading.
+ * Estimates the age of a consumer group's first unread message from the time at which the partition's end offset was
+ * seen to pass it. It reads no records and ignores their timestamps, which producers choose. After a restart or a
+ * change of coordinator, the age of an existing backlog counts from the first observation.
  */
 
-/** The partition ended at `end` in all readings from `firstMs` to `lastMs`. */
+/** Records that the partition's end offset was `end` whenever it was sampled from `firstMs` to `lastMs`. */
 interface Mark {
   readonly end: number
   readonly firstMs: number
@@ -14,12 +14,12 @@ interface Mark {
 const marksMax = 12
 
 export class PartitionEnds {
-  /** By ascending end and time. */
+  /** The end offsets that the partition was seen to have, oldest and lowest first. */
   #marks: Mark[] = []
 
-  /** @param unread  the lowest offset that any group has yet to read; earlier marks are dropped */
+  /** Records the partition's end offset, and forgets those below `unread`, the lowest offset a group has to read. */
   observe (end: number, unread: number, nowMs: number): void {
-    // A lower end belongs to a topic that was created again.
+    // If the end offset has decreased, the topic was deleted and created again, so forget its history.
     if (end < (this.#marks.at(-1)?.end ?? 0)) this.#marks = []
     const marks = this.#marks
     if (marks.at(-1)?.end === end) marks.at(-1)!.lastMs = nowMs
@@ -37,7 +37,7 @@ export class PartitionEnds {
     return nowMs - (before.lastMs + share * (after.firstMs - before.lastMs))
   }
 
-  /** Removes the mark whose neighbours are closest for their age, which keeps the relative error small. */
+  /** Drops the observation whose neighbours are closest in time for their age, to keep the relative error small. */
   #thin (nowMs: number): void {
     const marks = this.#marks
     const costs = marks.slice(1, -1).map((_, index) =>

@@ -1,6 +1,6 @@
 /**
- * The two files that keep history and alerts across restarts. Both are checked files, so a crash leaves the old or the
- * new content. Nothing depends on them: a file that is missing, damaged or of a newer format counts as empty.
+ * The two files that keep history and alerts across restarts. Both have checksums and are replaced atomically. Nothing
+ * depends on them: a file that is missing, damaged or of a newer format counts as empty.
  *
  * ```
  *  meta/history   0 length of the index u32 LE | 4 index as JSON | 648 float32 LE for each series of the index
@@ -72,9 +72,9 @@ export class MonitorFiles {
       const start = 4 + content.readUInt32LE()
       const index: unknown = JSON.parse(content.toString('utf8', 4, start))
       if (!isIndex(index) || content.length !== start + index.series.length * seriesBytes) throw new Error('malformed')
-      // The slots of another interval mean other times.
+      // Discard a history that was saved with another sampling interval, as its values would map to the wrong times.
       if (index.intervalMs !== history.intervalMs) return
-      // The floats are copied to a multiple of four bytes, which their view needs.
+      // Copy the bytes to a new buffer, because a Float32Array must start at a multiple of four bytes.
       const values = new Float32Array(new Uint8Array(content.subarray(start)).buffer)
       history.restore(
         index.slot,

@@ -19,7 +19,7 @@ import type { Sample } from './sample.ts'
 import type { Webhook, WebhookStatus } from './webhook.ts'
 import type { Sender } from './webhook-formats.ts'
 
-/** A crash loses at most this many samples. */
+/** The history is saved after this many samples, so a crash loses no more than that. */
 const samplesPerSave = 30
 
 export interface MonitorOptions {
@@ -27,26 +27,26 @@ export interface MonitorOptions {
   readonly sender: Sender
   readonly clock: Clock
   readonly logger: Logger
-  /** Undefined for a broker in memory. */
+  /** The files that keep history and alerts across restarts. Undefined for a broker that runs only in memory. */
   readonly files: MonitorFiles | undefined
   readonly sampler: {
-    /** Returns the sample since the previous call. */
+    /** Returns a sample whose rates cover the time since the previous call. */
     next(): Promise<Sample>
-    /** Returns a sample of the last moments, without affecting `next`. */
+    /** Returns an extra, up-to-date sample on demand, without changing the period that `next` covers. */
     fresh(): Promise<Sample>
   }
   readonly cluster: () => Pick<Moment, 'isController' | 'silences'>
 }
 
 export class Monitor {
-  /** The newest regular sample. */
+  /** The newest of the periodic samples. */
   sample: Sample | undefined
   readonly #options: MonitorOptions
   readonly #history: History
   readonly #evaluator: Evaluator
   readonly #stop = new AbortController()
   #webhooks: readonly Webhook[] = []
-  /** The write in flight. Sampling does not wait for it, because alerts matter most when the disk hangs. */
+  /** The save to disk in progress. Sampling does not wait for it, because alerts matter most when the disk hangs. */
   #saving: Promise<void> | undefined
   #savedResolutions = 0
   readonly #unsaved = { samples: 0, alerts: false }
@@ -79,7 +79,7 @@ export class Monitor {
   async run (): Promise<void> {
     const { config: { monitorIntervalMs: intervalMs }, clock, logger, sampler } = this.#options
     const { signal } = this.#stop
-    // Rounding assigns a timer that fires a little early or late to the slot for which it was set.
+    // Round to the nearest interval, so that a timer that fires a little early or late still gets its intended slot.
     const slotNow = (): number => Math.round(clock.wallMs() / intervalMs)
     while (!signal.aborted) {
       try {
@@ -136,7 +136,7 @@ export class Monitor {
     return { broker, alerts, silences, rules, webhooks: this.webhooks }
   }
 
-  /** @param name  null for all webhooks */
+  /** Sends a test request to the webhook called `name`, or to all webhooks if it is null. */
   async testWebhooks (name: string | null) {
     const chosen = this.#webhooks.filter(({ status }) => name === null || status.name === name)
     const webhooks = await Promise.all(chosen.map(async webhook => await webhook.test()))

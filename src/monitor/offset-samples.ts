@@ -25,28 +25,28 @@ interface GroupReading {
   readonly idleMs: number
   readonly lag: number
   readonly lagSeconds: number
-  /** The change of the lag within the step of {@link GroupWatch}. */
+  /** How much the lag has grown over about the last `stepMs` of {@link GroupWatch}; NaN if that is unknown. */
   readonly growth: number
-  /** The sum of the committed offsets of each topic, and the number of its terms. */
+  /** For each topic, the sum of the group's committed offsets, and the number of partitions in that sum. */
   readonly committed: ReadonlyMap<string, readonly [sum: number, partitions: number]>
 }
 
 export interface Offsets {
   readonly monotonicMs: number
-  /** Undefined if the coordinators or leaders took too long. */
+  /** The lag and offsets of each consumer group; undefined if the coordinators or leaders responded too slowly. */
   readonly groups: ReadonlyMap<string, GroupReading> | undefined
   /** The end offsets of the partitions of ordered topics; NaN where the leader did not respond. */
   readonly orderedEnds: ReadonlyMap<string, readonly number[]>
 }
 
-/** The number of earlier lags that are kept within one step. */
+/** How many past lag values are kept within `stepMs`, the period over which the growth of a lag is measured. */
 const lagsPerStep = 10
 
-/** Remembers what the lag in seconds and the trend of the lag need from earlier readings. */
+/** Computes each consumer group's lag, its age and its growth, and keeps the past readings needed for that. */
 export class GroupWatch {
   readonly #stepMs: number
   #ends = new Map<string, PartitionEnds[]>()
-  /** Oldest first. */
+  /** The lag of each consumer group at earlier times, oldest first. */
   readonly #lags: Array<{ readonly atMs: number, readonly byGroup: ReadonlyMap<string, number> }> = []
 
   constructor (stepMs: number) {
@@ -85,7 +85,7 @@ export class GroupWatch {
     return readings
   }
 
-  /** Records the ends of the partitions that groups read, and forgets all others. */
+  /** Records the end offsets of the partitions that consumer groups read, and forgets the topics that none reads. */
   async #observe (
     groups: readonly GroupOffsets[],
     nowMs: number,
@@ -108,7 +108,7 @@ export class GroupWatch {
   }
 }
 
-/** @param before  undefined at the first reading, which gives no rates */
+/** Adds the groups' lags and rates and the topics' skew to the sample. Without `before`, rates are unknown. */
 export function sampleOffsets (sample: Sample, before: Offsets | undefined, after: Offsets): void {
   const seconds = (after.monotonicMs - (before?.monotonicMs ?? NaN)) / 1000
   if (after.groups !== undefined) sampleGroups(sample, before?.groups, after.groups, seconds)
@@ -119,7 +119,7 @@ export function sampleOffsets (sample: Sample, before: Offsets | undefined, afte
     const busiest = rates.reduce((most, rate) => Math.max(most, rate))
     const others = (rates.reduce((sum, rate) => sum + rate) - busiest) / (rates.length - 1)
     sample.set('busiestRate.topic', busiest, topic)
-    // Idle partitions count as one message a second, which keeps the ratio finite.
+    // Count the other partitions' mean as at least one message a second, so that the ratio is finite when they idle.
     sample.set('topic.skew', busiest / Math.max(others, 1), topic)
   }
 }
@@ -144,7 +144,7 @@ function sampleGroups (
     let own = 0
     for (const [topic, [sum, partitions]] of committed) {
       const [earlierSum, earlierPartitions] = earlier.get(topic) ?? [0, 0]
-      // The first commit in a partition adds its whole offset to the sum, not only what was just read.
+      // Report 0 if the partition count changed: a partition's first commit adds its whole offset to the sum.
       const rate = partitions === earlierPartitions ? Math.max(0, sum - earlierSum) / seconds : 0
       sample.set('topic.messagesOut', (sample.get('topic.messagesOut', topic) || 0) + rate, topic)
       own += rate

@@ -1,4 +1,4 @@
-/** Sends one signed request to a webhook. No error quotes the address, because that of Slack, for one, is a secret. */
+/** Sends one signed request to a webhook. Errors never quote the URL, because it can be a secret, as with Slack. */
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
@@ -30,7 +30,7 @@ export async function post (
       : { ca: await readSecret(entry.ca_file), allowPartialTrustChain: true }
     const signal = AbortSignal.any([stop, timeout])
     const sent = request(url, { method: 'POST', headers, agent: false, signal, ...trust })
-    // The connection may still fail after the response has begun.
+    // Ignore connection errors after the response has begun, which would otherwise be thrown as unhandled.
     sent.on('error', () => {}).end(body)
     const [{ statusCode = 0 }] = await once(sent, 'response').finally(() => sent.destroy()) as [IncomingMessage]
     if (statusCode >= 200 && statusCode < 300) return undefined
@@ -42,7 +42,7 @@ export async function post (
   }
 }
 
-/** The signature covers the time, so that a receiver can reject a replayed request. */
+/** Returns the signature headers. The HMAC covers the time, so that a receiver can reject a replayed request. */
 function signed (body: string, secret: string | undefined, wallMs: number): Record<string, string> {
   if (secret === undefined) return {}
   const timestamp = String(Math.floor(wallMs / 1000))

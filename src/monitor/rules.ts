@@ -21,7 +21,7 @@ export interface Rule {
   readonly remedy: string
   /** How long the condition must hold before the alert fires. */
   readonly forMs: number
-  /** How long an event counts after it was seen. In PromQL this is the range of `increase`. */
+  /** For rules on events: how long the condition holds after the last one. In PromQL, the range of `increase`. */
   readonly windowMs?: number
   readonly promql: string
   /** Returns the value of each subject that meets the condition, or undefined if the sample cannot tell. */
@@ -155,7 +155,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('broker.overdue', overdue),
       summary: (broker, seconds) => `A delayed message on broker ${broker} is ${span(seconds)} overdue`
     },
-    // Unlike a message, a tick is overdue from its due time on, so a new leader needs `forMs` to catch up.
+    // Unlike a delayed message, a schedule's run is overdue from its due time even if the leader has just changed. The
+    // rule therefore keeps the default `forMs`, which gives a new leader time to catch up.
     SchedulesOverdue: {
       ...own,
       severity: 'critical',
@@ -307,12 +308,12 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
   }
 }
 
-/** Returns a check for the keys whose value exceeds `limit`, and which meet the further condition. */
+/** Returns a rule check that selects the subjects whose value exceeds `limit` and for which `also` holds. */
 function above (signal: Signal, limit: number, also?: (sample: Sample, key: string) => boolean): Rule['check'] {
   return sample => select(sample, signal, key => sample.get(signal, key) - limit, key => also?.(sample, key) ?? true)
 }
 
-/** Returns the values of the keys whose excess is positive. A key whose excess is unknown gets NaN. */
+/** Returns the values of the subjects over their threshold (`excessOf` > 0), and NaN where that is unknown. */
 function select (
   sample: Sample,
   signal: Signal,

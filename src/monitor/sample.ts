@@ -1,7 +1,7 @@
 /** One sample of a broker: the values that its history stores and its alert rules check. */
 import type { SeriesName } from '../base/metrics/series.ts'
 
-/** The values that only rules use. The word after the dot names the key, if there is one. */
+/** Values that alert rules use but the history does not store. A suffix such as `.topic` means one per topic. */
 type RuleInput =
   'isDown.broker' |
   'behind.broker' |
@@ -27,14 +27,14 @@ type RuleInput =
 
 export type Signal = SeriesName | RuleInput
 
-/** Values by key; the key is empty for the broker or cluster as a whole. NaN means that a value is unknown. */
+/** Values by subject, such as a topic's name, or '' for the whole broker or cluster. NaN means unknown. */
 export type Values = ReadonlyMap<string, number>
 
-/** A signal is missing if it could not be measured, which is different from having no keys. */
+/** A broker's metrics at one moment. One that could not be measured is absent; one without values is an empty map. */
 export class Sample {
   readonly signals = new Map<Signal, Map<string, number>>()
 
-  /** Marks signals as measured, even if they get no value. */
+  /** Marks metrics as measured even if they get no value, so that their alerts can resolve. */
   measured (...signals: readonly Signal[]): void {
     for (const signal of signals) this.signals.set(signal, new Map())
   }

@@ -36,7 +36,7 @@ export interface WebhookStatus {
 export class Webhook {
   readonly #entry: WebhookEntry
   readonly #options: WebhookOptions
-  /** By fingerprint, in the order in which they are sent. */
+  /** The alerts that are not delivered yet, keyed by fingerprint, in the order in which they will be sent. */
   readonly #waiting = new Map<string, { readonly alert: Alert, readonly sinceMs: number }>()
   #isSending = false
   #testing: Promise<void> | undefined
@@ -45,7 +45,7 @@ export class Webhook {
   #lastSuccessMs = -1
   #error: string | undefined
 
-  /** @param unsent  the {@link resolutions} from before a restart */
+  /** @param unsent the resolved alerts that were still undelivered at the last restart; see {@link resolutions} */
   constructor (entry: WebhookEntry, options: WebhookOptions, unsent: readonly Alert[] = []) {
     this.#entry = entry
     this.#options = options
@@ -71,7 +71,7 @@ export class Webhook {
     if (this.#isSending || now < this.#nextMs) return
     this.#isSending = true
     const { monitorIntervalMs: firstMs, alertsHeartbeatMs } = config
-    // Samples are not exactly an interval apart, and a call that comes slightly early must not be skipped.
+    // The monitor calls this only roughly once per interval, so allow a call to come up to half an interval early.
     const soonestMs = now - firstMs / 2
     try {
       if (isHeartbeat) {
@@ -107,7 +107,7 @@ export class Webhook {
       startsAtMs: clock.wallMs(),
       endsAtMs: -1
     }
-    // A receiver that tracks incidents would otherwise keep the test open.
+    // Resolve the test alert right away, or a receiver that tracks incidents would keep one open for it.
     if (await this.#post([alert]) && this.status.format === 'alertmanager') {
       this.#queue([{ ...alert, endsAtMs: clock.wallMs() }])
     }
@@ -139,7 +139,7 @@ export class Webhook {
         // A newer state may have been queued meanwhile.
         if (this.#waiting.get(fingerprint) !== sent) continue
         this.#waiting.delete(fingerprint)
-        // A request that the receiver always rejects must not hold back the others.
+        // Move a failed alert to the back of the queue, so that it cannot block others if it is always rejected.
         if (!isSent) this.#waiting.set(fingerprint, sent)
       }
       if (!isSent) return false

@@ -1,7 +1,7 @@
 /** Groups waiting items by their client's address, so that a flood from one address does not crowd out the others. */
 
 export class ByAddress<Item> {
-  /** No set is empty. The addresses are in the order of their turns, and the items in the order of their arrival. */
+  /** The items of each address, oldest first. The map's order is the round-robin order, and no set is empty. */
   readonly #groups = new Map<string, Set<Item>>()
   #count = 0
 
@@ -24,7 +24,7 @@ export class ByAddress<Item> {
     return true
   }
 
-  /** Removes and returns the oldest item of the address whose turn it is. */
+  /** Removes and returns the oldest item of the next address in round-robin order. */
   takeNext (): Item | undefined {
     const [first] = this.#groups
     if (first === undefined) return undefined

@@ -25,7 +25,7 @@ export function rejectionOf (
   return fd === undefined ? undefined : descriptorShortage?.(fd)
 }
 
-/** Logs why the broker closed a connection. Reasons that differ only in their numbers count as one kind. */
+/** Logs why the broker closed a connection. Reasons that differ only in their numbers share one log rate limit. */
 export function logClosed (
   warnings: RateLimitedLogger,
   { closeReason, remote, id }: Connection,

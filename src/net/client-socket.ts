@@ -7,7 +7,7 @@ import type { WriteBatch } from './write-batch.ts'
 export interface ClientSocket {
   readonly writableLength: number
   readonly destroyed: boolean
-  /** Absent if the socket itself drops what is written after its end. */
+  /** Whether `end` has been called. A socket that silently drops writes after `end` need not provide this. */
   readonly writableEnded?: boolean
   /** `written` is called when the kernel has accepted these bytes and all earlier ones, or with an error if not. */
   write(bytes: Uint8Array, written?: (error?: Error | null) => void): boolean
@@ -30,7 +30,7 @@ export interface NodeSocket extends ClientSocket {
 
 export const innerOf = (socket: NodeSocket): net.Socket => socket.inner ?? socket as net.Socket
 
-/** Whether the socket is Node's own TCP socket, whose descriptor carries the bytes as they are written. */
+/** Whether this is Node's own TCP socket without TLS, so that bytes can be written directly to its descriptor. */
 export const isTcpSocket = (socket: ClientSocket): socket is net.Socket =>
   socket instanceof net.Socket && !('encrypted' in socket)
 
@@ -47,19 +47,19 @@ export interface PeerCertificate {
   readonly subject: string
   /** The subject as Kafka spells it, if that differs. */
   readonly kafkaSubject?: string
-  /** Undefined unless the subject has exactly one common name. */
+  /** The subject's common name (CN); undefined if the subject has none or several. */
   readonly commonName: string | undefined
 }
 
-/** The security properties of a connection, which are known before a protocol gets it. */
+/** The security properties of a connection, which are established before its first request is read. */
 export interface Channel {
   readonly isTls: boolean
   readonly peerCertificate?: PeerCertificate | undefined
-  /** The caller for which a broker's console has opened the connection. */
+  /** Set if a broker's web console opened the connection: the user on whose behalf the console acts. */
   readonly delegated?: Caller | undefined
 }
 
-/** Takes the place of a raw handle once a listener has read the first bytes, and any TLS handshake has ended. */
+/** An accepted socket whose first bytes were inspected and any TLS handshake done. It replaces the raw handle. */
 export class PreparedHandle {
   readonly fd: number | undefined
   readonly channel: Channel
@@ -74,10 +74,10 @@ export class PreparedHandle {
 
 const plaintext: Channel = { isTls: false }
 
-/** Returns the channel of a handle that a listener accepted. */
+/** Returns the security properties, such as TLS and the client certificate, of a socket that a listener accepted. */
 export const channelOf = (handle: unknown): Channel => handle instanceof PreparedHandle ? handle.channel : plaintext
 
-/** The port to the options of sockets that send ranges of files; see `linux/bulk-sockets.ts`. */
+/** Tunes the pacing and send buffers of sockets that send data straight from files; see `linux/bulk-sockets.ts`. */
 export interface BulkOptions {
   unpace(socket: { readonly descriptor: number }): void
   widen(socket: { readonly descriptor: number }, bytes: number): void
@@ -91,9 +91,9 @@ export interface ClientSockets {
    *   keep-alive detects a dead client. Without `ended`, the socket closes by itself.
    */
   open(handle: unknown, read: ReadInto, ended?: () => void): ClientSocket
-  /** Absent if each write is a system call of its own. */
+  /** Combines the writes to several sockets into one system call. If absent, each write makes its own call. */
   readonly batch?: WriteBatch | undefined
-  /** Absent if fetches are always copied. */
+  /** Tunes sockets that send fetched records straight from files. Absent if records are always copied via memory. */
   readonly bulk?: BulkOptions | undefined
   /** Calls back after the event loop has served the sockets that are ready now. */
   afterTurn(callback: () => void): void
@@ -115,8 +115,8 @@ export function openSocket (handle: unknown, read: ReadInto, ended?: () => void)
 
 /** Wraps a raw handle in a socket. */
 export function tcpSocket (handle: unknown, read: ReadInto, ended?: () => void): net.Socket {
-  // `handle` and `onread` together give a server side socket the read-into-own-buffer mode that clients have;
-  // node:net documents it for connect() only, test/net/connection.test.ts notices if that changes.
+  // Passing `handle` with `onread` makes an accepted socket read into our own buffer. Node documents `onread` only for
+  // outgoing connections, so test/net/connection.test.ts checks that this still works.
   const socket = new net.Socket(
     { handle, onread: read, allowHalfOpen: ended !== undefined } as unknown as net.SocketConstructorOpts
   )

@@ -38,8 +38,8 @@ const frameBytesPerSecondMin = 16 * 1024
 const lingerMs = 5000
 
 /**
- * Unsent responses hold memory, or keep a deleted file on the disk. If they wait this long, reading pauses until they
- * have left, so that a client that never reads cannot escape the idle timeout by sending.
+ * If a response stays unsent for this long, reading pauses until it is sent. Otherwise a client that sends but never
+ * reads would escape the idle timeout, while its responses hold memory or keep deleted files on the disk.
  */
 export const unsentMsMax = 60_000
 
@@ -53,15 +53,15 @@ export interface Lender {
 
 /** The reader of a protocol other than Kafka's. It gets the bytes as they arrive, without framing. */
 export interface Receiver {
-  /** `chunk` is borrowed. */
+  /** Handles bytes from the socket. `chunk` is valid only during the call. */
   receive(chunk: Uint8Array): void
   /** Whether reading must pause until {@link Connection.resume}. If this is absent, the receiver never pauses. */
   readonly waits?: boolean
 }
 
 /**
- * A receiver that gets all bytes of a connection, instead of taking it over later. Its client may half-close the
- * connection and still wait for responses.
+ * A receiver that handles a connection from its first byte, as for beanstalkd, instead of taking it over later. Its
+ * client may half-close the connection and still wait for responses.
  */
 export interface FirstReceiver extends Receiver {
   /** Called when the client has sent its last byte. */
@@ -71,8 +71,8 @@ export interface FirstReceiver extends Receiver {
 /** Handles the events of a connection. Without `handleFrame` and `handleHttp`, the connection needs a receiver. */
 export interface ConnectionOwner {
   /**
-   * Whether to read no further frame until {@link Connection.resume}. A frame that waited for a quota would hold memory
-   * that other clients need.
+   * Whether the client is over its quota, so that no new frame is read until {@link Connection.resume}. If the frame
+   * were read and then delayed, it would hold memory that other clients need.
    */
   readonly isThrottled?: boolean
   /**
@@ -81,13 +81,13 @@ export interface ConnectionOwner {
    *   the frame again after {@link Connection.resume}.
    */
   handleFrame?(connection: Connection, bytes: Uint8Array, start: number, end: number): boolean
-  /** Called when the stream begins like an HTTP request instead of a Kafka frame. `first` is borrowed. */
+  /** Called when the stream begins with HTTP instead of a Kafka frame. `first` is valid only during the call. */
   handleHttp?(connection: Connection, first: Uint8Array): void
   /** Called once, whichever side closed the connection. */
   handleClosed(connection: Connection): void
   /**
-   * Called for each queued write: the owner must call {@link Connection.flush} at the end of this turn. An owner that
-   * only uses {@link Connection.send} can omit this.
+   * Called for each queued write: the owner must call {@link Connection.flush} at the end of this event loop turn. An
+   * owner that only uses {@link Connection.send} can omit this.
    */
   handleDirty?(connection: Connection): void
 }
@@ -103,7 +103,7 @@ export class Connection implements CutterOwner {
   readonly id: number
   readonly remote: string
   readonly channel: Channel
-  /** The monotonic time at which the owner's sweep last saw traffic in either direction. */
+  /** The monotonic time at which the periodic check for idle connections last saw traffic in either direction. */
   lastActiveMs = 0
   closed = false
   /** Why the connection was closed, for the log line; undefined while open or when the client left. */
@@ -112,9 +112,9 @@ export class Connection implements CutterOwner {
   onClosed: (() => void) | undefined
 
   readonly #sockets: ClientSockets
-  /** The first range of a file that is written wraps this in a {@link FileSocket}. */
+  /** The client's socket. It is wrapped in a {@link FileSocket} when data is first sent straight from a file. */
   #socket: ClientSocket
-  /** Node's socket, unless the bytes need TLS. */
+  /** Node's plain TCP socket, for direct writes to its descriptor; undefined if the connection uses TLS. */
   readonly #tcp: net.Socket | undefined
   readonly #owner: ConnectionOwner
   readonly #limits: ConnectionLimits
@@ -122,9 +122,7 @@ export class Connection implements CutterOwner {
   readonly #cutter: FrameCutter
   readonly #joiner: WriteJoiner
 
-  /**
-   * How long the current frame has been arriving, as summed by {@link isFrameLate}; -1 until that has seen the frame.
-   */
+  /** How long the current frame has been arriving; -1 until {@link isFrameLate} first checks this frame. */
   #frameMs = -1
   #paused = false
   /** Whether a Kafka frame has arrived on this connection. */
@@ -136,10 +134,10 @@ export class Connection implements CutterOwner {
   #bytesWritten = 0
   readonly #out: Array<Uint8Array | FileRange> = []
   #hasRanges = false
-  /** The number of the thread's batch that took the last write, or 0. */
+  /** Identifies the write batch, shared by the thread's sockets, that took this connection's last write; 0 if none. */
   #batchNumber = 0
   #lenders: Lender[] = []
-  /** The number of waits for unsent bytes to leave. Reading pauses until all have ended. */
+  /** How many limits on unsent responses, by size or age, are exceeded. Reading pauses until this is 0. */
   #drains = 0
   #isOverLimit = false
   /** Whether the connection is ending: queued bytes are still sent, but nothing more is read or queued. */
@@ -191,7 +189,7 @@ export class Connection implements CutterOwner {
     this.#socket.resume()
   }
 
-  /** Whether {@link write} takes ranges of files. TLS needs the bytes in memory. */
+  /** Whether {@link write} can send data straight from a file. With TLS it cannot, as the bytes must be encrypted. */
   get sendsFiles (): boolean {
     return this.#tcp !== undefined
   }
@@ -212,10 +210,10 @@ export class Connection implements CutterOwner {
 
   /**
    * Writes all queued bytes to the socket.
-   * @returns true if the kernel or the thread's batch has taken all of them, so that their memory can be reused
+   * @returns true if the kernel or the thread's shared write batch took all bytes, so their memory can be reused
    */
   flush (): boolean {
-    // Only #writeWithRanges handles a queue that holds more than buffers.
+    // The cast is safe: a queue that contains file ranges is written by #writeWithRanges, which does not use `out`.
     const out = this.#out as Uint8Array[]
     if (!this.#canWrite || out.length === 0) {
       out.length = 0
@@ -249,7 +247,7 @@ export class Connection implements CutterOwner {
   /**
    * Writes one buffer to the socket immediately, for an owner that does not use {@link write} and {@link flush}.
    * @param lender  released when the kernel has accepted the bytes, but only if this returns false
-   * @returns true if the kernel or the thread's batch has taken the bytes, or if they will never be sent
+   * @returns true if the kernel or the thread's shared write batch took the bytes, or if they will never be sent
    */
   send (bytes: Uint8Array, lender: Lender): boolean {
     if (!this.#canWrite || this.#ending) return true
@@ -290,7 +288,7 @@ export class Connection implements CutterOwner {
     const used = this.#cutter.offerAgain()
     this.#endConsuming()
     // If this runs inside an actor's `receive`, the requests that were just passed on still wait in mailboxes and point
-    // into this buffer. The buffer is therefore released only after the turn.
+    // into this buffer. The buffer is therefore released only after this event loop turn.
     if (used !== undefined) this.#sockets.afterTurn(() => this.#pool.release(used))
     if (this.#paused && this.#canRead()) {
       this.#paused = false
@@ -344,7 +342,7 @@ export class Connection implements CutterOwner {
     return this.#cutter.begunBytes < (this.#frameMs - frameGraceMs) / 1000 * frameBytesPerSecondMin
   }
 
-  /** The numbers of bytes that {@link takeTraffic} would return. */
+  /** The bytes read and written since the last {@link takeTraffic}, without resetting the counters. */
   get latestTraffic (): { read: number, written: number } {
     return { read: this.#bytesRead, written: this.#bytesWritten }
   }
@@ -364,7 +362,7 @@ export class Connection implements CutterOwner {
 
   // ---- moves between threads
 
-  /** Whether the kernel has accepted all bytes that were written. Those in the thread's batch leave now. */
+  /** Whether the kernel has accepted all written bytes. Any that wait in the thread's write batch are sent first. */
   get isFlushed (): boolean {
     this.#sendBatched()
     return this.#out.length === 0 && this.#socket.writableLength === 0
@@ -376,9 +374,9 @@ export class Connection implements CutterOwner {
   }
 
   /**
-   * Leaves a flushed connection to another thread, which has its own descriptor of the socket, and closes it on this
-   * one. A connection that is ending stays. This must not be called during a read.
-   * @param post  posts the bytes that were read but not handled
+   * Hands a flushed connection over to another thread, which has its own descriptor of the socket, and closes this
+   * thread's descriptor. It does nothing if the connection is ending. It must not be called during a read.
+   * @param post sends the other thread the bytes that were read but not handled
    */
   transfer (post: (unread: Uint8Array) => void): void {
     assert(this.isFlushed && !this.#consuming, 'a connection moves between requests')
@@ -388,7 +386,7 @@ export class Connection implements CutterOwner {
     this.#socket.destroy()
   }
 
-  /** Handles the bytes that the connection's previous thread had read. Call it in the turn that opens the socket. */
+  /** Handles the bytes that the connection's previous thread read. Call it synchronously after opening the socket. */
   continueWith (unread: Uint8Array): void {
     this.#speaksKafka = true
     if (this.#socket.destroyed) return
@@ -463,8 +461,8 @@ export class Connection implements CutterOwner {
   // ---- output
 
   /**
-   * A client's half-close ends the output after the responses that have been written. Node answers a further write by
-   * destroying the socket, which would cut those short.
+   * Whether the socket still takes writes. After a client's half-close, Node sends what was written and ends the
+   * output. A further write would make Node destroy the socket and cut those responses short.
    */
   get #canWrite (): boolean {
     return !this.closed && this.#socket.writableEnded !== true
@@ -480,7 +478,7 @@ export class Connection implements CutterOwner {
     }
   }
 
-  /** Pauses reading from {@link unsentMsMax} on, until the result is released. */
+  /** Starts a timer that pauses reading after {@link unsentMsMax}. Releasing the result ends the timer or the pause. */
   #watchUnsent (): Lender {
     const watch: Lender = { release: this.#sockets.later(unsentMsMax, () => (watch.release = this.#beginDrain())) }
     return watch
@@ -493,7 +491,7 @@ export class Connection implements CutterOwner {
     return this.#batchNumber !== 0
   }
 
-  /** Sends the batch early if it holds a write of this connection, which nothing else may overtake. */
+  /** Sends the thread's write batch now if it has bytes of this connection, so that no later write overtakes them. */
   #sendBatched (): void {
     const { batch } = this.#sockets
     if (this.#batchNumber === batch?.number) batch.send()
@@ -516,7 +514,7 @@ export class Connection implements CutterOwner {
     const { bulk } = this.#sockets
     bulk?.widen(this, bytes)
     if (isTcpSocket(this.#socket)) {
-      // The socket's own peer counts, whereas `remote` may be an address that a proxy has reported.
+      // Turn off pacing for a local peer. Ask the socket, since `remote` may be an address that a proxy reported.
       if (isLoopback(this.#socket.remoteAddress?.replace(/^::ffff:/, '') ?? '')) bulk?.unpace(this)
       this.#socket = new FileSocket(this.#socket, reason => this.destroy(reason))
     }
@@ -535,7 +533,7 @@ export class Connection implements CutterOwner {
     for (const lender of lenders) lender.release()
   }
 
-  /** Releases the lenders once the kernel has accepted all bytes, as the callback of an empty write signals. */
+  /** Returns the written buffers to their owners once the kernel has all bytes. An empty write's callback says when. */
   #releaseWhenWritten (): void {
     if (this.#lenders.length === 0) return
     const lenders = this.#lenders

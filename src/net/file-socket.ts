@@ -1,9 +1,9 @@
 /**
- * Adds ranges of files to what a plain TCP socket can write. The kernel sends a range itself, past Node's write queue,
- * so a range starts only when that queue is empty, and later writes wait here until it has ended.
+ * Lets a plain TCP socket send byte ranges straight from files. The kernel sends a range itself, bypassing Node's write
+ * queue, so a range starts only when that queue is empty, and later writes wait here until it has ended.
  *
- * Node does not say when a full socket has room again. So the next piece of the range is then copied and written
- * through Node, whose callback says when to go on. The same step reports any error of the file or the socket.
+ * Node does not say when a full socket has room again. So when it fills up, the next chunk of the range is copied and
+ * written through Node, whose callback says when to go on. That step also reports file and socket errors.
  */
 import type net from 'node:net'
 import type { NodeSocket } from './client-socket.ts'
@@ -16,11 +16,11 @@ const nothing = new Uint8Array(0)
 /** Bytes in an open file. Positions count from the start of the range. */
 export interface FileRange {
   readonly length: number
-  /** Sends `bytes` from `at` on to the socket with this descriptor, without waiting. @returns how many, possibly 0 */
+  /** Sends up to `bytes` bytes from position `at` to a socket descriptor without blocking. Returns the number sent. */
   sendTo(socket: number, at: number, bytes: number): number
-  /** Likewise sends the bytes that precede the range, so that they share its first packet. */
+  /** Sends the bytes that precede the range, so that they share its first packet. Returns how many were sent. */
   sendAhead(socket: number, bytes: Uint8Array): number
-  /** Copies at least one byte from `at` on. `done` may be called before this returns. */
+  /** Reads a chunk of at least one byte, from position `at`, into memory. `done` may be called before this returns. */
   read(at: number, done: (piece: { readonly bytes: Uint8Array, release(): void } | Error) => void): void
 }
 
@@ -34,23 +34,23 @@ interface Write {
 export class FileSocket implements NodeSocket {
   readonly inner: net.Socket
   readonly #fail: (reason: string) => void
-  /** The writes from `#next` on have not been passed to Node or the kernel, except for `#sent` bytes of the first. */
+  /** The queued writes. Those before index `#next` are done, as are the first `#sent` bytes of the one at `#next`. */
   readonly #queue: Write[] = []
   #next = 0
   #sent = 0
   #queuedBytes = 0
   #corked = false
   #isSending = false
-  /** Whether a read of the file or a callback of Node must come before the next step. */
+  /** Whether sending is suspended until a file read completes or Node has emptied its write queue. */
   #waits = false
-  /** The methods of `inner` that are called once the queue is empty. */
+  /** The calls of `end` and `destroySoon` that are deferred until the write queue is empty. */
   readonly #closing: Array<'end' | 'destroySoon'> = []
 
-  /** @param fail  must destroy the socket: the length of a response has been sent, so it cannot be cut short */
+  /** @param fail called if a file read fails. It must destroy the socket, as part of the response is already sent. */
   constructor (inner: net.Socket, fail: (reason: string) => void) {
     this.inner = inner
     this.#fail = fail
-    // When the client ends its side, Node would end this one after its own queue, in the middle of a response.
+    // On a client's half-close, Node would end the output without waiting for our queue, cutting a response short.
     if (!inner.allowHalfOpen) inner.once('end', () => this.end()).allowHalfOpen = true
     inner.once('close', () => {
       for (const { written } of this.#queue.splice(0).slice(this.#next)) written?.(new Error('the socket is closed'))
@@ -69,7 +69,7 @@ export class FileSocket implements NodeSocket {
     return this.inner.destroyed
   }
 
-  /** A range must stay open until the callback of a later write. It takes no callback itself. */
+  /** Writes a buffer or a file range. A range takes no callback: keep its file open until a later write calls back. */
   write (bytes: Uint8Array | FileRange, written?: Written): boolean {
     if (this.#queue.length === 0 && !this.#corked && bytes instanceof Uint8Array) {
       return this.inner.write(bytes, written)
@@ -126,7 +126,7 @@ export class FileSocket implements NodeSocket {
     if (this.#corked || this.#isSending) return
     const { inner } = this
     this.#isSending = true
-    // A failed write leaves the socket errored until a later tick destroys it. Nothing may be sent after the gap.
+    // Check `writable`: after a failed write, Node destroys the socket only later, and no further bytes may be sent.
     while (this.#next < this.#queue.length && !this.#waits && inner.writable) {
       const { bytes } = this.#queue[this.#next]!
       if (bytes instanceof Uint8Array) {
@@ -140,7 +140,7 @@ export class FileSocket implements NodeSocket {
     for (const method of this.#closing.splice(0)) inner[method]()
   }
 
-  /** Sends the next buffer past Node if a range follows, which saves a packet. Returns whether all of it was sent. */
+  /** If a file range follows the buffer, sends the buffer directly, to save a packet. Returns whether all was sent. */
   #sendAhead (bytes: Uint8Array): boolean {
     const write = this.#queue[this.#next]!
     const range = this.#queue[this.#next + 1]?.bytes

@@ -21,7 +21,7 @@ const lengthBytes = 4
  * take no memory from others. All pool buffers are larger, so a buffer's size shows whether it came from the pool.
  */
 const stubBytes = 512
-/** A frame's buffer is at most this multiple of the bytes received, so a false length costs little memory. */
+/** A frame's buffer is at most this multiple of the bytes received, so lying about the length wastes little memory. */
 const advanceFactorMax = 32
 
 /**
@@ -33,7 +33,7 @@ export type FrameResult = 'taken' | 'later' | 'enough'
 export interface CutterOwner {
   /** Handles a whole frame, `bytes[start..end)` without its length. The bytes are valid until this returns. */
   frame(bytes: Uint8Array, start: number, end: number): FrameResult
-  /** Called when the borrowed `bytes[start..end)` begin with the invalid frame length `size`. No calls follow. */
+  /** Called when a frame has the invalid length `size`. `bytes` is valid only during this call, which is the last. */
   invalidLength(size: number, bytes: Uint8Array, start: number, end: number): void
   /** Called when there is no memory for a frame and too many connections already wait for memory. No calls follow. */
   starved(): void
@@ -205,8 +205,8 @@ export class FrameCutter implements FrameWaiter {
   }
 
   /**
-   * Keeps the frames that must wait. Pooled bytes stay in place, because with many clients waiting they would otherwise
-   * be moved again and again.
+   * Keeps the frames that the owner cannot accept yet. If they are already in a pool buffer they stay in place, because
+   * with many clients waiting they would otherwise be copied again and again.
    */
   #stall (bytes: Uint8Array, start: number, end: number, pooled: boolean): void {
     this.#stalled = true
@@ -220,7 +220,7 @@ export class FrameCutter implements FrameWaiter {
     }
   }
 
-  /** Moves the partial frame `bytes[start..end)` to a buffer of its own. This is the copy that a split frame costs. */
+  /** Copies the partial frame `bytes[start..end)` to a buffer of its own, which later reads then fill. */
   #keep (bytes: Uint8Array, start: number, end: number, frameBytes: number, pooled: boolean): void {
     const kept = end - start
     const wanted = this.#wantedBytes(kept, frameBytes)

@@ -6,7 +6,7 @@
  * keep the bytes that they have already received, up to another `bytesMax` in total. In addition, one request that
  * alone exceeds `bytesMax` may wait.
  *
- * A share of a pool has a lower limit and its own queue, so connections that exhaust their share delay no others.
+ * A share is a sub-pool with a lower limit and its own queue, so connections that exhaust it delay no others.
  */
 import { assert } from '../base/assert.ts'
 
@@ -29,7 +29,7 @@ interface Wait {
   readonly keptBytes: number
 }
 
-/** The bytes that the waiters of a pool and of all its shares keep. */
+/** Counts the bytes of partial requests that connections keep while they wait for this pool or its sub-pools. */
 interface Kept {
   readonly bytesMax: number
   bytes: number
@@ -40,7 +40,7 @@ interface Kept {
   oversized: FrameWaiter | undefined
 }
 
-/** The part of a pool that a connection uses. */
+/** The methods of a pool that a connection uses. */
 export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave'>
 
 export class FramePool {
@@ -49,7 +49,7 @@ export class FramePool {
   readonly #idle = new Map<number, Uint8Array[]>()
   /** The waiters, in arrival order. */
   readonly #waits = new Map<FrameWaiter, Wait>()
-  /** The pool that lends the buffers, if this is a share. */
+  /** The parent pool that supplies the buffers, if this is a sub-pool created by {@link share}. */
   #whole: FramePool | undefined
   #kept: Kept
   #idleBytes = 0
@@ -127,8 +127,8 @@ export class FramePool {
       this.#again = false
       for (const [waiter, { wantedBytes }] of this.#waits) {
         if (!this.#hasCapacity(classBytesMin)) break
-        // The first waiter has been overtaken too often, so no other may acquire now. Any other that was called would
-        // rejoin the end of the queue, and this loop would not end.
+        // Once the first waiter has been overtaken too often, only it may get a buffer. Any other waiter that was woken
+        // would fail and rejoin the queue, so this loop would never end.
         if (this.#isOverdue && waiter !== this.#first) break
         if (!this.#hasCapacity(wantedBytes)) continue
         this.#remove(waiter)

@@ -27,7 +27,7 @@ export class Listener {
   static async listen (options: ListenOptions): Promise<Listener> {
     const server = net.createServer({ pauseOnConnect: true, noDelay: true }, socket => {
       const { remoteAddress: host, remotePort: port = 0 } = socket
-      // A connection that was reset has no address. Its bytes are still readable, and would escape a host's ACLs.
+      // A reset connection has no address. Drop it, as its requests are still readable and would bypass per-host ACLs.
       if (host === undefined) {
         socket.destroy()
         return

@@ -14,7 +14,7 @@ export interface ProxiedOptions {
   readonly accept: ListenOptions['accept']
   /** Called for a connection that is closed because its header is wrong or missing. */
   readonly onRejected: (remote: string, reason: string) => void
-  /** How long a header may take, and how many connections may wait. Above that, the oldest is closed. */
+  /** The timeout for a header, and the most connections that may wait for one before the oldest is closed. */
   readonly limits?: { readonly headerMs: number, readonly waitingMax: number }
 }
 
@@ -69,7 +69,7 @@ export class ProxiedConnections {
       if (filled < part.length) return true
       const bodyBytes = part === prefix ? bodyBytesOf(prefix) : 0
       if (bodyBytes === undefined) drop('it does not begin with a PROXY v2 header')
-      // Node stops reading only after this callback has returned, which would undo the next owner's start.
+      // Defer the handover: Node stops reading after this callback returns, which would stop the next owner's reads.
       else if (bodyBytes === 0) setImmediate(passOn)
       else [part, filled] = [Buffer.alloc(bodyBytes), 0]
       return part.length > filled

@@ -10,9 +10,9 @@ import { SocketAddress } from 'node:net'
 import { formatAddress } from '../base/address.ts'
 
 const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1')
-/** The size of the part that ends with the length. */
+/** The size of the header's fixed part, from the signature through the length field. */
 export const prefixBytes = 16
-/** Extensions carry a few names and ids, so real headers have some hundred bytes. */
+/** The limit for the header's addresses and extensions. Real headers have only a few hundred bytes. */
 const bodyBytesMax = 4096
 
 const localCommand = 0x20

@@ -5,7 +5,7 @@
 import type { Logger } from '../base/logging/logger.ts'
 
 const periodMs = 10_000
-/** There are normally few kinds. The limit bounds the memory if a peer creates more, for example with false names. */
+/** The most kinds of warning that are tracked. It bounds the memory if a peer creates many, as with false names. */
 const kindsMax = 256
 
 interface Kind {

@@ -1,4 +1,4 @@
-/** Lets one protocol open a connection and another continue it. A socket's reader is fixed when the socket is made. */
+/** Forwards a socket's reads so that another protocol can take over, as Node fixes the read callback at creation. */
 import { type Channel, type NodeSocket, PreparedHandle, type ReadInto } from './client-socket.ts'
 
 export class SocketHandover implements ReadInto {

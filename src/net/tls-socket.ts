@@ -3,28 +3,28 @@
  *
  * - It reads into the caller's buffers. Node ignores `onread` for a wrapped socket, so this class switches the mode on
  *   itself. If Node's internals have changed, it copies from `data` events instead.
- * - A pause takes effect at once. OpenSSL goes on to decrypt the records that it has already read, so they are held
- *   here, and replayed in a later turn.
+ * - A pause takes effect at once. OpenSSL goes on to decrypt the records that it has already read, so they are buffered
+ *   here and delivered after the resume.
  * - A write can finish synchronously. Node reports that later, but OpenSSL has consumed the bytes when `write` returns.
  */
 import { EventEmitter } from 'node:events'
 import type net from 'node:net'
 import type { NodeSocket, ReadInto } from './client-socket.ts'
 
-/** OpenSSL's output buffer never shrinks, so the size of a write determines the memory that a connection keeps. */
+/** The most bytes passed to OpenSSL at once. Its output buffer never shrinks, so larger writes would waste memory. */
 const sliceBytes = 64 * 1024
 const recordBytesMax = 16 * 1024
 
-/** Joins short writes into one slice. Its content is consumed at once, so all sockets of a thread share it. */
+/** A buffer for joining short writes into one. OpenSSL consumes it at once, so all sockets of a thread share it. */
 const gathered = Buffer.allocUnsafeSlow(sliceBytes)
-/** Receives the records of paused sockets, whose owners may meanwhile move or release their own buffers. */
+/** Receives decrypted bytes while a socket is paused, because its reader may move or free its own buffer meanwhile. */
 const spill = new Uint8Array(recordBytesMax)
 
 type Written = (error?: Error | null) => void
 
 export class TlsSocket extends EventEmitter implements NodeSocket {
   readonly inner: net.Socket
-  /** The bytes that OpenSSL has not consumed yet. Up to one more slice may wait there for the kernel. */
+  /** The number of bytes not yet passed to OpenSSL, which may itself hold up to `sliceBytes` more unsent bytes. */
   writableLength = 0
   readonly #read: ReadInto
   readonly #ended: (() => void) | undefined
@@ -33,14 +33,14 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
   readonly #held: Uint8Array[] = []
   #paused = false
   #isReplayDue = false
-  /** Whether the peer's end of stream waits behind the held bytes. */
+  /** Whether the peer has ended the stream, which is reported only after the bytes in `#held` are delivered. */
   #isEndHeld = false
 
   /** The unsent bytes from `#next` on, each followed by its callback if it has one. */
   readonly #queue: Array<Uint8Array | Written> = []
   #next = 0
   #corked = false
-  /** Whether Node has yet to report the last slice. It would keep a further write without consuming it. */
+  /** Whether a write to `inner` awaits its callback. Node would queue a second write instead of consuming it. */
   #isSending = false
   /** The method of `inner` that is called once the queue is empty. */
   #closing: 'end' | 'destroySoon' | undefined
@@ -55,7 +55,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     this.inner = inner
     this.#read = read
     this.#ended = ended
-    // Node would end the connection as soon as the peer does, even if requests are still held.
+    // Otherwise Node would end the connection as soon as the peer does, even if requests are still buffered here.
     inner.allowHalfOpen = true
     const direct: ReadInto = {
       buffer: () => this.#canDeliver() ? read.buffer() : spill,
@@ -71,7 +71,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
       if (this.#canDeliver()) this.#handleEnd()
     })
     inner.on('error', error => {
-      // Node leaves the socket open after a bad record.
+      // Close the socket explicitly, because Node leaves it open after an invalid TLS record.
       inner.destroy()
       if (this.listenerCount('error') > 0) this.emit('error', error)
     })
@@ -98,7 +98,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     if (this.#held.length === 0 && !this.#isEndHeld) {
       this.inner.resume()
     } else if (!this.#isReplayDue) {
-      // The caller may be in the middle of handling earlier bytes, in the very buffer that the replay would overwrite.
+      // Deliver the buffered bytes later: the caller may still be reading from the buffer that they would overwrite.
       this.#isReplayDue = true
       setImmediate(() => this.#replay())
     }
@@ -116,7 +116,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     return !this.#paused
   }
 
-  /** Handles borrowed bytes that are not where the reader wants them. @returns false to stop reading */
+  /** Copies bytes to the reader, and buffers the rest if it pauses. @returns false to stop reading */
   #handleBytes (bytes: Uint8Array): boolean {
     const delivered = this.#held.length === 0 ? this.#deliver(bytes) : 0
     if (delivered < bytes.length) this.#held.push(new Uint8Array(bytes.subarray(delivered)))
@@ -194,14 +194,14 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     this.#pump()
   }
 
-  /** Sends the next slice, unless one is in flight. */
+  /** Passes up to `sliceBytes` of the queue to OpenSSL, unless a write is still in flight. */
   #pump (): void {
     if (this.#isSending || this.#corked || this.inner.destroyed) return
     const queue = this.#queue
     this.#passCallbacks()
     if (this.#next < queue.length) this.#send(this.#takeSlice())
     this.#passCallbacks()
-    // A queue that never becomes empty must not grow. Shifting for each write would be quadratic.
+    // Drop the sent entries once they are half of the queue. Shifting the queue after each write would be quadratic.
     if (2 * this.#next >= queue.length) {
       queue.copyWithin(0, this.#next).length -= this.#next
       this.#next = 0
@@ -215,7 +215,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     }
   }
 
-  /** Takes up to one slice off the queue. Each slice costs a system call, so short writes are joined by a copy. */
+  /** Takes up to `sliceBytes` off the queue. Each send costs a system call, so short writes are copied together. */
   #takeSlice (): Uint8Array {
     const { length } = this.#queue[this.#next] as Uint8Array
     if (length >= sliceBytes || length === this.writableLength) return this.#take(sliceBytes)
@@ -268,8 +268,8 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
 let onreadFields: Partial<Record<string, symbol>> | undefined
 
 /**
- * Does what Node does for the option `onread`. None of this is documented; test/net/tls-socket.test.ts notices if it
- * stops working.
+ * Makes an existing socket read into the given buffers, as Node's option `onread` does. This relies on undocumented
+ * internals; test/net/tls-socket.test.ts notices if it stops working.
  * @returns false if the socket is unchanged, because Node's internals are not as expected
  */
 function readInto (socket: net.Socket, { buffer, callback }: ReadInto): boolean {

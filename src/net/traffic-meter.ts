@@ -5,12 +5,12 @@ export interface Traffic {
   readonly written: number
 }
 
-/** The totals at a monotonic time. */
+/** A sample of the total bytes read and written up to the monotonic time `atMs`. */
 interface Mark extends Traffic {
   readonly atMs: number
 }
 
-/** A shorter time would turn a client's first request into a high rate. */
+/** Rates are averaged over at least this long, or a client's first request would show as a very high rate. */
 const periodMsMin = 1000
 
 export class TrafficMeter {

@@ -1,7 +1,7 @@
 /**
- * Collects the short writes that a thread makes at the end of a turn, one for each connection, and passes them to the
- * kernel together. Node still owns each socket: whatever the kernel does not take at once is written through Node,
- * which then waits for room or reports the error.
+ * Collects the short writes that a thread makes at the end of an event loop turn, one per connection, and passes them
+ * to the kernel together. Node still owns each socket: whatever the kernel does not take at once is written through
+ * Node, which then waits for room or reports the error.
  */
 import type net from 'node:net'
 import { descriptorOf } from './raw-handle.ts'
@@ -23,21 +23,21 @@ export interface Sender {
 }
 
 export interface WriteBatchParts {
-  /** Called once, when a turn first has responses for several connections. It may throw. */
+  /** Creates the sender, the first time that an event loop turn has responses for several connections. It may throw. */
   openSender(memoryBytes: number): Sender
   onSent(writes: number): void
-  /** Called at most once. All later writes go to their sockets directly. */
+  /** Called at most once, if the sender cannot be created or fails. Later writes go to their sockets directly. */
   onUnavailable(reason: string): void
 }
 
 export class WriteBatch {
-  /** Changes whenever the collected writes leave. A write is waiting as long as this is what {@link add} returned. */
+  /** The current batch's number, which rises on each send. A write is unsent while this is what `add` returned. */
   number = 1
   readonly #parts: WriteBatchParts
   #sender: Sender | undefined
   #isClosed = false
   #isCollecting = false
-  /** The first `#count` elements describe the writes, which lie back to back in the sender's memory. */
+  /** The socket and end position of each of the `#count` writes, which lie back to back in the sender's memory. */
   readonly #sockets: Array<net.Socket | undefined> = []
   readonly #ends: number[] = []
   #count = 0
@@ -49,7 +49,7 @@ export class WriteBatch {
 
   /** Collects writes until {@link end}, which must be called before the event loop goes on. */
   begin (connections: number): void {
-    // A lone write is no cheaper through the sender.
+    // Batching saves nothing if only one connection has something to write.
     if (connections < 2 || this.#isClosed) return
     if (this.#sender === undefined) this.#open()
     this.#isCollecting = this.#sender !== undefined
@@ -65,7 +65,7 @@ export class WriteBatch {
   add (socket: net.Socket, parts: readonly Uint8Array[], bytes: number): number {
     if (!this.#isCollecting || bytes > batchedBytesMax) return 0
     if (this.#count === this.#sender!.sendsMax || this.#bytes + bytes > batchMemoryBytes) this.send()
-    // After a failed write the socket is errored, and nothing may be sent behind the gap.
+    // A socket is not writable after a failed write. Sending more would leave a gap in the client's byte stream.
     if (this.#sender === undefined || !socket.writable) return 0
     const { memory } = this.#sender
     for (let i = 0; i < parts.length; i++) {
@@ -98,7 +98,7 @@ export class WriteBatch {
       }
       this.#parts.onSent(count)
     } catch (error) {
-      // It is unknown what these clients have got, so their streams cannot continue.
+      // It is unknown how many bytes each client has received, so all connections of the batch must be closed.
       for (const socket of sockets.splice(0)) socket?.destroy(error as Error)
     }
     if (sender.problem !== undefined) this.#giveUp(sender.problem)

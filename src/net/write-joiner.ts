@@ -1,5 +1,5 @@
 /**
- * A buffer that joins the short responses of a turn into one write, because a copy costs less than a vectored write.
+ * A buffer that joins a connection's short responses into one write, because a copy costs less than a vectored write.
  * The kernel nearly always accepts the bytes within the write, so all connections of a thread share one buffer. If it
  * does not, the socket keeps the buffer and the joiner allocates a new one.
  */

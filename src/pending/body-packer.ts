@@ -1,4 +1,4 @@
-/** Rewrites a batch of `put` or `relocated` entries so that the bodies of its waiting messages are in packs. */
+/** Rewrites a batch of `put` or `relocated` entries so that delayed messages are compressed in groups (packs). */
 import { type Codec, compress } from '../record/compression.ts'
 import { ControlType } from '../record/control-types.ts'
 import { type HiddenFrame, hiddenValueAt } from '../record/hidden-batch.ts'
@@ -6,11 +6,11 @@ import { type Columns, EntryCursor, EntryWriter } from './entries.ts'
 import { lengthBytes, packBodiesMax, packColumn, packContentBytesMax } from './packs.ts'
 import { RowState } from './rows.ts'
 
-/** Less content than this is not worth a codec's start and framing. */
+/** Bodies that total fewer bytes than this stay uncompressed, as the codec's overhead would outweigh the gain. */
 const contentBytesMin = 256
-/** The size of the `pack` column in an entry. */
+/** The overhead per compressed message: the size of the `pack` column, which locates its body, in its log entry. */
 const columnBytes = 13
-/** A pack must save at least this part of its bodies' size, as reading it costs more. */
+/** Bodies are stored compressed only if that saves this fraction of their size, as reading them then costs more. */
 const savingMin = 1 / 8
 
 interface Entry extends Columns {
@@ -18,11 +18,11 @@ interface Entry extends Columns {
   readonly body: Uint8Array
 }
 
-/** The bodies of half messages and schedules are read repeatedly, and stay as they are. */
+/** Whether a body may be compressed. Those of half messages and schedules are not, as they are read repeatedly. */
 const isPackable = (state: number): boolean =>
   state === RowState.waiting || state === RowState.held || state === RowState.signal
 
-/** @param frame  the frame that `batch` was made with */
+/** Returns the batch with its bodies compressed. `frame` must hold the header fields that it was built with. */
 export function packBodies (batch: Uint8Array, codec: Codec, frame: HiddenFrame): Uint8Array {
   const writer = new EntryWriter()
   const cursor = new EntryCursor()
@@ -48,7 +48,7 @@ export function packBodies (batch: Uint8Array, codec: Codec, frame: HiddenFrame)
   return writer.frame(cursor.flags, frame)
 }
 
-/** Returns undefined if the bodies do not compress well. */
+/** Compresses the entries' bodies together into one pack. Returns undefined if that saves too little. */
 function packOf (run: readonly Entry[], contentBytes: number, codec: Codec): Uint8Array | undefined {
   const content = Buffer.allocUnsafe(contentBytes)
   let at = 0
@@ -70,7 +70,7 @@ function write (writer: EntryWriter, type: number, run: readonly Entry[], codec:
   for (const [index, entry] of run.entries()) {
     const { id, body } = entry
     if (pack === undefined) writer.body(body)
-    // A relocated row may come from another pack, so its column is always replaced.
+    // Always overwrite the `pack` column: a relocated message may still have its position in an older compressed pack.
     const column = pack === undefined ? 0 : packColumn({ codec, count: run.length, index }, body.length)
     const columns = { ...entry, optional: { ...entry.optional, pack: column } }
     const bytes = pack === undefined ? body.length : pack.length / run.length

@@ -19,7 +19,7 @@ const twoTo32 = 2 ** 32
  * own timestamp is the time of delivery.
  */
 export const createdHeader = 'ringmq-created-at'
-/** A delivered message that is delayed again already has this header, which is then replaced. */
+/** The header's name as bytes, used to replace the old header when a delivered message is delayed again. */
 export const createdName = new TextEncoder().encode(createdHeader)
 /** The maximum size of the `ringmq-created-at` header: its name, a value of up to 16 digits, and their lengths. */
 const createdBytesMax = 1 + createdName.length + 1 + 16
@@ -59,7 +59,7 @@ export const createdMsOf = (body: Uint8Array): number => uint32At(body, 4) * two
 /** Returns the maximum size of the record that {@link writeRecord} makes from a body of this length. */
 export const recordBytesMax = (bodyBytes: number): number => bodyBytes - bodyHeadBytes + 17 + createdBytesMax
 
-/** Makes a batch of these messages. */
+/** Builds an uncompressed Kafka record batch from the stored bodies of pending messages. */
 export function messageBatch (bodies: readonly Uint8Array[], timestampMs: number): Uint8Array {
   const bytes = new Uint8Array(bodies.reduce((sum, body) => sum + recordBytesMax(body.length), batchHeaderBytes))
   let at = batchHeaderBytes

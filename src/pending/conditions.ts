@@ -1,5 +1,5 @@
 /**
- * Parses the headers of conditional delivery (see domain/conditions.ts), and maps them to a row's columns.
+ * Parses the headers of conditional delivery (see domain/conditions.ts) into the columns of the pending store.
  *
  * | message | state | columns |
  * |---|---|---|
@@ -17,16 +17,16 @@ import type { Columns, EntryWriter } from './entries.ts'
 import type { Header } from './header.ts'
 import { type Rows, RowState } from './rows.ts'
 
-/** An action on the pending message whose idempotency key is `target`. */
+/** A request to cancel, release or replace the pending message whose idempotency key is `target`. */
 export interface Signal {
   readonly action: SignalAction
   readonly target: string
 }
 
-/** The values of a message's other headers. The numbers are -1 if no header gives them. */
+/** The values of a message's headers for its due time and idempotency key. A number is -1 if no header gives it. */
 export interface ScheduleHeaders {
   readonly dueMs: number
-  /** The delay that `dueMs` was computed from, unless the message names a moment. */
+  /** The delay that `dueMs` was computed from, or -1 if the message gives an absolute time. */
   readonly delayMs: number
   readonly idempotencyKey: string
 }
@@ -40,15 +40,15 @@ const names = {
   priority: Buffer.from(conditionHeaders.priority)
 }
 
-/** The conditions of one message. */
+/** The parsed cancel, release, replace, hold and priority headers of one message. */
 export class Conditions {
-  /** The cancel or release that the message carries. */
+  /** Set if this message cancels or releases another pending message. */
   signal: Signal | undefined
   #replaces = ''
   #holdMs = none
   #priority = none
 
-  /** Parses a header that begins like a scheduling header, but sets neither a time nor an idempotency key. */
+  /** Parses a cancel, release, replace, hold or priority header. Any other name is reported as unknown. */
   take (header: Header): AppendProblem {
     if (header.is(names.cancel)) return this.#takeSignal(SignalAction.cancel, header.idempotencyKey())
     if (header.is(names.release)) return this.#takeSignal(SignalAction.release, header.idempotencyKey())
@@ -69,7 +69,7 @@ export class Conditions {
     return isValid ? AppendProblem.none : AppendProblem.priorityMalformed
   }
 
-  /** Whether the message waits in a row, instead of being visible at once. */
+  /** Whether the message waits in the pending store for its due time or its release, instead of being visible now. */
   isPending ({ dueMs }: ScheduleHeaders): boolean {
     return dueMs !== none || this.#holdMs !== none
   }
@@ -116,7 +116,7 @@ export class Conditions {
   }
 }
 
-/** Writes the row of a cancel or release. Its body is empty but valid, so that the row is relocated like any other. */
+/** Stores a request to cancel or release a message. It gets an empty, valid body, so it can move like any message. */
 export function putSignal (entries: EntryWriter, index: number, { action, target }: Signal, nowMs: number): void {
   entries.reserve(bodyHeadBytes)
   finishBody(entries.bytes, entries.end, entries.end + bodyHeadBytes, nowMs, 0, 0)
@@ -132,23 +132,23 @@ export function putSignal (entries: EntryWriter, index: number, { action, target
   }, bodyHeadBytes)
 }
 
-/** Returns the cancel or release that a row carries, if any. */
+/** Returns the request to cancel or release another message that is stored in this row, if any. */
 export function carriedSignalOf ({ optional }: Rows, row: number): Signal | undefined {
   const action = optional.number(row, 'action') as SignalAction
   return action === SignalAction.none ? undefined : { action, target: optional.text(row, 'target') }
 }
 
-/** Returns what a row in the state `signal` does. */
+/** Returns the action (cancel, release or replace) and its target for a row in the state `signal`. */
 export function signalOf (rows: Rows, row: number): Signal {
   const { idempotencyKey } = rows.rare(row)
   return idempotencyKey === '' ? carriedSignalOf(rows, row)! : { action: SignalAction.replace, target: idempotencyKey }
 }
 
-/** Returns the state that a replacement has once it owns its key. */
+/** Returns the state that a replacing message enters once it has taken over its target's idempotency key. */
 export const replacingStateOf = ({ optional }: Rows, row: number): RowState =>
   optional.number(row, 'afterReleaseMs') === 0 ? RowState.waiting : RowState.held
 
-/** Returns the delay that a held message has after its release. */
+/** For a message that is held until it is released, returns the delay between its release and its delivery. */
 export const afterReleaseMsOf = ({ optional }: Rows, row: number): number => optional.number(row, 'afterReleaseMs') - 1
 
 export function priorityOf (rows: Rows, row: number): number {

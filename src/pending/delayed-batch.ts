@@ -7,8 +7,8 @@
  *  entries          put 1, put 3
  *  rest             0 now   3 (was 2)           the last record has the batch's last offset, as clients expect
  * ```
- * A record that cancels or releases at once gives a signal in the entries. It also remains, without that header,
- * unless its value is null.
+ * A record that cancels or releases another message at once becomes a `signal` entry. Unless its value is null, it also
+ * stays in the batch, without that header.
  */
 import { AppendProblem } from '../domain/append-problem.ts'
 import { SignalAction } from '../domain/conditions.ts'
@@ -28,12 +28,12 @@ export interface DelayLimits {
   readonly delayMsMax: number
 }
 
-/** A signal, and the index of the record that gave it. */
+/** A request to cancel, release or replace a pending message, with the index of its record in the batch. */
 export interface BatchSignal extends Signal {
   readonly index: number
 }
 
-/** Whether a batch may contain delayed messages. The test is a search for nine bytes, which runs at several GB/s. */
+/** Whether a batch may contain delayed messages. It only searches for the delay headers' prefix, at several GB/s. */
 export const mayDelay = (payload: Uint8Array): boolean => Buffer.prototype.includes.call(payload, scheduleMark)
 
 export class DelayedBatch {
@@ -43,17 +43,17 @@ export class DelayedBatch {
   readonly #header = new Header()
   readonly #parts = new RecordParts()
   #copiedEnd = 0
-  /** A copy of the payload in which records have lost their signal headers, while a batch with any is being split. */
+  /** During a split, a copy of the payload without the cancel and release headers. Undefined if it has none. */
   #edited: Uint8Array | undefined
   /** The index of the record that caused the last problem. */
   badRecord = -1
-  /** The number of extracted records. */
+  /** The number of records that the last split took out of the batch to be delivered later. */
   delayed = 0
-  /** The cancels and releases that act at once, and the replacements, which count as extracted records too. */
+  /** The batch's immediate cancels and releases, and its replacements. Replacements also count in `delayed`. */
   signals: BatchSignal[] = []
-  /** Whether any record has a header of conditional delivery. */
+  /** Whether any record has a cancel, release, replace, hold or priority header. */
   hasConditions = false
-  /** The idempotency keys of the extracted records. No other pending row may have one of them. */
+  /** The idempotency keys of the batch's delayed records. No other pending message may have one of them. */
   idempotencyKeys: string[] = []
   /** The index of the record for each idempotency key. */
   idempotencyKeyRecords: number[] = []
@@ -88,7 +88,7 @@ export class DelayedBatch {
     this.hasConditions = false
     this.rest = this.#edited = undefined
     this.#entries.clear()
-    // The remaining records, as [start, end) pairs in the payload.
+    // The records that are not delayed and so stay in the batch, as [start, end) pairs in the payload.
     const kept: number[] = []
     let youngestMs = -1
     let at = 0
@@ -161,7 +161,7 @@ export class DelayedBatch {
    * the entries' bytes. The record becomes shorter, so it keeps its start. Returns its new end.
    */
   #rewrite (payload: Uint8Array, start: number, headerCount: number, copiedAt: number): number {
-    // The payload is borrowed, so it is copied once per batch.
+    // The payload belongs to the caller and must not change, so the edits go into a copy, made once per batch.
     const edited = this.#edited ??= new Uint8Array(payload)
     varint(payload, start)
     const fields = payload.subarray(next, this.#parts.headersAt)

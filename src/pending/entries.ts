@@ -1,6 +1,6 @@
 /**
- * The format that the pending store writes into a partition's log: hidden batches, each with entries of one type.
- * A `step` has entries of several types. A batch takes effect as a whole, in the order of its entries.
+ * The format that the pending store writes into a partition's log: batches hidden from consumers, each with entries of
+ * one type. Only a `step` batch mixes types. A batch takes effect as a whole, in the order of its entries.
  *
  * ```
  *  version u8 | flags u8 | count u32 | entries start u32 | bodies … | entries …                version 1: messages
@@ -18,8 +18,8 @@
  *             jobs add: crashes u8 | TTR in milliseconds u56 | tube: length u8, UTF-8
  *  body       see body.ts
  * ```
- * Versions 3 and 4 are versions 1 and 2 with notes before the entries, see entry-notes.ts. Only steps and batches with
- * optional columns have them, which needs feature level 13.
+ * Versions 3 and 4 are versions 1 and 2 with extra fields (notes) before the entries, see entry-notes.ts. Only `step`
+ * batches and batches with optional columns use them, which needs feature level 13.
  *
  * Below feature level 8, `crashes` is 0 and no `change` sets it, because earlier versions read that byte as part of the
  * TTR.
@@ -31,7 +31,7 @@ import { frameHidden, hiddenValueStart, type HiddenFrame } from '../record/hidde
 import { NoteReader, NoteWriter } from './entry-notes.ts'
 import type { OptionalColumns } from './optional-columns.ts'
 
-/** The entries take effect only together with the next batch, and only if that batch has the same term. */
+/** Marks a batch whose entries take effect only together with the next batch, and only if that has the same term. */
 export const joinedFlag = 1
 /** The flag of messages that were put in a transaction. They become pending only when its commit marker is applied. */
 export const transactionFlag = 2
@@ -47,7 +47,7 @@ export interface Columns {
   readonly attempts: number
   readonly token: number
   readonly idempotencyKey: string
-  /** A `change` sets those that are given. Other entries replace all of a row's optional columns. */
+  /** The columns that few rows have. A `change` entry sets only those given; other entries replace them all. */
   readonly optional?: OptionalColumns | undefined
 }
 
@@ -64,7 +64,7 @@ export const crashesMax = 0xff
 
 const messagesVersion = 1
 const jobsVersion = 2
-/** What notes add to the version. */
+/** Added to the format version if the batch has notes, which hold optional columns and changes of entry type. */
 const withNotes = 2
 const isOfJobs = (version: number | undefined): boolean =>
   version === jobsVersion || version === jobsVersion + withNotes
@@ -89,7 +89,7 @@ const nowhere = new DataView(nothing.buffer)
 export class EntryWriter {
   bytes = nothing
   #view = nowhere
-  /** Where the next body goes. */
+  /** The position in `bytes` at which the next body is written. */
   end: number
   #entries = nothing
   #entriesView = nowhere
@@ -160,7 +160,7 @@ export class EntryWriter {
     this.#id(ControlType.deliver, id, 0)
   }
 
-  /** @param which  bits of {@link Changed}: only these columns are written, and the given optional ones */
+  /** Adds an entry that sets the columns in `which` (bits of {@link Changed}) and any given optional columns. */
   change (id: number, which: number, columns: Partial<JobColumns>): void {
     const { due = 0, state = 0, priority = 0, attempts = 0, token = 0, crashes = 0 } = columns
     this.#id(ControlType.change, id, columnBytesMax)
@@ -278,13 +278,13 @@ export class EntryWriter {
   }
 }
 
-/** Whether a hidden batch of this type holds entries. */
+/** Whether a control batch of this type holds entries of the pending store. */
 export const isEntry = (type: number): boolean =>
   (type >= ControlType.put && type <= ControlType.relocated) || type === ControlType.step
 
 /**
  * Whether the entries take effect only together with the next batch.
- * @param valueAt  where the hidden batch's value begins
+ * @param valueAt  the position in `batch` of its record's value, which holds the entries
  */
 export const isJoined = (batch: Uint8Array, valueAt: number): boolean => (batch[valueAt + 1]! & joinedFlag) !== 0
 
@@ -349,7 +349,7 @@ export class EntryCursor implements JobColumns {
   #tubeBytes = new Uint8Array(0)
 
   /**
-   * @param valueAt  where the hidden batch's value begins in `bytes`
+   * @param valueAt  the position in `bytes` of the record value that holds the entries
    * @returns false if the batch has an unknown format version
    */
   open (type: number, bytes: Uint8Array, valueAt: number, baseOffset: number): boolean {

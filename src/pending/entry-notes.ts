@@ -1,6 +1,6 @@
 /**
- * The notes that precede the entries of a batch of version 3 or 4. They add what the earlier versions lack, so an entry
- * without optional columns has the same bytes in all versions.
+ * Notes hold what format versions 1 and 2 lack: optional columns, and changes of entry type within a batch. They
+ * precede the entries in versions 3 and 4, so an entry itself has the same bytes in all versions.
  *
  * ```
  *  notes   length u32 | first entry's type u16 | note …    in the order of their entries
@@ -28,7 +28,7 @@ export class NoteWriter {
     this.#add(entry, typeTag, type)
   }
 
-  /** @param clears  whether 0 and '' are written too, because the row may have other values */
+  /** Writes an entry's optional columns. With `clears`, 0 and '' are written too, to erase the row's old values. */
   columns (entry: number, columns: OptionalColumns, clears: boolean): void {
     for (const name in columns) {
       const value = columns[name as OptionalColumn]
@@ -37,7 +37,7 @@ export class NoteWriter {
     }
   }
 
-  /** Writes {@link size} bytes. */
+  /** Copies the notes with their header to position `at` of `bytes`, where they take {@link size} bytes. */
   copyTo (bytes: Uint8Array, at: number, firstType: number): void {
     const head = new DataView(bytes.buffer, bytes.byteOffset + at, headBytes)
     head.setUint32(0, this.#end)
@@ -65,7 +65,7 @@ export class NoteWriter {
   }
 }
 
-/** The fields of an entry that its notes set. */
+/** The fields of a log entry that are stored apart from it, in the notes section of its batch. */
 export interface Noted {
   type: number
   optional: OptionalColumns | undefined
@@ -85,7 +85,7 @@ export class NoteReader {
     this.firstType = view.getUint16(at + 4)
   }
 
-  /** Reads the notes of the next entry, which has this index. */
+  /** Reads the type and optional columns of the entry with index `entry`. Entries must be read in order. */
   read (entry: number, into: Noted): void {
     const bytes = this.#bytes
     into.optional = undefined

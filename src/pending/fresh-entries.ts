@@ -49,7 +49,7 @@ export class FreshEntries {
   }
 
   /**
-   * Records a batch that was appended at `offset`. `batch` is borrowed.
+   * Caches what the store needs of a batch that was appended at `offset`. `batch` is valid only during the call.
    * @param segment, position  where the batch will be in the log's files
    */
   add (batch: Uint8Array, offset: number, term: number, segment: number, position: number): void {

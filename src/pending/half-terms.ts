@@ -1,5 +1,5 @@
 /**
- * The headers that make a record a half message. They are removed before the message is delivered.
+ * The headers that make a record a half message, which is invisible until committed. They are removed on delivery.
  *
  * | header | value |
  * |---|---|
@@ -24,13 +24,13 @@ export const producerGroupOf = (idempotencyKey: string): string => idempotencyKe
 export class HalfTerms implements Terms {
   readonly state = RowState.prepared
   idempotencyKey = ''
-  /** When the first check is due. */
+  /** When the broker first asks the producer group whether to commit or roll back the message. */
   dueMs = 0
   readonly #defaultMs: number
   #isMalformed = false
   #isDelayed = false
 
-  /** @param defaultMs  the delay before the first check of a message that does not specify its own */
+  /** @param defaultMs  how long until producers are asked about an undecided message, unless its header sets that */
   constructor (defaultMs: number) {
     this.#defaultMs = defaultMs
   }

@@ -7,7 +7,7 @@
  *  slab     the records of one size, without gaps: the last record takes the place of a removed one
  *  index    256 tables of chains, so that resizing one of them does not stall the thread
  * ```
- * A key may briefly be present twice, while the log is replayed on top of a rows file.
+ * A key may briefly be present twice, while the log is replayed on top of a snapshot.
  */
 const [rowAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
 const unitBytes = 16
@@ -34,7 +34,7 @@ interface Table {
 
 export class IdempotencyKeys {
   #places = new Uint32Array(0)
-  /** The slabs, indexed by the size of their records in units. */
+  /** The buffers that hold the keys' records: one for each record size, indexed by that size in 16-byte units. */
   readonly #slabs: Slab[] = []
   readonly #tables: Table[] = []
   #bytes = 0
@@ -52,7 +52,7 @@ export class IdempotencyKeys {
     return memory.toString('utf8', start + textAt, start + textAt + memory[start + lengthAt]!)
   }
 
-  /** Returns the row with this key in the tube with this number, or -1. */
+  /** Returns the row of the job that has the idempotency key `id` in the tube with this number, or -1. */
   find (tube: number, id: string): number {
     const hash = hashOf(tube, id)
     const { chains } = this.#tableOf(hash)

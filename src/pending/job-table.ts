@@ -6,7 +6,7 @@ import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
 import { IdempotencyKeys } from './idempotency-keys.ts'
 
-/** The columns themselves, in memory and in files; rows have the same numbers as in {@link Rows}. */
+/** The job columns as typed arrays, in memory and in snapshots. They are indexed by row number, as in {@link Rows}. */
 export interface JobArrays {
   readonly tokens: Float64Array
   readonly ttrs: Float64Array
@@ -117,7 +117,7 @@ export class JobTable {
     for (const name of names) this.#addTube(name)
   }
 
-  /** Loads the rows from `start` to `end` of a rows file. They keep their numbers. */
+  /** Loads the job columns of the rows from `start` to `end` of a snapshot. The rows keep their numbers. */
   load (from: JobArrays, start: number, end: number): void {
     copyArrays(from, this.#arrays, start, end)
     for (let row = start; row < end; row++) this.#tubes.get(from.tubes[row]!)!.count++

@@ -1,4 +1,4 @@
-/** Lists rows in orders that have no index. Each listing scans all rows, which takes a few milliseconds per million. */
+/** Lists pending messages in orders that have no index. Each listing scans them all, at a few ms per million. */
 import { RowState, type Rows } from './rows.ts'
 
 /** Whether a row in this state is a delayed message: one that waits for its time or for its release. */
@@ -12,7 +12,7 @@ export interface DueRange {
   readonly untilMs: number
 }
 
-/** Returns at most `limit` rows of waiting and held messages by time and id. A held message's time is its expiry. */
+/** Returns the rows of the first `limit` delayed messages by due time (or expiry, if awaiting release) and id. */
 export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange, limit: number): number[] {
   const until = untilMs === -1 ? Infinity : untilMs
   const first = new First(
@@ -39,7 +39,7 @@ export function nextDue (rows: Rows): number {
   return next === Infinity ? -1 : next
 }
 
-/** Returns at most `limit` rows of half messages by id, above `afterOffset`. */
+/** Returns the rows of the first `limit` half (undecided) messages with an id above `afterOffset`, in id order. */
 export function firstHalves (
   rows: Rows,
   { afterOffset, inDoubtOnly }: { readonly afterOffset: number, readonly inDoubtOnly: boolean },

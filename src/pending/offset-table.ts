@@ -1,6 +1,6 @@
 /**
- * A hash table from offsets to numbers that stores only the numbers. The owner supplies the offset of a number, so an
- * entry takes four bytes plus its share of the free slots. The table grows by extendible hashing.
+ * A hash table from log offsets to numbers, such as row numbers. It stores no keys, but gets a number's offset from a
+ * callback, so an entry takes four bytes plus its share of the free slots. The table grows by extendible hashing.
  *
  * ```
  *  first bits of the hash   00    01    10    11         a full page splits in two, so a table with millions of

@@ -1,18 +1,18 @@
 /**
  * The columns that only some rows have, from feature level 13 on. The values 0 and '' mean that a row lacks the column.
- * Entries and rows files identify a column by its tag, so a tag must never be reused. Tags range from 1 to 52,
- * and those above 31 need feature level 14.
+ * Log entries and snapshots identify a column by its tag, so a tag must never be reused. Tags range from 1 to 52, and
+ * those above 31 need feature level 14.
  */
 const numberTags = {
-  /** The delay of a held message, which counts from its release. */
+  /** For a message that is held until it is released, the delay from release to delivery, stored plus one. */
   afterReleaseMs: 1,
-  /** What a signal does to its target. */
+  /** Whether the row cancels or releases the message that its `target` column names. */
   action: 2,
-  /** The UTC offset with which a schedule's next tick was computed. */
+  /** The UTC offset with which the time of a schedule's next run was computed. */
   utcOffsetMs: 3,
-  /** The moment from which a schedule's next tick was computed. */
+  /** The moment from which the time of a schedule's next run was computed. */
   sinceMs: 4,
-  /** The id of the job or the offset of the message that a schedule ran last. */
+  /** The id of the job, or the offset of the message, that a schedule's last run created. */
   lastRun: 5,
   droppedTicks: 6,
   concurrency: 7,
@@ -29,35 +29,35 @@ const numberTags = {
   onChildFailure: 15,
   /** How a done job has ended. */
   outcome: 16,
-  /** The tick of a schedule's last run. */
+  /** The time for which a schedule's last run was scheduled. */
   lastTickMs: 20,
-  /** 1 for a job that a schedule has put. Its idempotency key names the tick. */
+  /** 1 for a job that a schedule has put. Its idempotency key contains the scheduled time of that run. */
   isRun: 21,
   /** 1 for a paused schedule. This column and the next three need feature level 14. */
   isPaused: 22,
-  /** 1 for a schedule whose body holds packed jobs. */
+  /** 1 for a schedule whose body encodes whole jobs with their options, rather than just one job's body. */
   isPacked: 23,
-  /** The backlog of a schedule, see base/timing/progression.ts. */
+  /** This column and the next track a schedule's catch-up on missed runs, see base/timing/progression.ts. */
   backlogMs: 24,
   freshMs: 25,
-  /** Where a compressed body lies in its pack, see packs.ts. */
+  /** Where the row's body lies in a group of bodies that were compressed together, see packs.ts. */
   pack: 26,
   /** How long a job may stay buried. */
   keepFailedMs: 32,
-  /** 1 if a tube's rate is a sliding window. */
+  /** 1 if a tube's rate limit is enforced over a sliding window. */
   isStrict: 33,
   /** How much of a reserved job's TTR has passed, see actors/jobs/queue/inherited-reservations.ts. */
   usedTtrMs: 39
 } as const
 
 const textTags = {
-  /** The idempotency key of the message that a signal acts on. */
+  /** The idempotency key of the message that this row cancels or releases. */
   target: 27,
   /** The name of a schedule. */
   name: 28,
   /** A schedule's timing and policies. */
   rule: 29,
-  /** The fairness key, by which a tube shares its workers. */
+  /** A job's fairness key. A tube shares its workers fairly among these keys. */
   key: 30,
   lastError: 31,
   /** The stack trace of the last error. */
@@ -65,9 +65,9 @@ const textTags = {
   /** The trace context of a job's producer. */
   trace: 35,
   debounceId: 36,
-  /** How much of its rate a tube has used, see actors/jobs/limits/limiter.ts. */
+  /** How much of its rate limit a tube has used, see actors/jobs/limits/limiter.ts. */
   usage: 37,
-  /** The sender, tube and debounce id of a put, see actors/jobs/queue/receipts.ts. */
+  /** A debounced put's sender, tube and debounce id, to recognise older puts; see actors/jobs/queue/receipts.ts. */
   mark: 38,
   /** The client that has set a schedule, see actors/pending/schedules/owners.ts. */
   owner: 45

@@ -15,20 +15,20 @@ import {
 } from './optional-columns.ts'
 
 interface Column {
-  /** For a text column, the numbers of the texts. */
+  /** Each row's value. In a text column, it is the id under which `texts` stores the string. */
   readonly values: PagedNumbers
   readonly texts: InternedTexts | undefined
 }
 
-/** A set of tags is the sum of their bits, because bitwise operators see only the first 32. */
+/** The bit of each column tag. Masks are built by addition, because bitwise operators handle only 32 bits. */
 const bits = Array.from({ length: 53 }, (_, tag) => 2 ** tag)
 const lowestBit = (word: number): number => 31 - Math.clz32(word & -word)
 const lowestTag = (tags: number): number => (tags | 0) === 0 ? 32 + lowestBit(tags / 2 ** 32) : lowestBit(tags | 0)
 
 export class OptionalTable {
-  /** For each row, one bit for the tag of each column that it has. */
+  /** For each row, a bit mask of the optional columns that it has, with one bit per column tag. */
   readonly #tags = new PagedNumbers()
-  /** Indexed by tag. */
+  /** The columns, indexed by their number in `columnTags`. Each is created when it is first set. */
   readonly #columns: Array<Column | undefined> = []
 
   /** Whether the row has any optional column. */
@@ -64,7 +64,6 @@ export class OptionalTable {
     return columns
   }
 
-  /** Visits the columns that the row has. */
   forEach (row: number, visit: (tag: number, value: number | string) => void): void {
     for (let tags = this.#tags.get(row); tags !== 0; tags -= bits[lowestTag(tags)]!) {
       const { values, texts } = this.#columns[lowestTag(tags)]!

@@ -1,6 +1,6 @@
 /**
- * Remembers how the most recently ended rows ended, and at which offsets their messages were delivered. Beyond this
- * number of rows, the oldest outcome is evicted.
+ * The store remembers how its latest messages and jobs ended, and at which offsets the messages were delivered. Beyond
+ * this number of outcomes, the oldest is evicted.
  */
 import { OffsetTable } from './offset-table.ts'
 import { copied } from '../base/collections/index-heap.ts'
@@ -14,7 +14,7 @@ export class Outcomes {
   #outcomes = new Uint8Array(sizeMin)
   #offsets = new Float64Array(sizeMin)
   readonly #byId = new OffsetTable(slot => this.#ids[slot]!)
-  /** The slot for the next outcome. */
+  /** The index in the ring buffer at which the next outcome is stored. */
   #next = 0
   #highestId = -1
 
@@ -26,7 +26,7 @@ export class Outcomes {
     return this.#byId.count
   }
 
-  /** Returns the row's outcome, or undefined if the row never ended or its outcome was evicted. */
+  /** Returns how this message or job ended, or undefined if it has not ended or its outcome was evicted. */
   of (id: number): number | undefined {
     const slot = this.#byId.find(id)
     return slot === -1 ? undefined : this.#outcomes[slot]
@@ -43,7 +43,7 @@ export class Outcomes {
 
   /** @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it */
   add (id: number, outcome: number, offset: number): void {
-    // A row can end twice when part of the log is replayed again. Rows mostly end in order, which needs no search.
+    // A replay of the log can report an id twice. Ids mostly rise, and one above all earlier ids needs no lookup.
     const known = id > this.#highestId ? -1 : this.#byId.find(id)
     if (known !== -1) {
       this.#outcomes[known] = outcome

@@ -6,12 +6,12 @@
  *  pack      length u32 | compressed content | zeros, up to a multiple of the number of bodies
  *  content   length u32, body | length u32, body | …
  * ```
- * Each row's place is an equal share of its pack, so the disk space of the live messages is counted as for other
- * bodies. The row's `pack` column says where the share lies in the pack.
+ * Each message's row points to an equal share of the pack's bytes, so live disk space is counted as for uncompressed
+ * bodies. The row's `pack` column says where that share lies in the pack.
  */
 import { type Codec, CompressionError, decompress } from '../record/compression.ts'
 
-/** A pack ends before its content exceeds this size, unless it has only one body. */
+/** The most bytes of bodies that are compressed together as one pack. Only a single body may exceed it. */
 export const packContentBytesMax = 16 * 1024
 export const packBodiesMax = 256
 export const lengthBytes = 4
@@ -33,12 +33,12 @@ export function shareOf (column: number): PackShare {
   return { codec: bits >> 16 as Codec, count: (bits >> 8 & 0xff) + 1, index: bits & 0xff }
 }
 
-/** Returns the decompressed size of the row's body, or 0 if it is not in a pack. */
+/** Returns a body's decompressed size from its row's `pack` column, or 0 if the body is not compressed. */
 export const unpackedBytesOf = (column: number): number => Math.floor(column / shareValues)
 
 /**
- * Returns the bodies of a pack, or fewer if it is damaged. Their checksums are not verified.
- * @param bodyBytes  the size of any one of them
+ * Decompresses a pack into its message bodies; some are missing if it is damaged. Checksums are not verified.
+ * @param bodyBytes  the size of any one body, which raises the size limit for a pack of a single large body
  */
 export function unpack (pack: Uint8Array, codec: Codec, bodyBytes: number): Uint8Array[] {
   if (pack.length < lengthBytes) return []

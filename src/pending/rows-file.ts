@@ -13,7 +13,7 @@
  *  piece: MessagePack [index after its last row, [rare, …], [index, tag, value, index, tag, value, …]?, [text, …]?]
  *  rare:  [index, idempotency key, priority, attempts, token, crashes?]
  * ```
- * The triples are optional columns. The value of a text column is an index into the texts of all pieces so far.
+ * Each `index, tag, value` is an optional column. A text value is an index into the texts of all pieces so far.
  *
  * Numbers are little-endian, the processors' native order. Writing and loading both proceed in pieces, because a
  * million rows at once would block the thread for a second.
@@ -24,12 +24,12 @@ import { isTextTag } from './optional-columns.ts'
 import { PendingStore } from './store.ts'
 import { type RowColumns, type Rows, RowState } from './rows.ts'
 
-/** The maximum number of rows that one step examines. That many take a few milliseconds. */
+/** The most rows that one call of `step` serializes, so that it blocks the thread for only a few milliseconds. */
 const stepRows = 8192
 const stepOutcomes = 32_768
 const headNumbers = 4
 const upTo8 = (bytes: number): number => bytes + 7 & ~7
-/** The size of one outcome. */
+/** The size in the file of the record of how a message or job ended: its id, offset and outcome code. */
 const outcomeBytes = 17
 /** The size of one row across all columns. */
 const rowBytes = 8 + 8 + 4 + 4 + 4 + 1
@@ -90,7 +90,7 @@ class Columns implements RowColumns {
   }
 }
 
-/** Serializes a store, one piece at a time. */
+/** Writes a snapshot of the pending store, a few thousand rows at a time so that the thread is not blocked. */
 export class RowsWriter {
   readonly #store: PendingStore
   readonly #start: number
@@ -101,10 +101,10 @@ export class RowsWriter {
   readonly #pieces: Uint8Array[] = []
   #rare: Rare[] = []
   #optional: number[] = []
-  /** The number of each text in the file, and the texts that the current piece adds. */
+  /** The file stores each distinct text once, under this number. `#texts` has those that are new in this step. */
   readonly #textNumbers = new Map<string, number>()
   #texts: string[] = []
-  /** The number of each tube in the file. */
+  /** Maps each tube's name to the number by which the file's rows refer to it. */
   readonly #tubes = new Map<string, number>()
   #next = 0
   #count = 0
@@ -117,13 +117,13 @@ export class RowsWriter {
     this.#columns = new Columns(new ArrayBuffer(columnsBytes(this.#capacity, holdsJobs)), 0, this.#capacity, holdsJobs)
   }
 
-  /** @returns whether that was the last piece */
+  /** Serializes the next `stepRows` rows. @returns whether all rows are done */
   step (): boolean {
     const { rows } = this.#store
     const end = Math.min(this.#capacity, this.#next + stepRows)
     for (; this.#next < end; this.#next++) {
       const state = rows.state(this.#next)
-      // The rows of open transactions are left out, because the replay adds them again.
+      // Messages of open transactions are left out, because replaying the log after the snapshot adds them again.
       if (state !== 0 && state !== RowState.open) this.#add(rows, this.#next)
     }
     const piece: Piece = this.#optional.length === 0
@@ -152,7 +152,7 @@ export class RowsWriter {
     const restStart = outcomesStart + upTo8(outcomeBytes * count)
     const bytes = new Uint8Array(restStart + rest.length)
     new Float64Array(bytes.buffer, 0, headNumbers).set([this.#start, this.#count, this.#count, count])
-    // The file omits free row numbers, which are the large majority after a burst.
+    // Copy only the filled part of each column. It was sized for all row numbers, and most are free after a burst.
     const { arrays } = this.#columns
     for (const [i, to] of new Columns(bytes.buffer, headNumbers * 8, this.#count, holdsJobs).arrays.entries()) {
       to.set(arrays[i]!.subarray(0, to.length))
@@ -218,7 +218,7 @@ export class RowsWriter {
   }
 }
 
-/** Rebuilds a store from a rows file, one piece at a time. Its replay resumes where the {@link RowsWriter} began. */
+/** Loads a store from a snapshot in short steps. The log must then be replayed from where the snapshot began. */
 export class RowsReader {
   readonly store: PendingStore
   readonly #columns: Columns
@@ -252,7 +252,7 @@ export class RowsReader {
     this.store.rows.beginLoad(count, segments, tubes)
   }
 
-  /** @returns whether that was the last piece */
+  /** Loads the next group of rows or outcomes. @returns whether the whole snapshot is loaded */
   step (): boolean {
     const piece = this.#pieces[this.#nextPiece++]
     if (piece !== undefined) this.#addRows(decode<Piece>(piece))

@@ -1,7 +1,7 @@
 /**
- * The rows of a pending store, stored as columns. A row costs about 36 bytes including its slot in the id table,
- * regardless of the size of its message, which stays in the log. Columns that few rows use, such as idempotency keys
- * and the fields of half messages and jobs, are stored separately.
+ * The table of a pending store, with a row for each message or job, stored as columns. A row costs about 36 bytes
+ * including its slot in the id table, whatever the size of its body, which stays in the log. Columns that few rows use,
+ * such as idempotency keys and the fields of half messages and jobs, are stored separately.
  *
  * The number of an ended row is reused. Only {@link Rows.compact} changes the number of a live row.
  */
@@ -15,15 +15,15 @@ import { unpackedBytesOf } from './packs.ts'
 export const RowState = {
   /** A delayed message that waits for its due time. */
   waiting: 1,
-  /** A half message that waits for its producer's decision. Its due time is that of the next check. */
+  /** A half message, which waits for its producer to commit or roll back. At its due time the producer is asked. */
   prepared: 2,
-  /** A half message that waits for an operator, because its producers did not decide. */
+  /** A half message that waits for an operator, because its producers neither committed it nor rolled it back. */
   inDoubt: 3,
   /** A job that waits for its due time, and then for a worker. */
   job: 4,
   /** A job that a worker has reserved. */
   reserved: 5,
-  /** A job that waits to be kicked. */
+  /** A job that is set aside until a client kicks it, which puts it back in the queue. */
   buried: 6,
   /** The pause of a tube. None of the tube's jobs is handed out before this row is due. */
   pause: 7,
@@ -31,27 +31,27 @@ export const RowState = {
    * A message in an open transaction, which is invisible to clients. This state is never written to the log or a file.
    */
   open: 8,
-  /** A message that waits for its release. It expires at its due time. */
+  /** A message that is not delivered until a client releases it. It expires at its due time. */
   held: 9,
   /** A cancellation, release or replacement that the leader has not applied to its target yet. */
   signal: 10,
-  /** A schedule of messages or jobs. Its due time is the next tick. */
+  /** A schedule of messages or jobs. Its due time is that of its next run. */
   schedule: 11,
   /** A job that has ended, with its result as the body. It expires at its due time. */
   done: 12,
-  /** The limits of a tube. */
+  /** A row that stores a tube's rate and concurrency limits. */
   limits: 13,
-  /** The trace of a call that its client may repeat, with the response as the body. It expires at its due time. */
+  /** The stored response to a call, so that a retry does not take effect twice. It expires at its due time. */
   receipt: 14
 } as const
 export type RowState = typeof RowState[keyof typeof RowState]
 
 const sizeMin = 64
-/** Tests and simulations lower these limits. */
+/** The limits for shrinking a nearly empty table. They are mutable so that tests and simulations can lower them. */
 export const shrinkLimits = {
   /** A table with at most this capacity in rows is never shrunk. */
   keptSizeMax: 4096,
-  /** The maximum number of rows that one step renumbers. That many take a few milliseconds. */
+  /** The most rows that one call of `compact` renumbers, so that it takes only a few milliseconds. */
   stepMoves: 16_384
 }
 /** A table shrinks when its capacity exceeds its row count by this factor. */
@@ -80,7 +80,7 @@ export interface BodyPlace {
   readonly bytes: number
 }
 
-/** The columns as a rows file stores them. */
+/** The columns as a snapshot (see rows-file.ts) stores them. */
 export interface RowColumns {
   readonly ids: Float64Array
   readonly dueTimes: Float64Array
@@ -106,13 +106,13 @@ export class Rows {
   #states = new Uint8Array(sizeMin)
   readonly #rare = new Map<number, Rare>()
   readonly #byIdempotencyKey = new Map<string, number>()
-  /** Half messages have their own index, so that a signal cannot name one. */
+  /** Half messages have their own index by idempotency key, so that a cancel, release or replace cannot hit one. */
   readonly #halfByKey = new Map<string, number>()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
   /** The count of row numbers used so far. Free numbers below it form a linked list through {@link #positions}. */
   #used = 0
   #free = -1
-  /** The files with live bodies, indexed by file number. Unused numbers hold undefined. */
+  /** The log segments with bodies of live rows, indexed by the numbers in `#files`. Unused numbers hold undefined. */
   readonly #bodyFiles: Array<BodyFile | undefined> = []
   readonly #fileOf = new Map<number, number>()
   #bytes = 0
@@ -144,7 +144,7 @@ export class Rows {
   find (id: number): number {
     return this.#byId.find(id)
   }
-  /** Finds a waiting or held message, also in an open transaction. */
+  /** Returns the row of the delayed or held message with this key, even if its transaction is still open, or -1. */
   findByKey (idempotencyKey: string): number {
     return this.#byIdempotencyKey.get(idempotencyKey) ?? -1
   }
@@ -162,11 +162,10 @@ export class Rows {
   state (row: number): RowState | 0 {
     return (this.#states[row] ?? 0) as RowState | 0
   }
-  /** How many rows are in a state, see {@link RowState}. */
   countIn (state: number): number {
     return this.#counts[state]!
   }
-  /** Returns the size of the body once it is read. A compressed body takes less in its {@link place}. */
+  /** Returns the uncompressed size of the row's body. {@link place} gives its size on disk, which may be smaller. */
   bodyBytes (row: number): number {
     return (this.optional.has(row) && unpackedBytesOf(this.optional.number(row, 'pack'))) || this.#sizes[row]!
   }
@@ -232,7 +231,7 @@ export class Rows {
   }
 
   /**
-   * Prepares the table for loading a rows file.
+   * Prepares the table for loading a snapshot.
    * @param segments  the base offsets of the segments with bodies, indexed by {@link RowColumns.files}
    * @param tubes     the tube names, indexed by {@link JobArrays.tubes}
    */
@@ -246,10 +245,7 @@ export class Rows {
     }
   }
 
-  /**
-   * Loads the next piece of a rows file, from the end of the previous piece up to `end`. Each row's number is its index
-   * in the columns.
-   */
+  /** Loads a snapshot's next rows, up to index `end`. Each row's number is its index in the columns. */
   load (from: RowColumns, end: number): void {
     const start = this.#used
     for (
@@ -291,8 +287,8 @@ export class Rows {
   }
 
   /**
-   * Lets a message own its idempotency key, as its state demands. A replay on top of a rows file may meet a key's
-   * owners in any order, so the latest entry wins. An open row stays in the index of the state that it was put with.
+   * Updates the index by idempotency key for a message's state. A replay on top of a snapshot may meet messages with
+   * the same key in any order, so the latest entry wins. A row in an open transaction stays where its put indexed it.
    */
   #index (row: number): void {
     const { idempotencyKey } = this.rare(row)
@@ -303,7 +299,7 @@ export class Rows {
     else this.#unindex(row, idempotencyKey)
   }
 
-  /** The key may already belong to the row's replacement. */
+  /** Removes a row's idempotency key from the index, unless a message that replaces it already has the key. */
   #unindex (row: number, idempotencyKey: string): void {
     if (this.findByKey(idempotencyKey) === row) this.#byIdempotencyKey.delete(idempotencyKey)
     else if (this.findHalf(idempotencyKey) === row) this.#halfByKey.delete(idempotencyKey)
@@ -334,7 +330,7 @@ export class Rows {
       moves++
     }
     while (this.#used > 0 && this.#states[this.#used - 1] === 0) this.#used--
-    // New rows get the lowest numbers.
+    // Rebuild the free list from the top down, so that new rows get the lowest numbers.
     this.#free = -1
     for (let row = this.#used - 1; row >= 0; row--) if (this.#states[row] === 0) this.#addFree(row)
     if (sizeFor(this.#used) < this.#ids.length) this.#resize(sizeFor(this.#used))

@@ -38,8 +38,8 @@ const deliverStart = Buffer.from('ringmq-deliver')
 export const isSchedule = (header: Header): boolean => header.startsWith(delayStart) || header.startsWith(deliverStart)
 
 /**
- * A forward jump of the wall clock, while deliveries still follow the time from before the jump (`dateMs`). They switch
- * to the wall clock in `leftMs`.
+ * A forward jump of the wall clock that is not trusted yet. Deliveries still follow `dateMs`, the time without the
+ * jump, and switch to the wall clock in `leftMs`.
  */
 export interface UnconfirmedJump {
   readonly dateMs: number
@@ -47,17 +47,17 @@ export interface UnconfirmedJump {
 }
 
 /**
- * Returns the time at which a delay that begins now ends. During a jump, a delay shorter than `leftMs` counts from
- * `dateMs`, or it would last until the switch. A longer delay counts from the wall clock, or it would end early.
+ * Returns when a delay that begins now ends. After a clock jump, deliveries follow the old clock for `jump.leftMs`. A
+ * shorter delay counts from the old clock, or it would end late; a longer one from the new, or it would end early.
  */
 export const dueAfter = (delayMs: number, nowMs: number, jump: UnconfirmedJump | undefined): number =>
   delayMs + (jump !== undefined && delayMs < jump.leftMs ? jump.dateMs : nowMs)
 
-/** Parses the headers of one message to determine whether it becomes a pending row, and with which columns. */
+/** Parses a message's headers to decide whether it waits in the pending store, and with which state and due time. */
 export interface Terms {
   /** The initial state of the message's row. */
   readonly state: number
-  /** The due time in milliseconds since 1970, or -1 for an ordinary message, which gets no row. */
+  /** The due time in milliseconds since 1970, or -1 for an ordinary message, which is delivered at once. */
   readonly dueMs: number
   readonly idempotencyKey: string
   readonly problem: AppendProblem
@@ -78,7 +78,7 @@ export class Schedule implements Terms {
   /** The delay that {@link dueMs} was computed from, or -1. */
   delayMs = none
   idempotencyKey = ''
-  /** Undefined if the message has no header of conditional delivery. */
+  /** The message's cancel, release, replace, hold and priority headers, or undefined if it has none. */
   conditions: Conditions | undefined
   problem: AppendProblem = AppendProblem.none
   clockJump: UnconfirmedJump | undefined
@@ -116,7 +116,7 @@ export class Schedule implements Terms {
     else this.#takeTime(atMs, atMs)
   }
 
-  /** @param value  the header's delay or moment; -1 if it is not a number, NaN if the level does not exist */
+  /** @param value  the header's delay or time; -1 if it is not a number, NaN for an unknown `ringmq-delay-level` */
   #takeTime (dueMs: number, value: number): void {
     if (this.dueMs !== none) this.#fail(AppendProblem.severalTimes)
     else if (value === none) this.#fail(AppendProblem.malformed)

@@ -1,7 +1,7 @@
 /**
- * The state machine that derives a partition's pending messages from its log. Every replica applies the same batches in
- * the same order, wherever its log begins. The leader validates entries before it writes them, so applying them makes
- * no decisions: an entry for an unknown row is skipped.
+ * The state machine that derives a partition's pending messages from its log, as a table with a row for each. Every
+ * replica applies the same batches in the same order, wherever its log begins. The leader validates entries before it
+ * writes them, so applying them makes no decisions: an entry for an unknown row is skipped.
  *
  * ```
  *  put, relocated          create or overwrite the row
@@ -30,17 +30,17 @@ import { Changed, type Columns, EntryCursor, isEntry, isJoined, transactionFlag 
 import { Outcomes } from './outcomes.ts'
 import { type BodyPlace, Rows, RowState } from './rows.ts'
 
-/** Observes changes of rows. The leader uses it to schedule rows and to resume the requests that wait for them. */
+/** Observes the rows of pending messages. The leader uses it to schedule them and to resume waiting requests. */
 export interface RowsWatcher {
-  /** Called when a row was added or changed. */
+  /** Called when the row of a pending message was added or changed. */
   set(row: number): void
-  /** Called when a row was removed. Its number may be reused from now on. */
+  /** Called when a message has ended and its row was removed. The row number may be reused from now on. */
   ended(row: number, id: number, outcome: PendingStatus): void
   /** Called before the row of an aborted transaction is removed. */
   aborted?(row: number): void
 }
 
-/** Entries that take effect only together with the next batch. */
+/** A batch of entries that is kept back, because it takes effect only together with the next batch in the log. */
 interface Joined {
   readonly type: number
   readonly batch: Uint8Array
@@ -51,7 +51,7 @@ interface Joined {
   readonly position: number
 }
 
-/** The rows that a transaction has put. */
+/** The rows of the pending messages that a transaction has written and not yet committed. */
 interface OpenTransaction {
   readonly firstOffset: number
   readonly rows: number[]
@@ -65,7 +65,7 @@ export class PendingStore {
   #joined: Joined | undefined
   /** The open transactions, by producer id. */
   readonly #open = new Map<number, OpenTransaction>()
-  /** The states that open rows were put with, except the usual `waiting`. */
+  /** The state that each row gets when its transaction commits. Rows that get the usual `waiting` are left out. */
   readonly #statesAtCommit = new Map<number, RowState>()
   #end: number
 
@@ -90,12 +90,12 @@ export class PendingStore {
     return end
   }
 
-  /** Returns the state that an open row gets if its transaction commits. */
+  /** Returns the state that a message written in an open transaction gets if the transaction commits. */
   stateAtCommit (row: number): RowState {
     return this.#statesAtCommit.get(row) ?? RowState.waiting
   }
 
-  /** Returns the rows that a producer's open transaction has put. */
+  /** Returns the rows of the pending messages that a producer has written in its open transaction. */
   openRowsOf (producerId: number): readonly number[] {
     return this.#open.get(producerId)?.rows ?? []
   }
@@ -114,8 +114,8 @@ export class PendingStore {
   }
 
   /**
-   * Skips to `end`. The skipped batches must contain no entries or transaction markers, and must not follow joined
-   * entries.
+   * Advances to `end` without reading batches. The skipped batches must contain no pending-message entries or
+   * transaction markers, and must not follow entries that take effect together with their next batch.
    */
   passOver (end: number): void {
     this.#end = Math.max(this.#end, end)
@@ -125,7 +125,7 @@ export class PendingStore {
     const joined = this.#joined
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
-      // Entries that waited for this batch take their producer id and base offset from it.
+      // The previous batch's entries take effect together with this batch, and use its producer id and base offset.
       if (joined.term === term && !(joined.type === ControlType.put && isGap(batches, at))) {
         this.#take(
           joined.type,
@@ -237,7 +237,7 @@ export class PendingStore {
    * @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it
    */
   #ended (row: number, id: number, outcome: PendingStatus, offset: number): void {
-    // A signal ends without an outcome, because it is not a message.
+    // A row that ends as `unknown` was an internal signal rather than a message, so no outcome is recorded.
     const isRemembered = outcome !== PendingStatus.unknown && (row !== -1 || this.outcomes.of(id) === undefined)
     if (isRemembered) this.outcomes.add(id, outcome, offset)
     if (row === -1) return

@@ -3,7 +3,7 @@ import { int32, int64, string } from './schema.ts'
 
 export const silenceFields = {
   id: string(),
-  /** `rule` and `subject` are empty if the silence covers all. */
+  /** The rule and subject of the alerts to silence. An empty string matches every rule or every subject. */
   rule: string(),
   subject: string(),
   comment: string(),
@@ -17,7 +17,7 @@ export const webhookFields = {
   format: string(),
   /** The number of alerts that are not delivered yet. */
   waiting: int32(),
-  /** -1 if no request has succeeded since the broker started. */
+  /** When a request to the webhook last succeeded, or -1 if none has since the broker started. */
   lastSuccessMs: int64(),
   /** Why the last request failed; null if it did not. */
   error: string().nullable()

@@ -1,4 +1,4 @@
-/** All APIs that have codecs, by key, and then those for jobs. The broker's routes decide which of them it offers. */
+/** All APIs that have codecs, ordered by key, with the job APIs last. The broker offers those it has routes for. */
 import { ownApiKey } from '../base/metrics/metrics.ts'
 import type { AnyApi } from './api.ts'
 import * as jobApis from './apis/jobs.ts'

@@ -5,7 +5,7 @@ import { bool, byteString, int16, int32, int64, int8, string, struct } from './s
 /** The most jobs or ids in one list of a request. */
 export const requestJobsMax = 10_000
 
-/** The code of each of these names is its index. */
+/** On the wire, each name in the following lists is encoded as its index. */
 export const jobStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const
 export const jobOutcomes = [undefined, 'completed', 'failed', 'cancelled'] as const
 export const childFailurePolicies = [undefined, 'fail', 'run'] as const
@@ -17,7 +17,7 @@ export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurr
 export const jobLevelProblem = (featureLevel: number): string | undefined =>
   schedulesLevelProblem('results, progress, keys, flows and limits of jobs', featureLevel)
 
-/** The same for the control of jobs. */
+/** Explains why this feature level is too low for cancelling and other job control, or returns undefined. */
 export function controlLevelProblem (featureLevel: number): string | undefined {
   if (featureLevel >= jobControlLevel) return undefined
   return 'cancelling, debounce, search, expiry of failed jobs, pauses without end, rate periods above a minute, ' +
@@ -25,7 +25,7 @@ export function controlLevelProblem (featureLevel: number): string | undefined {
     `need feature level ${jobControlLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
 }
 
-/** Identifies a call in all its attempts, so that it takes effect once. It is ignored below feature level 14. */
+/** Identifies a call across its retries, so that it takes effect only once. It is ignored below feature level 14. */
 export const retryToken = struct({
   /** A random name of the client's process, of 1 to 32 letters, digits, `-` and `_`. */
   sender: string(),
@@ -56,7 +56,7 @@ export const reservedJob = {
   key: string().tagged(2),
   /** Whether the broker would store the job's result. */
   keepsResult: bool().tagged(3),
-  /** If a schedule has put the job, `NAME@TICK`: its name, and the tick in milliseconds since 1970. */
+  /** If a schedule has put the job, `NAME@TICK`: the schedule's name and the run's time in ms since 1970. */
   runKey: string().tagged(12),
   /** The producer's trace context, or empty. Only a reservation returns it. */
   trace: string().tagged(13)
@@ -64,7 +64,7 @@ export const reservedJob = {
 
 export const jobStatus = {
   id: int64(),
-  /** As in `jobFind`, or -1 for a job that does not exist or that the client may not read. */
+  /** The state, coded as in `jobFind`, or -1 for a job that does not exist or that the client may not read. */
   state: int8(),
   tube: string(),
   /** How a done job has ended. 0: it has not, 1: completed, 2: failed, 3: cancelled. */
@@ -74,13 +74,13 @@ export const jobStatus = {
   resultDropped: bool().tagged(0),
   progress: byteString().nullable().tagged(1),
   lastError: string().tagged(2),
-  /** Whether the job has ended during a wait, and neither it nor its result is kept. */
+  /** Whether the job ended while the client waited for it, and the broker keeps neither the job nor its result. */
   isGone: bool().tagged(3)
 }
 
 /** The limits of a tube, for all workers together. 0 means unlimited. */
 export const tubeLimits = {
-  /** The maximum number of reserved jobs in the tube, and of those with the same key. */
+  /** The maximum number of reserved jobs in the tube, and of those with the same fairness key. */
   concurrency: int32().or(0),
   keyConcurrency: int32().or(0),
   /** At most `rate` jobs are reserved in `perMs`, and `burst` at once. A `burst` of 0 equals `rate`. */
@@ -89,6 +89,6 @@ export const tubeLimits = {
   burst: int32().or(0),
   /** A job that loses its worker or exceeds its time to run is buried once it has had this many attempts. */
   attemptsMax: int32().or(0),
-  /** Whether no period may have more than `rate` reservations, whatever `burst` is. It is ignored below level 14. */
+  /** Whether `rate` is a hard cap in every period, whatever `burst` is. It is ignored below feature level 14. */
   isStrict: bool().tagged(0)
 }

@@ -39,12 +39,12 @@ export const pendingMessage = {
   deliveredOffset: int64().or(-1),
   /** -1 if the message has the default priority. */
   priority: int32().or(-1).tagged(0),
-  /** The delay of a held message, which counts from its release. Until then, `dueMs` is its expiry. */
+  /** For a message on hold: the delay that starts when it is released. Until then, `dueMs` is when it expires. */
   afterReleaseMs: int64().or(-1).tagged(1),
   /** The idempotency key of the message that this one cancels or releases when it is delivered. */
   cancels: string().or('').tagged(2),
   releases: string().or('').tagged(3),
-  /** Whether a signal names the message, and cannot be resolved until a transaction ends. */
+  /** Whether a signal to cancel or release this message cannot be resolved until a transaction ends. */
   awaitsTransaction: bool().or(false).tagged(4)
 }
 

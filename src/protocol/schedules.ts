@@ -11,15 +11,15 @@ export const scheduleTiming = struct({
   everyMs: int64(),
   offsetMs: int64(),
   windowMs: int64(),
-  /** `once` or `skip`. */
+  /** What to do with missed runs that are older than `windowMs`: `once` merges them into one, `skip` drops them. */
   missed: string(),
-  /** `allow` or, only for jobs, `skip`. */
+  /** What to do if the previous run is unfinished: `allow` the next run or, only for jobs, `skip` it. */
   overlap: string()
 }).or({ cron: '', timeZone: '', everyMs: 0, offsetMs: 0, windowMs: 0, missed: '', overlap: '' })
 
 export const scheduleActions = ['show', 'pause', 'resume', 'trigger'] as const
 
-/** What each tick stores. @param flowsVersion  the API's first version with the fields of feature level 14 */
+/** The message or job that each run creates. `flowsVersion` is the API's first version with job flows. */
 export const scheduleTemplate = (flowsVersion: number) => ({
   /** The message's value, or the job's body. */
   value: byteString().nullable(),
@@ -33,9 +33,9 @@ export const scheduleTemplate = (flowsVersion: number) => ({
   jobKey: string().or(''),
   keepMs: int64().or(0),
   keepFailedMs: int64().since(flowsVersion).or(0),
-  /** 0 unless the job is the root of a flow. */
+  /** What happens if a child job is buried, coded as in JobPut. It is 0 unless the job is the root of a flow. */
   onChildFailure: int8().since(flowsVersion).or(0),
-  /** The other jobs of the flow, children first. As a `parent`, the root has the index after the last of them. */
+  /** The flow's other jobs, children first. `parent` is an index into this list, or its length for the root. */
   descendants: array({
     tube: string(),
     priority: int64(),
@@ -49,7 +49,7 @@ export const scheduleTemplate = (flowsVersion: number) => ({
   }).since(flowsVersion).or([])
 })
 
-/** A tick, with the offset that the schedule's time zone has at that moment. */
+/** The time of a scheduled run, with the UTC offset that the schedule's time zone has at that moment. */
 const tick = { atMs: int64(), utcOffsetMs: int32() }
 
 export const schedulesResponse = {
@@ -58,12 +58,12 @@ export const schedulesResponse = {
   errorMessage: string().nullable().or(null),
   schedules: array({
     name: string(),
-    /** Empty for a schedule of messages. */
+    /** The tube that the schedule puts jobs into, or empty if it stores messages. */
     tube: string(),
     timing: scheduleTiming,
-    /** The next three ticks. The first one is in the past while the schedule waits for space or for its last run. */
+    /** The next three run times. The first is past while the schedule waits for space or for its previous run. */
     nextTicks: array(tick),
-    /** The tick of the last run; its `atMs` is -1 if there was none. */
+    /** The scheduled time of the last run; its `atMs` is -1 if there was none. */
     lastTick: struct(tick),
     /** The id of the last run's job, or the offset of its message; -1 if there was none. */
     lastRun: int64(),
@@ -73,13 +73,13 @@ export const schedulesResponse = {
     isPaused: bool().tagged(0),
     /** The principal whose rights and quota apply to the runs; empty if the schedule has no owner. */
     owner: string().tagged(1),
-    /** Why the owner's rights allow no run; empty if they do. */
+    /** Why the schedule cannot run with its owner's permissions, or empty if it can. */
     suspension: string().tagged(2)
   }).or([]),
-  /** Whether a list goes on after the last of these schedules. */
+  /** Whether more schedules follow on another page. */
   hasMore: bool().or(false),
   /** Whether an earlier attempt of the call has made the change. The schedule may have been deleted since. */
   isRepeated: bool().tagged(0),
-  /** For a new schedule, another tube that the client may read and that has a schedule with this name. */
+  /** Warns of a name clash: another tube, readable by the client, that has a schedule with the new one's name. */
   otherTube: string().tagged(1)
 }

@@ -13,7 +13,7 @@
 import { assert } from '../base/assert.ts'
 import { stringBytesMax } from './reader.ts'
 
-/** Below this many bytes a copy costs less than one more part for the socket to gather. */
+/** Values below this size are copied, which costs less than adding a buffer to the socket's vectored write. */
 const spliceBytesMin = 1024
 /** Blocks are small, because one response that a slow client has not read keeps its whole block in memory. */
 const blockBytes = 16 * 1024
@@ -38,7 +38,7 @@ export class Writer {
   readonly #blockBytes: number
   readonly #longText: LongText
   #block: Buffer
-  /** The start of the current part in the block. */
+  /** The index in `#block` of the first byte that has not been added to `#parts` yet. */
   #start = 0
   #position = 0
   #parts: Uint8Array[] = []
@@ -51,8 +51,8 @@ export class Writer {
   #framePosition = -1
   #frameStart = 0
   /**
-   * The positions in the block at which the output since the last {@link finish} starts, and at which the output that
-   * this call returned starts.
+   * `#runStart` is where, in the block, the output written since the last {@link finish} starts. `#givenStart` is where
+   * the output that `finish` last returned starts.
    */
   #runStart = 0
   #givenStart = 0
@@ -60,8 +60,8 @@ export class Writer {
 
   /**
    * @param bytes     the size of a block; a larger value gets a block of its own
-   * @param longText  A broker truncates at a character boundary, because it must respond and its error messages quote
-   *   names of any length. A client rejects the string, because a truncated name is a different name.
+   * @param longText  what to do with a string that is too long. A broker truncates it, because it must respond even if
+   *   its error quotes a huge name. A client rejects it, because a truncated name is a different name.
    */
   constructor (bytes: number = blockBytes, longText: LongText = 'reject') {
     this.#blockBytes = bytes
@@ -282,10 +282,7 @@ export class Writer {
     this.#partsBytes += bytes.length
   }
 
-  /**
-   * Ensures that `bytes` contiguous bytes are free. If that takes a new block, the output in the old one becomes a
-   * part.
-   */
+  /** Ensures that `bytes` contiguous bytes are free, starting a new block if necessary. */
   #reserve (bytes: number): void {
     if (this.#position + bytes > this.#block.length) this.#nextBlock(bytes)
   }
@@ -311,7 +308,7 @@ export class Writer {
         }…" is too long: it has ${length} bytes, and Kafka's protocol allows ${stringBytesMax}`
       )
     }
-    // Stream mode drops a character that the cut has split.
+    // With `stream: true`, the decoder drops a multi-byte character that the truncation has split.
     return new TextDecoder('utf-8', { ignoreBOM: true }).decode(Buffer.from(value).subarray(0, stringBytesMax), {
       stream: true
     })

@@ -54,15 +54,15 @@ export class Amnesia {
   readonly #self: MemberId
   readonly #windowTicks: number
   #windows: number
-  /** The windows left to wait if only a majority is heard. */
+  /** How many more windows (two election timeouts each) to wait before voting, if only a majority is heard from. */
   #quorumWindows = quorumWindowsMax
   /** The ticks that have passed in the current window. */
   #ticks = 0
   /** The members that were heard in the current window. */
   readonly #heard = new Set<MemberId>()
   /**
-   * Whether acknowledged entries may still be missing. After amnesia has timed out, this stays true until the voter
-   * catches up or hears a leader.
+   * Whether acknowledged entries may still be missing. If the voting ban (amnesia) merely times out, this stays true
+   * until the voter catches up or hears from a leader.
    */
   #mayLackEntries: boolean
   /** The ticks left for which this voter does not campaign, in favour of a candidate with a longer log (rule 2). */
@@ -71,8 +71,8 @@ export class Amnesia {
   #candidates = new Map<MemberId, LogEnd>()
   #candidatesBefore = new Map<MemberId, LogEnd>()
   /**
-   * The progress of the wait of rule 1, which is over at `quorumWindowsMax`. Each consecutive window in which a
-   * majority campaigns adds 1, or 12 if all members were heard.
+   * Measures how long a majority has campaigned without a winner. At `quorumWindowsMax`, this voter may vote despite
+   * its possible data loss. Each consecutive window adds 1, or 12 if all members were heard from.
    */
   #campaignTime = 0
 
@@ -92,7 +92,7 @@ export class Amnesia {
     return this.#windows === Infinity
   }
 
-  /** Whether the voter must not campaign (rule 2). It may still vote if its amnesia has ended. */
+  /** Whether the voter must not campaign, because it may lack entries and a recent candidate had a longer log. */
   get yields (): boolean {
     return this.#yieldTicks > 0
   }
@@ -111,7 +111,7 @@ export class Amnesia {
     const { voters, outgoing, learners } = configuration
     const allVoters = [...voters, ...outgoing, ...intendedMembers].every(isHeard)
     const isCampaigning = hasQuorum(configuration, voter => this.#candidates.has(voter))
-    // The short wait also requires all learners to be heard, because a learner may have been promoted since.
+    // The wait is shortened only if all learners were heard from too, because one may have become a voter by now.
     this.#campaignTime = !isCampaigning
       ? 0
       : this.#campaignTime + (allVoters && learners.every(isHeard) ? quorumWindowsMax / windowsMax : 1)
@@ -149,7 +149,7 @@ export class Amnesia {
     this.#quorumWindows = quorumWindowsMax
   }
 
-  /** Ends amnesia, because the voter has caught up, or has found a leader after its amnesia timed out. */
+  /** Ends amnesia (the voting ban), because the voter has caught up, or found a leader after the ban timed out. */
   end (): void {
     this.#windows = this.#yieldTicks = 0
     this.#mayLackEntries = false
@@ -170,8 +170,8 @@ export class Amnesia {
   }
 
   /**
-   * Whether a candidate with this log end may get the vote despite amnesia (rule 1): a majority has campaigned for long
-   * enough, and no recent candidate has a longer log. Always false if the voter has surely lost entries.
+   * Whether this voter, although it may have lost entries, may vote for a log that ends at `end`: a majority has
+   * campaigned long enough, and no recent candidate has a longer log. Always false if the loss is certain.
    */
   prefers (end: LogEnd): boolean {
     const beatsCandidate = (other: LogEnd): boolean => isLonger(other, end)

@@ -67,7 +67,7 @@ export class Candidacy {
     this.#undecided = 0
   }
 
-  /** Sends the request to each voter that has not responded. Repeating it is harmless, as each voter counts once. */
+  /** Requests a vote or pre-vote from each voter that has not responded. Repeats are harmless: each counts once. */
   ask (): void {
     const { self, role, term, log, configurations: { current } } = this.#raft
     const { lastTerm, endOffset } = log

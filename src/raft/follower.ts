@@ -24,15 +24,15 @@ export class Follower {
   #acknowledged = none
   /** The leader's high watermark. */
   #committed = 0 as Offset
-  /** The first high watermark that the current leader sent, or the one that came with a reset of the log. */
+  /** The high watermark to reach before serving reads: the current leader's first, or the one sent with a log reset. */
   #establishedAt = Infinity
   #established = false
   /**
-   * The first high watermark that the current leader sent while this follower had amnesia. It becomes `#recoveredAt` if
-   * the entry just below it has the current term; otherwise the follower tries a later high watermark.
+   * A candidate for `#recoveredAt`: the leader's first high watermark since this follower may have lost entries. It is
+   * accepted if the entry just below it has the current term; otherwise a later high watermark is tried.
    */
   #mark = none
-  /** Amnesia ends when the log is durable up to this offset; {@link none} while the offset is unknown. */
+  /** A follower that may have lost entries votes again once its log is durable up to here; {@link none} if unknown. */
   #recoveredAt = none
 
   constructor (raft: Member) {
@@ -53,7 +53,7 @@ export class Follower {
     return this.#established
   }
 
-  /** Resets the follower for a new term or after the leader is lost: no part of the log is verified any more. */
+  /** Resets the follower for a new term or a lost leader: no entry is known to match the leader's log any more. */
   begin (): void {
     this.#verified =
       this.#acknowledged =
@@ -92,7 +92,7 @@ export class Follower {
     if (!awaitsDisk || message.endOffset === message.offset) this.#respond()
   }
 
-  /** @returns whether the follower goes to sleep, in which case it sends no response */
+  /** @returns whether the follower goes to sleep because the group is idle, in which case it sends no response */
   heartbeat (message: Heartbeat): boolean {
     const { log } = this.#raft
     if (this.#verified !== none) this.#verify(this.#verified, message.highWatermark)
@@ -129,8 +129,8 @@ export class Follower {
       this.#verify(Math.max(offset, log.startOffset) as Offset, message.highWatermark)
       this.#respond()
     } else {
-      // The leader's log starts with committed entries. This log lacks them, and any conflicting entries were never
-      // committed.
+      // This log lacks committed entries that precede the leader's log start, so it is discarded. Any conflicting
+      // entries in it were never committed.
       port.reset(offset, previousTerm, message.state)
       this.#establishedAt = message.highWatermark
       this.#established = false

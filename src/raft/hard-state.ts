@@ -6,7 +6,10 @@ import type { MemberId, Term } from '../base/ids.ts'
 import type { RaftMessage } from './messages.ts'
 import type { RaftPort } from './ports.ts'
 
-/** The limit on held messages; beyond it the oldest is dropped. Only one message per kind and recipient is held. */
+/**
+ * The most messages that may wait for term and vote to be saved; beyond it the oldest is dropped. Only one message per
+ * kind and recipient waits.
+ */
 const heldMax = 64
 
 export class HardState {
@@ -31,13 +34,13 @@ export class HardState {
     this.term = term
     this.vote = vote
     this.#unsaved = true
-    // Messages that were held for the previous term and vote are obsolete.
+    // Messages that were waiting for the previous term and vote to be saved are obsolete.
     this.#held = []
     this.#port.persist(term, vote)
   }
 
   /**
-   * Handles the completion of {@link RaftPort.persist}, and sends the held messages.
+   * Handles the completion of {@link RaftPort.persist}, and sends the messages that were waiting for it.
    * @returns whether the current state has just become durable; false for an older state or a repeated completion
    */
   saved (term: Term, vote: MemberId): boolean {
@@ -56,8 +59,8 @@ export class HardState {
    */
   send (message: RaftMessage): void {
     if (!this.#unsaved) return this.#port.send(message)
-    // The newest message of a kind supersedes older ones. Otherwise responses to requests that are repeated while the
-    // disk is slow would push out the one response that matters.
+    // A message replaces a waiting one of the same kind and recipient. Otherwise, while the disk is slow, responses to
+    // repeated requests would fill the queue and push out the one response that matters.
     const before = this.#held.findIndex(({ kind, to }) => kind === message.kind && to === message.to)
     if (before >= 0) this.#held.splice(before, 1)
     if (this.#held.length === heldMax) this.#held.shift()

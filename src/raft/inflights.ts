@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/ids.ts'
 
-/** The upper bound of the configurable message limit, which must be a power of two. */
+/** The most appends that can be in flight, whatever is configured. The configured limit must be a power of two. */
 const messagesMax = 256
 
 export class Inflights {

@@ -51,7 +51,7 @@ export class Membership {
   readonly #raft: Member
   readonly #leader: Leadership
   #target: Target | undefined
-  /** The configuration that was found to be the target. Each commit would otherwise compare the two again. */
+  /** Caches the configuration that matches the desired membership, to avoid comparing them at each commit. */
   #reached: Configuration | undefined
 
   constructor (raft: Member, leader: Leadership) {
@@ -73,7 +73,7 @@ export class Membership {
     this.converge()
   }
 
-  /** Takes the next step if possible. Called after each commit and at each heartbeat. */
+  /** Takes the next step towards the desired membership, if possible. Called at each commit and each heartbeat. */
   converge (): void {
     const raft = this.#raft
     const { configurations, log, port, self } = raft
@@ -112,8 +112,8 @@ export class Membership {
   }
 
   /**
-   * Whether every new voter in `next` can be promoted. A new voter must be caught up, or commits could stall until it
-   * is. It must also be able to vote, so it must have no amnesia and must have on disk the configuration that added it.
+   * Whether every new voter in `next` can be promoted. It must be caught up, or commits could stall. It must also be
+   * able to vote: it has no lost entries to recover, and has on disk the configuration that added it.
    */
   #isReady (present: Configuration, next: Configuration): boolean {
     return next.voters.every(member => present.voters.includes(member) || this.#canPromote(member))
@@ -125,14 +125,14 @@ export class Membership {
   }
 }
 
-/** Returns `configuration` with the generation of the first argument, if that has one. */
+/** Returns `configuration` with the membership version (`generation`) of the first argument, if that has one. */
 function from ({ generation }: { readonly generation?: number }, configuration: Configuration): Configuration {
   return generation === undefined ? configuration : { ...configuration, generation }
 }
 
 /**
- * Whether the desired membership's generation needs no new log entry: `present` already has that generation or a newer
- * one, or the membership is marked as reached. A group is created with generation 0.
+ * Whether the desired membership's version (`generation`) needs no new log entry: `present` already has that version or
+ * a newer one, or the membership is marked as reached. A group is created with version 0.
  */
 export function isFollowed ({ generation = 0, settled = false }: Target, present: Configuration): boolean {
   return settled || generation <= (present.generation ?? 0)

@@ -48,7 +48,7 @@ export interface Voted extends Between {
 export interface Edition {
   /** The offset below which tombstones may have been removed; above 0. */
   readonly purgeTo: Offset
-  /** A follower may combine batches from different leaders' logs only if they have the same id. */
+  /** The id of this version. A follower may combine batches from different leaders only if their ids are equal. */
   readonly id: number
 }
 

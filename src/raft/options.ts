@@ -39,6 +39,6 @@ export interface RaftOptions {
   readonly limits: RaftLimits
   /** Whether the log has lost (`surely`) or may have lost (`maybe`) acknowledged entries; see {@link Amnesia}. */
   readonly amnesia?: 'maybe' | 'surely' | undefined
-  /** See {@link Raft.intendedMembers}. Empty by default. */
+  /** The members that the controller has assigned to the group; see {@link Raft.intendedMembers}. Empty by default. */
   readonly intendedMembers?: readonly MemberId[]
 }

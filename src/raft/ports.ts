@@ -79,7 +79,7 @@ export interface RaftPort {
   stray(offset: Offset): void
   /** Truncates the log at `end`. The log is not writable until the truncation completes. */
   truncate(end: Offset): void
-  /** Whether the leader must hold back a follower's batches for now. It asks again after each response. */
+  /** Whether replication to this follower is throttled for now. The leader asks again after each response. */
   isThrottled?(to: MemberId): boolean
   /**
    * Reads batches for a follower from disk, then calls {@link Raft.loaded}. There is one read at a time per follower

@@ -33,7 +33,7 @@ export class Progress {
   active = true
   /** Whether the follower has responded to a heartbeat since the group became idle. */
   heard = false
-  /** Whether the peer links report the follower's node as down. */
+  /** Whether the connections between brokers report the follower's broker as down. */
   down = false
   /** The ticks since the follower was last caught up. */
   behindTicks = 0

@@ -168,8 +168,8 @@ export class Raft implements Member {
     if (message.kind === 'pre-vote') return this.#respondToPreVote(message)
     if (message.kind === 'vote' && this.#hearsFromLeader && !message.transfer && message.from !== this.leader) return
     if (message.term < this.term) return this.#rejectOldTerm(message)
-    // Any message wakes a sleeping leader, but only its leader or a newer term may wake a sleeping follower. A follower
-    // woken by a late vote would expect heartbeats that the sleeping leader does not send, and start an election.
+    // An idle group sleeps: it stops its timers. Any message wakes a leader, but only its leader or a newer term wakes
+    // a follower. One woken by a late vote would get no heartbeats from the sleeping leader, and start an election.
     if (this.#leading !== undefined) this.wake()
     const tentative = message.kind === 'pre-voted' && message.granted
     if (message.term > this.term && !tentative) {
@@ -229,7 +229,7 @@ export class Raft implements Member {
 
   /** Reports that the log was truncated, by {@link RaftPort.truncate} or after a disk failure. */
   cut (): void {
-    // A sleeping member now lacks entries, and must wake so that the leader finds out.
+    // This member now lacks entries. If it was idle, its timers must restart, so that the leader finds out.
     this.wake()
     this.configurations.truncate(this.log.endOffset)
     this.#follower.cut()
@@ -259,8 +259,8 @@ export class Raft implements Member {
   }
 
   /**
-   * Reports that the peer links see a node as down, or as up again. This is only a hint: it shortens waits, and safety
-   * does not depend on it.
+   * Reports that the connections between brokers see a member as down, or as up again. This is only a hint: it shortens
+   * waits, and safety does not depend on it.
    */
   peerStatus (member: MemberId, up: boolean): void {
     if (up) this.#down.delete(member)
@@ -293,7 +293,7 @@ export class Raft implements Member {
     this.#drawTimeout()
   }
 
-  /** Restarts the clock of a sleeping group. */
+  /** Restarts the heartbeat and election timers, which stop while the group is idle. */
   wake (): void {
     this.quiescent = false
   }
@@ -393,9 +393,9 @@ export class Raft implements Member {
   }
 
   /**
-   * Sends pre-votes that claim an empty log, without campaigning. A member that may not lead (a learner, or a voter
-   * with amnesia or a full disk) does this when it hears no leader. A sleeping leader responds with a heartbeat, and
-   * sleeping followers of this member learn that it no longer leads.
+   * Looks for a leader without campaigning, by sending pre-votes that claim an empty log. A member does this if it
+   * hears no leader and may not lead (it is a learner, may have lost entries, or has a full disk). An idle leader then
+   * resumes its heartbeats, and idle followers of this member learn that it no longer leads.
    */
   #pollMembers (): void {
     this.#leaderlessTimeouts++
@@ -427,14 +427,13 @@ export class Raft implements Member {
   }
 
   #respondToPreVote (message: PreVote): void {
-    // Members that may not lead poll with pre-votes that claim an empty log. Such a sender does not count as a
-    // candidate.
+    // A pre-vote that claims an empty log is how a member looks for a leader. Its sender is not a candidate.
     if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
-    // The sender is awake while this leader may be asleep. The next heartbeat stops the sender's campaign.
+    // This leader may have stopped its heartbeats while idle. Resuming them stops the sender's campaign.
     if (this.#leading?.progress.has(message.from) === true) this.wake()
     if (message.term > this.term) {
       if (message.from === this.leader) {
-        // The leader has restarted or stepped down. Its followers must not keep sleeping as if it still led.
+        // A pre-vote from the leader means that it no longer leads, so an idle follower restarts its election timer.
         this.wake()
         this.leader = noMember
       } else if (this.#hearsFromLeader) return
@@ -538,8 +537,8 @@ export class Raft implements Member {
   }
 
   #heartbeat (message: Heartbeat): void {
-    // The follower does not go to sleep if its leader is reported as down. That report comes only once, so if it
-    // overtook this heartbeat, nothing would wake the follower again.
+    // The follower keeps its election timer running if its leader is reported as down. That report comes only once, so
+    // if it overtook this heartbeat, nothing would restart the timer.
     const heartbeat = message.quiesce && this.isDown(message.from) ? { ...message, quiesce: false } : message
     if (!this.#follower.heartbeat(heartbeat)) this.wake()
     else this.sleep()

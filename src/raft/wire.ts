@@ -70,7 +70,7 @@ export function raftMessageBytes (message: RaftMessage): number {
 }
 
 /**
- * Writes a message at `offset`. This is the only copy of its bytes on the way to another broker or thread.
+ * Writes a message at `offset`. Its bytes are copied only here on their way to another broker or thread.
  *
  * @param view  a view of the same memory as `bytes`
  * @returns the position after the message

@@ -20,7 +20,7 @@ let snappy: typeof Snappy | undefined
  */
 const loadLz4 = (): typeof Lz4 => (lz4 ??= loadPackage<typeof Lz4>('lz4-napi'))
 const loadSnappy = (): typeof Snappy => (snappy ??= loadPackage<typeof Snappy>('snappy'))
-/** Importing the module would cost each thread about half a MiB. */
+/** Loads node:zlib on first use, because a static import would cost each thread about half a MiB. */
 const zlib = (): typeof Zlib => process.getBuiltinModule('node:zlib')
 
 export const Codec = {
@@ -102,17 +102,17 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
 
 /** Whether a library's error blames the input, so that every further attempt would fail too. */
 function isFormatError (code: string, message: string): boolean {
-  // The native packages have one code for everything. LZ4 names a format error in camel case, as in `BlockTooBig`.
+  // lz4-napi and snappy use one error code, so the message decides. LZ4's format errors look like `BlockTooBig`.
   return code === 'GenericFailure'
     ? /^(snappy: |[A-Z][a-z]+[A-Z]|failed to fill whole buffer)/.test(message)
     : /^(Z_DATA_ERROR|Z_BUF_ERROR|Z_NEED_DICT|ZSTD_error_(?!memory_allocation))/.test(code)
 }
 
 const zstdMagic = 0xfd2fb528
-/** Each frame costs a decoder, and producers write one or a few. */
+/** The most zstd frames accepted in a batch. Each needs its own decoder, and producers write only a few. */
 const zstdFramesMax = 1024
 
-/** A producer may write several frames. Node 26 reads them all, but Node 22 silently stops after each. */
+/** Decompresses zstd frame by frame: a producer may write several, and Node 22 silently stops after the first. */
 function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
   const parts: Buffer[] = []
   let [at, left] = [0, bytesMax]
@@ -155,7 +155,7 @@ function unsnap (bytes: Uint8Array, bytesMax: number): Uint8Array {
   return Buffer.concat(parts)
 }
 
-/** A raw block starts with its decompressed size as a varint, and the library enforces that size. */
+/** Decompresses a raw snappy block after checking the size in its leading varint, which the library enforces. */
 function unsnapBlock (block: Uint8Array, bytesMax: number): Uint8Array {
   let size = 0
   for (let i = 0, scale = 1; i < 5; i++, scale *= 0x80) {

@@ -25,7 +25,7 @@ interface GroupConfiguration {
   readonly generation?: number
 }
 
-/** Both offsets are exclusive, and neither ever decreases. */
+/** Tells the replicas how far to compact the log. Both offsets are exclusive, and neither ever decreases. */
 export interface CompactionEntry {
   /** Records that are superseded below this offset may be removed. */
   readonly cleanTo: number
@@ -33,7 +33,7 @@ export interface CompactionEntry {
   readonly purgeTo: number
 }
 
-/** Offsets that hold only hidden batches. `end` is exclusive. */
+/** A range of offsets that holds only the broker's control batches, which clients never see. `end` is exclusive. */
 export interface HiddenRun {
   readonly start: number
   readonly end: number
@@ -61,7 +61,7 @@ function controlBatch (type: number, value: Uint8Array): Uint8Array {
 
 /** Returns the batch that starts a term. `leader` and `voters` are Kafka broker ids, which Kafka's tools display. */
 export function leaderChangeBatch (leader: number, voters: readonly number[]): Uint8Array {
-  // version int16, leaderId int32, voters and grantingVoters as compact arrays of (int32, no tags), no tags
+  // Layout: version int16, leaderId int32, voters and grantingVoters as compact arrays of (int32, no tags), no tags.
   const bytes = new Uint8Array(2 + 4 + 2 * (1 + voters.length * 5) + 1)
   const view = new DataView(bytes.buffer)
   view.setInt32(2, leader)

@@ -11,7 +11,7 @@ export const ControlType = {
   logStart: 101,
   /** How far the replicas compact the log and purge its tombstones. */
   compaction: 102,
-  /** Ordered producers must have routed their batches by this generation of the slot table, or a later one. */
+  /** The oldest version of the slot table (message groups to partitions) that ordered producers may route by. */
   slotFence: 103,
   /** The types from `put` to `relocated` record changes to a partition's pending messages. */
   put: 1000,
@@ -19,11 +19,11 @@ export const ControlType = {
   change: 1002,
   end: 1003,
   relocated: 1004,
-  /** A filler is never stored. It replaces hidden batches in a fetch response. */
+  /** A placeholder in a fetch response for batches that clients must not see. It is never stored. */
   filler: 1005,
   /** Replaces an idempotent producer's batch whose messages were all duplicates. */
   repeated: 1006,
-  /** Replaces a run of batches that compaction removed. */
+  /** Replaces consecutive batches that compaction removed. */
   gap: 1007,
   /** Holds entries of several of the types from `put` to `relocated`, which take effect together. */
   step: 1008

@@ -36,8 +36,8 @@ export function writeHeader<Batch extends Uint8Array> (batch: Batch, header: Bat
 }
 
 /**
- * Frames the uncompressed records in `bytes`, from the end of the batch header up to `end`. All of them have the
- * timestamp `timestampMs`.
+ * Writes the batch header for the uncompressed records that lie in `bytes` between the header's space and `end`. All of
+ * them have the timestamp `timestampMs`.
  * @returns the batch, a view of `bytes`
  */
 export function frameRecords (bytes: Uint8Array, end: number, count: number, timestampMs: number): Uint8Array {

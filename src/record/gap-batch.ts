@@ -1,9 +1,9 @@
 /**
- * A gap is the hidden batch that compaction leaves in place of a run of removed batches, so that the offsets of a log
- * stay contiguous. It never crosses a term or a segment.
+ * A gap is the control batch that compaction leaves in place of consecutive removed batches, so that the offsets of a
+ * log stay contiguous. Clients never see it, and it never crosses a term or a segment.
  *
- * Its value is an i64: the highest id of a forgotten producer that wrote in the run, or -1. A replica that receives the
- * gap never sees that producer, but must accept any sequence from it.
+ * Its value is an i64: the highest id among the removed batches' producers whose state was dropped, or -1. A replica
+ * that receives the gap never sees that producer, but must accept any sequence from it.
  */
 import { assert } from '../base/assert.ts'
 import { ControlType } from './control-types.ts'
@@ -20,7 +20,7 @@ export interface Gap {
   readonly forgottenMax: number
 }
 
-/** Returns the gap's batch, stamped with its offset and term. */
+/** Builds the placeholder batch for offsets that compaction removed, stamped with its offset and term. */
 export function gapBatch ({ offset, endOffset, term, forgottenMax }: Gap): Uint8Array {
   assert(offset < endOffset, 'a gap covers at least one offset')
   const bytes = new Uint8Array(hiddenValueStart + valueBytes + 1)
@@ -36,7 +36,7 @@ export function gapBatch ({ offset, endOffset, term, forgottenMax }: Gap): Uint8
 
 export const isGap = (bytes: Uint8Array, at: number): boolean => hiddenTypeOf(bytes, at) === ControlType.gap
 
-/** Returns the value of the gap at `at`. */
+/** Returns the id stored in the gap at `at`: the highest of its producers whose state was dropped, or -1. */
 export function forgottenMaxOf (bytes: Uint8Array, at: number): number {
   return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(hiddenValueAt(bytes, at)))
 }

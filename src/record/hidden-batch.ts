@@ -42,7 +42,8 @@ export interface HiddenFrame {
 }
 
 /**
- * Frames the value in `bytes` from {@link hiddenValueStart} to `valueEnd`. One more byte must be free at `valueEnd`.
+ * Builds a control batch in place around the value that lies in `bytes` from {@link hiddenValueStart} to `valueEnd`.
+ * One more byte must be free at `valueEnd`.
  * @returns the batch, a view of `bytes`
  */
 export function frameHidden (
@@ -103,11 +104,11 @@ export function repeatedBatch (batch: Uint8Array): Uint8Array {
 /** The start of the value in the batch that {@link hiddenTypeOf} examined last. */
 let valueStart = 0
 
-/** Returns the control type of the hidden batch at `at`, or -1 if the batch is not hidden or has no control key. */
+/** Returns the type of the broker-only control batch at `at`, or -1 for other batches or an invalid key. */
 export const hiddenTypeOf = (bytes: Uint8Array, at: number): number =>
   isHidden(bytes, at) ? controlTypeOf(bytes, at) : -1
 
-/** Like {@link hiddenTypeOf}, but also for transaction markers. */
+/** Returns the type of any control batch at `at`, including transaction markers, or -1 for other batches. */
 export function controlTypeOf (bytes: Uint8Array, at: number): number {
   if (!isControl(bytes, at)) return -1
   // Skips the record's length, attributes, timestamp delta and offset delta.

@@ -24,18 +24,18 @@ import {
 import { next, RecordParts, varint } from './record-parts.ts'
 import { RecordError } from './records.ts'
 
-/** Batches from before a topic was compacted can exceed these limits. They count as unreadable. */
+/** Compaction treats a batch above these limits as unreadable. One may date from before compaction was enabled. */
 const unpackedBytesMax = 64 << 20
 const keyBytesMax = 16 << 20
 
-/** The columns of a record's row. A record ends where the next one starts. */
+/** The numbers that `#rows` stores for each record. A record ends where the next one starts. */
 const Column = { start: 0, offsetDelta: 1, keyAt: 2, keyBytes: 3, flags: 4 } as const
 const columns = 5
 const tombstoneFlag = 1
 const removedFlag = 2
 
 export class KeyedRecords {
-  /** The bytes in which {@link keyAt} counts. */
+  /** The open batch's uncompressed records. {@link keyAt} returns positions in this view. */
   view: DataView = new DataView(new ArrayBuffer(0))
   count = 0
   removedCount = 0
@@ -46,10 +46,10 @@ export class KeyedRecords {
   #thinned = new Uint8Array(0)
 
   /**
-   * Opens a data batch, which is borrowed until the next call.
+   * Opens a data batch without copying it, so its bytes must not change until the next call.
    * @returns false if its records cannot be read, or their offsets do not ascend within the batch
-   * @throws if the failure may pass. A batch that is unreadable in one round only would keep a value whose tombstone a
-   *   later round purges.
+   * @throws if the failure may be temporary. If only one round of compaction skipped the batch as unreadable, it would
+   *   keep a value whose tombstone a later round removes.
    */
   open (batch: Uint8Array): boolean {
     const stored = batch.subarray(batchHeaderBytes, batchBytesOf(batch, 0))
@@ -85,7 +85,7 @@ export class KeyedRecords {
     return (this.#rows[index * columns + Column.flags]! & tombstoneFlag) !== 0
   }
 
-  /** Leaves the record out of {@link thinned}. Call it at most once for each record. */
+  /** Marks a record to be left out of the batch that {@link thinned} builds. Call it at most once per record. */
   remove (index: number): void {
     this.#rows[index * columns + Column.flags]! |= removedFlag
     this.removedCount++
@@ -151,7 +151,7 @@ export class KeyedRecords {
     return this.#thinned
   }
 
-  /** Copies each run of kept records to its place after the header, and returns the end of the last one. */
+  /** Copies the kept records behind the header, adjacent ones in one step, and returns where they end. */
   #copyKept (into: Uint8Array): number {
     let end = batchHeaderBytes
     for (let index = 0; index < this.count; index++) {
@@ -165,7 +165,7 @@ export class KeyedRecords {
     return end
   }
 
-  /** The header's timestamp stays if the broker set it, for all records or for one that came without its own. */
+  /** Returns the newest timestamp of the kept records, or the header's if the broker set that for any of them. */
   #maxTimestamp (): number {
     const stored = maxTimestampOf(this.#batch, 0)
     if (isLogAppendTime(this.#batch, 0)) return stored

@@ -21,9 +21,7 @@ export const batchMagic = 2
 /** The size of a record without key, value or headers: seven fields of one byte each. */
 export const recordBytesMin = 7
 
-/**
- * The reasons for rejecting a batch; 0 means valid. They are small integers, because every produced batch returns one.
- */
+/** The reasons for rejecting a batch; 0 means valid. They are integers to keep the check of each batch cheap. */
 export const BatchFault = {
   none: 0,
   /** The input is shorter than a header. */
@@ -132,7 +130,7 @@ export function clearTransactional (batch: Uint8Array): void {
   setInt32(batch, 17, crc32c(batch.subarray(21)))
 }
 
-/** Whether the int64 at `at` is a safe integer of at least -1. Its upper half nearly always decides. */
+/** Whether the int64 at `at` is a safe integer of at least -1. Usually only its upper 32 bits need to be read. */
 function isTimestamp (bytes: Uint8Array, at: number): boolean {
   const high = int32At(bytes, at)
   return high >= 0 ? high < highMax : high === -1 && int32At(bytes, at + 4) === -1

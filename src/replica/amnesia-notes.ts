@@ -13,13 +13,13 @@ export type AmnesiaNote = 'surely' | 'maybe'
 
 const endings = { surely: 'lost', maybe: 'unsure' } as const
 
-/** The result of {@link AmnesiaNotes.diverged}. */
+/** Reports whether {@link AmnesiaNotes.diverged} has written the marker file that orders the log discarded. */
 export interface LogDiverged extends Message {
   readonly kind: 'log-diverged'
   readonly noted: boolean
 }
 
-/** The result of {@link AmnesiaNotes.over}. */
+/** Reports that {@link AmnesiaNotes.over} has tried to remove the marker files, after the log caught up. */
 export interface AmnesiaOver extends Message {
   readonly kind: 'amnesia-over'
   /** False if the removal failed, so that a marker file may still exist. */

@@ -61,8 +61,8 @@ export class ReplicaAmnesia {
   }
 
   /**
-   * Writes a marker file that makes the replica restart with an empty log. The replica then has amnesia, so it cannot
-   * help to elect a candidate that lacks committed entries.
+   * Writes a marker file that makes the replica restart with an empty log. The replica is then barred from voting
+   * (amnesia), so it cannot help to elect a candidate that lacks committed entries.
    */
   discard (reason: string, out: Outbox): void {
     assert(this.#notes !== undefined, 'a log is discarded through a note')

@@ -13,7 +13,7 @@ export interface AnnouncementsOptions {
 
 export class Announcements {
   readonly #options: AnnouncementsOptions
-  /** A summary of the last report. */
+  /** A summary of the last report to the controller, kept to avoid sending the same report again. */
   #lastSent = ''
   #version = -1
   /** The number of in-sync voters at the last check, the leader included. */

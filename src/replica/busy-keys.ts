@@ -1,6 +1,6 @@
 /**
- * Serializes a coordinator's changes per key. While the entries of a key's step wait to be committed, further requests
- * for that key queue here in arrival order.
+ * Serializes a coordinator's changes per key. While the log entries of a change (a step) to a key wait to be committed,
+ * further requests for that key queue here in arrival order.
  *
  * ```
  *   request ──▶ isBusy? ── no ──▶ its step ──▶ decide ── committed ──▶ next ──▶ take … until the key is busy again
@@ -70,7 +70,7 @@ export class BusyKeys<Entry, Request> {
     this.#committed.push(key)
   }
 
-  /** Whether the limit is reached, so that no further request may {@link wait}. */
+  /** Whether the number of waiting requests is at its limit, so that no further request may {@link wait}. */
   get isFull (): boolean {
     return this.#waitingCount >= this.#waitingMax
   }
@@ -92,7 +92,7 @@ export class BusyKeys<Entry, Request> {
   }
 
   /**
-   * Ends the oldest completed change or pause.
+   * Takes the oldest change or pause that has completed, so that it no longer keeps its key busy.
    * @returns its key, whose waiting requests the caller should now {@link take}; undefined if none has completed
    */
   next (): { readonly key: string, readonly busySince: number } | undefined {
@@ -105,7 +105,7 @@ export class BusyKeys<Entry, Request> {
 
   /**
    * Removes and returns the key's oldest waiting request.
-   * @param canOverlap  tells whether a request may run while other steps are in flight; by default none may
+   * @param canOverlap  tells whether a request may run while changes to the key are in flight; by default none may
    * @returns undefined if no request is waiting, or if the oldest must keep waiting
    */
   take (key: string, canOverlap: (request: Request) => boolean = () => false): Request | undefined {

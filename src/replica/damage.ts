@@ -48,7 +48,7 @@ export class ReplicaDamage {
     if (this.#reads % readsBetweenTries === 2) leading?.transferToAny()
   }
 
-  /** Like {@link read}, for data that every leader would try to read again and again. See {@link UnreadableData}. */
+  /** Records a failed read of data that each new leader would try to read again; see {@link UnreadableData}. */
   readNamed (name: string, offset: Offset, raft: Raft): void {
     this.#unreadable ??= new UnreadableData()
     if (this.#unreadable.failed(name, raft)) this.#onDamage(offset, raft.self)

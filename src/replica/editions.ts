@@ -32,8 +32,9 @@ export class Editions {
   readonly #log: Log
   readonly #state: { readonly purgeTo: number }
   /**
-   * The content of the file `cleaned` before the last attempt to save an edition. If the log still reports this object,
-   * the save failed. It may have reached the disk anyway, so it must be repeated even for the old edition.
+   * The log's compaction state before the last attempt to save which version of the leader's log it copies. If the log
+   * still reports this object, the save failed. It may have reached the disk anyway, so even the old version must be
+   * saved again.
    */
   #replaced: Cleaned | undefined
 

@@ -39,7 +39,7 @@ export function entriesReader (
 ): ReadEntries {
   return (plan, bytesMax, lags, done) => {
     const read: ThrottledRead = over => reader.read(directory, plan, bytesMax, true, (_error, lease, position) => {
-      // Copy the bytes, because the lease must be released even if the receiving actor has stopped.
+      // Copy the bytes, so that the read buffer is released here: the receiving actor may have stopped.
       const batches = new Uint8Array(lease?.bytes ?? [])
       lease?.release()
       over(batches.length)

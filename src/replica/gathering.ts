@@ -16,13 +16,13 @@ import { isJoint, noMember } from '../raft/configuration.ts'
 import type { Raft } from '../raft/raft.ts'
 import type { Outbox } from '../runtime/actor.ts'
 
-/** Simulations lower these, so that little traffic reaches every case. */
+/** The thresholds for combining appends to a follower. Simulations lower them, to get by with little traffic. */
 export const gatheringPace = {
-  /** A slower partition saves little, so all its followers compete for the lowest latency. */
+  /** Below this write rate, combining appends saves little, so every follower gets each batch at once. */
   bytesPerMsMin: 2048,
-  /** A message with one more batch still fits into one read of a socket, and into one frame of a ring. */
+  /** Waiting batches are sent at this size. With one more batch, they still fit one socket read or ring frame. */
   bytesMax: 192 * 1024,
-  /** A commit takes this much longer, once, when the quickest follower stalls. */
+  /** The longest that batches wait. If the quickest follower stalls, one commit is delayed by this much. */
   waitMsMax: 20
 }
 
@@ -34,14 +34,14 @@ const gatheringDue: GatheringDue = { kind: 'gathering-due' }
 interface Follower {
   readonly member: MemberId
   acknowledged: Offset
-  /** The value of `#appendedBytes` when the follower was last sent the end of the log; -Infinity if it is due. */
+  /** The value of `#appendedBytes` when the follower was last sent the log's end; -Infinity to send at once. */
   sentBytes: number
 }
 
 export class Gathering {
   /** The copies that an acknowledgement needs, if they are more than a majority: `min.insync.replicas`. */
   copiesMin = 0
-  /** The followers in the order in which they acknowledged the newest entries. Empty unless the stream is fast. */
+  /** The followers, the quickest to acknowledge first. It is empty while the write rate is too low to delay any. */
   #followers: Follower[] = []
   #term = 0
   #version = 0
@@ -53,7 +53,7 @@ export class Gathering {
     this.#appendedBytes += bytes
   }
 
-  /** Starts or stops gathering, by the rate since the previous tick. */
+  /** Starts or stops combining the appends to slower followers, by the write rate since the previous tick. */
   tick (raft: Raft, tickMs: number): void {
     const { current, version } = raft.configurations
     const isFast = this.#appendedBytes - this.#bytesAtTick >= gatheringPace.bytesPerMsMin * tickMs
@@ -67,7 +67,7 @@ export class Gathering {
     }
   }
 
-  /** Returns whether the follower's batches should wait. If so, {@link GatheringDue} will end the wait. */
+  /** Whether to delay this follower's batches for a larger message. If so, {@link GatheringDue} ends the delay. */
   holds (member: MemberId, raft: Raft, out: Outbox): boolean {
     const rank = this.#rankOf(member)
     const followersNeeded = Math.max(raft.configurations.current.voters.length >> 1, this.copiesMin - 1)
@@ -76,13 +76,13 @@ export class Gathering {
     const newBytes = this.#appendedBytes - this.#followers[rank]!.sentBytes
     // Without new bytes, the leader is repeating a message that was lost.
     if (newBytes === 0 || newBytes >= gatheringPace.bytesMax) return false
-    // Ticks coincide, so the messages of all the thread's partitions share one write.
+    // `out.tick` timers fire together, so the messages of all the thread's partitions share one socket write.
     if (!this.#isTimerSet) out.tick(gatheringPace.waitMsMax, gatheringDue)
     this.#isTimerSet = true
     return true
   }
 
-  /** Sends what has gathered, or as soon as the follower has room for another message in flight. */
+  /** Ends the delay: each follower is sent its waiting batches as soon as its in-flight limit allows. */
   due (raft: Raft): void {
     this.#isTimerSet = false
     for (const follower of this.#followers) {

@@ -29,7 +29,7 @@ export class HeldRequests {
     if (holds) this.#until = Infinity
   }
 
-  /** Whether requests must be held now. */
+  /** Whether new requests must be queued, because a leader is about to be chosen. */
   get holds (): boolean {
     return this.#until !== undefined
   }

@@ -1,6 +1,6 @@
 /**
- * Encodes Raft messages for the ring between a group's actor and the peer links of another thread. The format is the
- * same as between brokers.
+ * Encodes Raft messages for the ring buffer between a group's actor and another thread's connections to other brokers.
+ * The format is the same as between brokers.
  */
 import { assert } from '../base/assert.ts'
 import {

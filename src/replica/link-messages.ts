@@ -6,7 +6,7 @@ import type { Reply, Request } from '../runtime/actor.ts'
 
 export type { RaftMessage } from '../raft/messages.ts'
 
-/** From a replica to its thread's links: sends a Raft message to the member `message.to`. The message may be lost. */
+/** Asks the thread's links actor to send a replica's Raft message to `message.to`. The message may be lost. */
 export interface RaftOut extends Message {
   readonly kind: 'raft-out'
   readonly group: RaftGroupKey
@@ -22,8 +22,8 @@ export interface RaftIn extends Message {
 }
 
 /**
- * From the links of thread 0 to every local group's actor and to the links of the other threads: a node is down, or up
- * again. This is a hint, which may be wrong, late or duplicated.
+ * Reports that another broker is down, or up again. Thread 0's links actor, which connects to other brokers, sends it
+ * to all local Raft groups and to the other threads. It is a hint, which may be wrong, late or duplicated.
  */
 export interface PeerStatus extends Message {
   readonly kind: 'peer-status'
@@ -39,36 +39,34 @@ export interface PeerAddress {
   readonly port: number
 }
 
-/**
- * From the controller to the links of every thread: the full list of other members, which replaces the previous list.
- */
+/** The controller tells each thread which other brokers to connect to. The list replaces the previous one. */
 export interface PeersChanged extends Message {
   readonly kind: 'peers-changed'
   readonly peers: readonly PeerAddress[]
 }
 
-/** From the controller to the links of every thread: which local actor receives each group's messages. */
+/** The controller tells each thread which local actor receives each Raft group's messages from other brokers. */
 export interface RaftGroupsChanged extends Message {
   readonly kind: 'raft-groups-changed'
   readonly placed: ReadonlyArray<{ readonly group: RaftGroupKey, readonly actor: ActorId }>
   readonly removed: readonly RaftGroupKey[]
 }
 
-/** From the controller to its thread's links: a message for another broker's controller actor. It may be lost. */
+/** The controller asks its thread's links actor to send `body` to another broker's controller. It may be lost. */
 export interface ControllerOut extends Message {
   readonly kind: 'controller-out'
   readonly to: MemberId
   readonly body: Message
 }
 
-/** From the links to the controller: a message from another broker, which the connection's hello frame identified. */
+/** Delivers another broker's message to the controller. `from` is taken from the connection's handshake. */
 export interface ControllerIn extends Message {
   readonly kind: 'controller-in'
   readonly from: MemberId
   readonly body: Message
 }
 
-/** From the links of thread 0 to the controller: a node is down or up again, because its frames stopped or resumed. */
+/** Thread 0 tells the controller that another broker is down or up again, as its traffic stopped or resumed. */
 export interface MemberStatus extends Message {
   readonly kind: 'member-status'
   readonly member: MemberId
@@ -76,8 +74,8 @@ export interface MemberStatus extends Message {
 }
 
 /**
- * From an actor to its thread's links: a request for a partition's replica on another broker. The reply is that
- * replica's reply, or `undeliverable`, in which case the outcome is unknown. The links never resend the request.
+ * Asks the thread's links actor to send a request to a partition's replica on another broker. The reply is that
+ * replica's reply, or `undeliverable`, in which case the outcome is unknown. The request is never resent.
  *
  * An actor may send this, and {@link TellPartition}, only if the cluster's feature level is 4 or higher. Older brokers
  * react to such a frame by closing the connection, which Raft needs too.
@@ -128,7 +126,7 @@ export interface TopicUnknown extends Reply {
   readonly kind: 'topic-unknown'
 }
 
-/** Forwards a remote reply from the links that received it to the links of the requesting thread. */
+/** Forwards another broker's reply from the thread that received it to the thread that sent the request. */
 export interface PartitionReply extends Message {
   readonly kind: 'partition-reply'
   readonly incarnation: number

@@ -24,7 +24,7 @@ export interface StateMachine<Entry> {
    * entry would throw again after every restart.
    */
   apply(entry: Entry): void
-  /** Returns the state as plain data. The result is borrowed, and changes with the machine. */
+  /** Returns the state as plain data. The result is not a copy, so it changes when further entries are applied. */
   snapshot(): readonly unknown[]
   restore(state: readonly unknown[], form: string): void
   /** Returns the part of another replica's snapshot that this replica keeps; by default all of it. */
@@ -146,7 +146,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
    */
   takeDecided (): Decided[] {
     const decided: Decided[] = []
-    // The callbacks of batches before the head have already been called.
+    // The batches before `#head` are applied, so their callbacks have already been called.
     for (const batch of this.#uncommitted.slice(this.#head)) {
       decided.push(...batch.decided)
       batch.decided = []

@@ -34,20 +34,20 @@ export interface TrimmingOptions {
   readonly compaction?: CompactionLimits
 }
 
-/** The default limit. Simulations lower it, because their logs are short. */
+/** The default for how much a log must grow between snapshots. Simulations lower it, as their logs are short. */
 export const trimmingLimits = { snapshotBytesMin: 256 << 10 }
 /**
- * A quiet log is compared with the size of its state without delay if it holds more than this many times the bytes
- * between two snapshots. Only a burst makes it that large: under steady writes it holds up to three times as much.
+ * An idle log is checked for trimming at once if it holds more than this many times the bytes between two snapshots.
+ * Only a burst of writes makes it that large: under steady writes the factor is at most three.
  */
 const burstIntervals = 4
 /**
- * The minimum time between two comparisons of a quiet log's size with its state, unless the log has had a burst. It is
- * multiplied by the state's size in MiB, if above 1, because measuring the state means encoding it.
+ * The minimum time between two checks of whether an idle log is far larger than its state, except after a burst of
+ * writes. It is multiplied by the state's size in MiB, if above 1, because each check encodes the state.
  */
 const reviewEveryMs = 5 * 60_000
 /**
- * A quiet log is replaced by a snapshot if its files exceed both `reviewFactor` times the size of the state and
+ * An idle log is replaced by a snapshot if its files exceed both `reviewFactor` times the size of the state and
  * `reviewShare` of `snapshotBytesMin`.
  */
 const reviewFactor = 8
@@ -124,8 +124,8 @@ export class LogTrimming {
     const { logEndOffset: end } = log
     const isQuiet = end === this.#endSeen && end === log.durableEndOffset && end === highWatermark
     this.#endSeen = end
-    // Removing the whole log below a snapshot waits until the log has no background job. That must not hold up the next
-    // snapshot, so the removal is abandoned when one is due.
+    // A saved snapshot is kept here only if the whole log below it is still to be removed (`isFinal`). That removal
+    // waits for the log's background jobs, so it is abandoned when it would delay the next snapshot.
     const isSaved = this.#snapshot !== undefined && this.#snapshot.offset <= log.snapshotOffset
     if (isSaved && (!this.#snapshot!.isFinal || this.#isDue)) this.#snapshot = undefined
     if (this.#snapshot === undefined && isQuiet) this.#maybeTakeFinal(out, now)
@@ -190,9 +190,9 @@ export class LogTrimming {
   }
 
   /**
-   * Takes the next step of removing the whole log below a snapshot. The older snapshot is useless without the log that
-   * follows it, so a copy of the new one replaces it, and one damaged file still cannot lose the state. The copy needs
-   * its own file name, so it is saved under `offset - 1`; its content holds the real offset.
+   * Takes the next step of removing the whole log below a snapshot. This makes the older snapshot useless as a fallback
+   * for a damaged file, so a second copy of the new one replaces it. The copy needs its own file name, so it is saved
+   * under `offset - 1`; its content holds the real offset.
    */
   #removeBelow ({ offset, bytes }: Snapshot, out: Outbox): void {
     const { log } = this.#replica

@@ -2,8 +2,8 @@
  * Lets a partition's only replica lead after it has lost the entries that made it the only voter. It would otherwise
  * wait for replicas that have deleted their logs.
  *
- * This relies on metadata that was confirmed since the broker's start, and shows no move. It cannot be outdated: only
- * this replica could have added a voter since, and it learns of a move from the same metadata.
+ * This relies on metadata that was confirmed since the broker's start and shows no reassignment. It cannot be outdated:
+ * only this replica could have added a voter since, and it learns of reassignments from that metadata.
  */
 import type { Raft } from '../raft/raft.ts'
 import type { ReplicaOptions } from './options.ts'

@@ -21,7 +21,7 @@ export interface ReplicaOptions {
   readonly group: RaftGroupKey
   readonly self: MemberId
   readonly votes: ActorId
-  /** This thread's links to other brokers. */
+  /** The actor that manages this thread's connections to other brokers. */
   readonly peers: ActorId
   readonly random: RandomSource
   readonly timing: ReplicaTiming
@@ -31,7 +31,7 @@ export interface ReplicaOptions {
   /** Called when the replica becomes a candidate. */
   readonly onElection: () => void
   readonly onDamage: OnDamage
-  /** See {@link RaftOptions.amnesia}. */
+  /** Whether the log has lost, or may have lost, acknowledged entries; see {@link RaftOptions.amnesia}. */
   readonly amnesia?: 'maybe' | 'surely' | undefined
   /** Whether every member syncs every write regardless of its settings, so that committed entries are never lost. */
   readonly alwaysSynced: boolean

@@ -33,7 +33,7 @@ import { HeldRequests } from './held-requests.ts'
 import type { PartitionAssigned, PartitionStarted, PlacementMessage, TransferLeader } from './placement-messages.ts'
 import type { Replica } from './replica.ts'
 
-/** The actor that serves requests while its replica leads. It receives held requests later, in arrival order. */
+/** The actor that serves requests while its replica leads. Requests that waited for a leader reach it in order. */
 export interface PlacedOwner extends Actor {
   /**
    * Called when the replica no longer leads, or leads in a new term. The owner must fail its requests in flight now,
@@ -102,9 +102,7 @@ export class PlacedReplica {
     out.tell(controller, { kind: 'partition-started', topicId, partition } as PartitionStarted)
   }
 
-  /**
-   * @returns whether the message was consumed, because it came from the controller or is a request that must be held
-   */
+  /** @returns true if the message came from the controller, or is a request that now waits for a leader */
   receive (message: Message, out: Outbox, now: number): boolean {
     this.resumeHandOver(out, now)
     if (this.#held.isOver(now)) this.#release(out, now)
@@ -132,7 +130,7 @@ export class PlacedReplica {
     }
   }
 
-  /** Call it after the replica has handled a message. */
+  /** Acts on any change of leadership or Raft state. Call it after the replica has handled a message. */
   handled ({ kind }: Message, out: Outbox, now: number): void {
     const awaitsLeader = this.#held.holds && this.#successor === undefined
     if (awaitsLeader && (!this.#replica.undecided || kind === 'undeliverable')) this.#release(out, now)
@@ -159,7 +157,7 @@ export class PlacedReplica {
   follow (out: Outbox, now: number, checksInSync = false): void {
     const { role, term } = this.#replica
     const leads = role === 'leader'
-    // During a transfer, requests in flight are failed together with the held ones, once the new leader is known.
+    // During a transfer, fail requests only once the new leader is known, so that their clients can find it.
     if (this.#leads && !leads && this.#held.holds) return
     if (this.#leads && (!leads || term !== this.#announcements.term)) this.#options.owner.deposed(out)
     if (leads !== this.#leads) this.#options.onLeading(leads)
@@ -201,7 +199,7 @@ export class PlacedReplica {
     return this.#replica.role === 'leader' && this.#options.owner.hasUnrepeatable?.() === true
   }
 
-  /** Handles the held requests, once the leader is known or the hold has timed out. */
+  /** Passes the queued requests to the owner, once the leader is known or the wait for one has timed out. */
   #release (out: Outbox, now: number): void {
     const held = this.#held.release()
     this.follow(out, now)

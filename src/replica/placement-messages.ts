@@ -1,6 +1,6 @@
 /**
- * The messages between a broker's controller and its placed replicas. They carry each partition's desired replicas, its
- * desired leader and its actual leader.
+ * The messages between a broker's controller and the replicas on that broker. They carry each partition's desired
+ * replicas, its desired leader and its actual leader.
  */
 import type { Message } from '../base/effect.ts'
 import type { ActorId, MemberId, PartitionIndex, Term, TopicId } from '../base/ids.ts'
@@ -66,7 +66,7 @@ export interface LeaderElected extends Message {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly term: Term
-  /** Omitted if the sender is the only member of its group. */
+  /** The sender's member id. It is omitted if the sender is the only member of its group. */
   readonly leader?: MemberId
   /** The in-sync voters at the last check, the leader included. */
   readonly inSync?: readonly MemberId[]
@@ -78,7 +78,7 @@ export interface LeaderElected extends Message {
   readonly generation?: number
 }
 
-/** The messages that a placed replica receives from the controller. */
+/** The messages with which the controller directs a replica's membership and leadership. */
 export type PlacementMessage = PartitionAssigned | TransferLeader | TakeLead | AnnounceLeader
 
 /** Tells the receiver to drop its state for a deleted topic. There is no reply. */

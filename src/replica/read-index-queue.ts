@@ -36,7 +36,7 @@ export class ReadIndexQueue<Read> {
   /**
    * Queues the read and starts a ReadIndex round for it. The replica must be a leader that knows all earlier commits.
    * In a group with one voter the round is confirmed immediately and no response arrives, so the owner must arrange
-   * another event, such as the end of the turn, in which to take the read.
+   * another event, such as the end of the event loop turn, in which to take the read.
    * @returns the round
    */
   add (read: Read, out: Outbox): number {

@@ -41,7 +41,7 @@ export class ReplicaLog implements RaftLog {
   }
 
   entries (offset: Offset, endOffset: Offset, bytesMax: number): Entries | undefined {
-    // Each message needs its own array, because earlier messages are still on their way to the links.
+    // The array cannot be reused, because earlier messages that refer to it may not have been sent yet.
     const pieces: Uint8Array[] = []
     const found = this.#log.gather(offset, endOffset, bytesMax, pieces)
     return found === undefined ? undefined : { pieces, bytes: found.bytes, endOffset: found.endOffset }

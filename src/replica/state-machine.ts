@@ -50,7 +50,7 @@ export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>>
   readonly leadsWithFullDisk?: () => boolean
   /** Called when the replica leads and the machine includes all commits of earlier leaders. */
   readonly led: (out: Outbox, now: number) => void
-  /** Called when the host has stopped leading, after all waiting decisions have been failed. */
+  /** Called when the host has stopped leading, after it has failed all proposals that were waiting to commit. */
   readonly deposed: (out: Outbox) => void
 }
 
@@ -61,7 +61,7 @@ const maintenance: MachineMaintenance = { kind: 'machine-maintenance' }
 const maintenanceMs = 1000
 /** The limit on the total number of uncommitted proposals and waiting reads. */
 const waitingMax = 50_000
-/** The entries that are proposed in one turn go into one batch, which is appended early if it reaches this size. */
+/** The entries proposed in one event loop turn share a batch, which is appended early if it reaches this size. */
 const batchBytesMax = 1 << 20
 
 export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implements Decisions<Entry>, ReplicaOwner {
@@ -71,7 +71,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   readonly #trimming: LogTrimming
   /** The term in which this host leads and accepts proposals; 0 if it does not. */
   #term = 0 as Term
-  /** The entries that were proposed in this turn and are not yet in the log, one record each. */
+  /** The entries that were proposed in this event loop turn and are not yet in the log, one record each. */
   readonly #batch = new ValueBatch()
   #gathered: Entry[] = []
   #gatheredFor: Decided[] = []
@@ -133,7 +133,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     }
     this.#gatheredFor.push(decided)
     // A failure to append runs callbacks, and the caller may be in the middle of an operation. So a full batch is
-    // appended now only if that will succeed, and otherwise waits for the end of the turn.
+    // appended now only if that will succeed, and otherwise at the end of the event loop turn.
     if (this.#batch.bytes >= batchBytesMax && this.#replica.canAppend) this.#write(out)
     else out.turnEnd()
   }
@@ -141,7 +141,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   read (current: Decided, out: Outbox): void {
     assert(this.#term !== 0, 'only the leader knows the present state')
     const round = this.#reads.add(current, out)
-    // A single voter receives no response that would complete the read, so the end of the turn must do it.
+    // A single voter gets no response that would complete the read, so the end of the event loop turn does it.
     if (round <= this.#replica.confirmedRound) out.turnEnd()
   }
 
@@ -207,7 +207,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     return canAppend || (log.rejection === 'full' && this.#options.leadsWithFullDisk?.() === true)
   }
 
-  /** Appends the entries that were proposed in this turn to the log as one batch. */
+  /** Appends the entries that were proposed in this event loop turn to the log as one batch. */
   #write (out: Outbox): void {
     // After the owner checked `canDecide`, the log may have begun to reject appends, or a leadership transfer may have
     // started.

@@ -2,11 +2,11 @@
  * Looks for a leader that can read what this replica cannot, such as the body of a delayed message. Each replica offers
  * leadership to each other one once, so an intact copy is found if there is one, and the search ends if there is none.
  *
- * - A replica is down or lags. It gets its offer when it has caught up.
- * - A transfer fails. It does not count, and is repeated later.
- * - Other data turns out to be damaged. The search begins again.
- * - Leadership returns from a replica that has used its copy. The data is gone, or has a new name.
- * - Leadership returns to a replica that cannot replay its log. It has seen another leader stay, so it searches again.
+ * - A replica that is down or lags is offered leadership when it has caught up.
+ * - A transfer that fails does not count as an offer, and is repeated later.
+ * - If other data turns out to be damaged, the search begins again.
+ * - If leadership returns from a replica that has used its intact copy, the data is gone or has a new name.
+ * - A replica that cannot replay its log searches again if it regains leadership after another leader had kept it.
  */
 import type { MemberId } from '../base/ids.ts'
 import { noMember } from '../raft/configuration.ts'
@@ -18,7 +18,10 @@ import type { Raft } from '../raft/raft.ts'
  */
 export const readsBetweenTries = 64
 const namesMax = 10_000
-/** A leader that stays while a follower fails this many reads, one a second, is not searching. */
+/**
+ * After a follower fails this many reads (one a second) in one term, it assumes that the leader can read the data. It
+ * then forgets which replicas it has offered leadership to, so that it can try them again.
+ */
 const settledReads = 5
 
 export class UnreadableData {
@@ -42,7 +45,7 @@ export class UnreadableData {
     if (!wasConfirmed || (leading === undefined && reads >= settledReads)) this.#offers.clear()
     const mayTry = reads % readsBetweenTries === 2 || !this.#offers.values().some(offered => offered === term)
     if (mayTry && leading?.transferee === noMember) {
-      // An offer in the current term has failed.
+      // This replica still leads, so any transfer that it began in this term has failed and may be tried again.
       for (const [member, offered] of this.#offers) if (offered === term) this.#offers.delete(member)
       if (leading.transferToAny(member => !this.#offers.has(member))) this.#offers.set(leading.transferee, term)
     }

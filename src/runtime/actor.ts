@@ -39,9 +39,7 @@ export function undeliverable (correlation: number, reason: Undeliverable['reaso
   return { kind: 'undeliverable', correlation, reason }
 }
 
-/**
- * Delivered to an actor that called {@link Outbox.turnEnd}, after all sockets and rings of this loop turn were read.
- */
+/** Delivered to an actor that called {@link Outbox.turnEnd}, once this event loop turn has read all its input. */
 export interface TurnEnd extends Message {
   readonly kind: 'turn-end'
 }
@@ -71,12 +69,12 @@ export interface Outbox extends EffectSink {
   timer<M extends Message>(delayMs: number, message: NoInfer<M>): TimerId
   /**
    * Delivers `message` once, when the thread's clock next passes a multiple of `periodMs`. Actors with the same period
-   * therefore run in the same turn, and their messages are sent together.
+   * therefore run in the same event loop turn, and their messages are sent together.
    */
   tick<M extends Message>(periodMs: number, message: NoInfer<M>): TimerId
-  /** Cancels a timer. A timer that was due in this turn may already be in the mailbox, and is still delivered. */
+  /** Cancels a timer. If it has just fired, its message may already be in the mailbox, and is still delivered. */
   cancel(timer: TimerId): void
-  /** Requests one {@link turnEnd} at the end of this loop turn. Repeated calls in a turn have no further effect. */
+  /** Requests one {@link turnEnd} message at the end of this event loop turn, however often it is called. */
   turnEnd(): void
   effect(effect: Effect): void
 }
@@ -84,11 +82,11 @@ export interface Outbox extends EffectSink {
 export interface Actor<M extends Message = Message> {
   /** Called once before the first `receive`, to set initial timers and send initial messages. */
   started?(out: Outbox, now: number): void
-  /** @param now monotonic milliseconds, the same for all messages of one turn */
+  /** @param now monotonic milliseconds, the same for all messages of one event loop turn */
   receive(message: M, out: Outbox, now: number): void
   /**
-   * Does the work that is due after the manual clock has moved; see `clock: 'manual'`. It is called in successive turns
-   * until no actor has work left.
+   * Does the work that is due after the manual clock has moved; see `clock: 'manual'`. It is called in successive event
+   * loop turns until no actor has work left.
    * @returns whether the actor did something that may cause work for others, or is waiting for work that it started
    */
   followDate?(out: Outbox, now: number): boolean

@@ -1,6 +1,6 @@
 /**
- * Encodes messages as frames. Hot-path kinds have their own codec, a fixed binary header followed by raw bytes. All
- * other messages are encoded as MessagePack under code 0.
+ * Encodes messages for the ring buffers between threads. Each hot-path kind of message has its own codec, a fixed
+ * binary header followed by raw bytes. All other messages are encoded as MessagePack, with the type code 0.
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
@@ -8,7 +8,7 @@ import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { Memory } from './rings/ring.ts'
 
 export const messagePackCode = 0
-/** Higher codes are reserved for the runtime. */
+/** The highest type code that a message codec may use. Higher codes are reserved for the runtime. */
 export const codeMax = 119
 
 /**
@@ -17,16 +17,16 @@ export const codeMax = 119
  */
 const reusedBytesMin = 64 * 1024
 const reusedBytesMax = 2 * 1024 * 1024
-/** The total size of the pool, from which the oldest buffers are dropped. */
+/** The maximum total size of the pooled buffers. Beyond it, the oldest buffers are dropped. */
 const poolBytesMax = 8 * 1024 * 1024
 
 export interface MessageCodec<M extends Message = Message> {
   readonly kind: M['kind']
-  /** 1 to {@link codeMax}, the same on every thread. */
+  /** The number that identifies this kind of message once encoded: 1 to {@link codeMax}, the same on all threads. */
   readonly code: number
   /** Returns the exact number of bytes that {@link write} will write. */
   size(message: M): number
-  /** Writes straight into the ring. Offsets are multiples of 8. */
+  /** Encodes the message directly into the ring buffer's memory. `offset` is a multiple of 8. */
   write(message: M, memory: Memory, offset: number): void
   /**
    * Decodes a message. Byte fields may be subarrays of `memory`, and are valid only inside the receiver's `receive`.
@@ -50,7 +50,7 @@ export class Codecs {
     }
   }
 
-  /** Returns the hand-written codec of a kind, if there is one. */
+  /** Returns the dedicated codec for a kind of message, or undefined if the kind is encoded as MessagePack. */
   of (kind: string): MessageCodec | undefined {
     return this.#byKind.get(kind)
   }

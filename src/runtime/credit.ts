@@ -16,14 +16,15 @@ export interface CreditLimits {
   /** The maximum number of requests in flight from this network actor to one target. */
   readonly countMax: number
   /**
-   * The maximum total size of those requests. A single larger request is admitted when no credit of the pool is in use.
+   * The maximum total size of the requests in flight to one target. A single larger request is admitted when nothing
+   * else is in flight to that target.
    */
   readonly bytesMax: number
 }
 
 export interface CreditWanted {
   readonly target: ActorId
-  /** The size of the request. A request of size 0 needs no credit. */
+  /** The size of the request. A request of size 0 is always admitted and does not count against the limits. */
   readonly bytes: number
 }
 
@@ -60,7 +61,7 @@ export class Credits {
     this.#limits = limits
   }
 
-  /** Takes credit for one request. Returns false, and takes nothing, if there is too little or others are waiting. */
+  /** Reserves capacity at `target` for one request. Returns false if too little is free or others are waiting. */
   take (target: ActorId, bytes: number): boolean {
     if (bytes === 0) return true
     const pool = this.#poolOf(target)
@@ -71,19 +72,19 @@ export class Credits {
     return true
   }
 
-  /** Takes credit from every target or from none. A target may appear more than once. */
+  /** Reserves capacity at every target of a request, or at none. A target may appear more than once. */
   takeAll (wanted: readonly CreditWanted[]): boolean {
     for (let i = 0; i < wanted.length; i++) {
       if (this.take(wanted[i]!.target, wanted[i]!.bytes)) continue
-      // Batches for one target may together exceed its pool, so taking credit for one after the other would never
-      // succeed. Such a request is admitted as a whole when none of its pools is in use.
+      // A request's batches for one target may together exceed that target's limit, so reserving for them one by one
+      // would never succeed. Such a request is admitted as a whole when none of its targets has requests in flight.
       while (--i >= 0) this.#return(wanted[i]!)
       return this.#takeOversized(wanted)
     }
     return true
   }
 
-  /** Returns the credit of one request, and resumes the waiters that can be admitted now. */
+  /** Releases the capacity that one request had reserved, and resumes the waiting requests that now fit. */
   give (target: ActorId, bytes: number): void {
     if (bytes === 0) return
     const pool = this.#poolOf(target)
@@ -95,7 +96,7 @@ export class Credits {
 
   /**
    * Calls `resume` once, when the request can be admitted. The callback must take the credit, which no other caller can
-   * take meanwhile. Each source must wait for only one request at a time, as that is what bounds the queues.
+   * take meanwhile. A connection must wait for only one request at a time, as nothing else bounds the queues.
    */
   waitForAll (wanted: readonly CreditWanted[], resume: () => void): void {
     const waiter = { wanted, resume }

@@ -13,7 +13,7 @@ export class Deadline<Out = ReplySink> {
   readonly key: string
   /** Infinity while the deadline is not set. */
   dueMs = Infinity
-  /** The time by which the heap orders the deadline. It is at most `dueMs`. */
+  /** The time by which the heap orders the deadline. It equals `dueMs`, or is earlier if that was postponed. */
   rank = Infinity
   /** The heap's tie-breaker. It is the same for all deadlines, so equal ones expire in no particular order. */
   readonly id = 0
@@ -64,7 +64,7 @@ export class Deadlines<Out = ReplySink> {
     this.#remove(deadline)
   }
 
-  /** Removes and returns a deadline that is due. It keeps its `dueMs` until its `pass` is called. */
+  /** Removes and returns a deadline that is due. Its `dueMs` stays set until the caller calls its `pass` method. */
   take (now: number): Deadline<Out> | undefined {
     for (let first = this.#heap.first; first !== undefined && first.rank <= now; first = this.#heap.first) {
       this.#remove(first)

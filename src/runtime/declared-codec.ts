@@ -1,6 +1,6 @@
 /**
- * Builds a message's ring codec from one list of its fields, so that its size, its writer and its reader cannot
- * disagree. Fields follow each other in the order of the list. The bytes never leave the process, so a list may change.
+ * Builds the codec for a message between threads from one list of its fields, so that size, writer and reader always
+ * agree. Fields are encoded in the list's order. The bytes never leave the process, so a list may change freely.
  *
  * Each codec is compiled to functions of its own. One shared function that walked the lists would see messages of every
  * shape, which makes V8's property accesses slow.
@@ -9,7 +9,7 @@ import type { Message } from '../base/effect.ts'
 import type { MessageCodec } from './codec.ts'
 import { Fields, textBytes } from './fields.ts'
 
-/** The source code for one type of field. `value` is an expression, and `fields` holds a {@link Fields}. */
+/** Generates the code for one field type. `value` is an expression; the code may use `fields`, a {@link Fields}. */
 interface FieldType<T> {
   /** Returns statements that add the value's size to the variable `size`. */
   readonly size: (value: string) => string
@@ -32,10 +32,10 @@ export const int32 = plain<number>('putInt32', 'int32', () => 4)
 export const uint32 = plain<number>('putInt32', 'uint32', () => 4)
 export const float64 = plain<number>('putFloat64', 'float64', () => 8)
 export const text = plain<string | null>('putText', 'text', value => `textBytes(${value})`)
-/** The receiver gets a view of the ring, which is valid only inside its `receive`. */
+/** A byte array field. The receiver gets a view into the ring buffer, which is valid only inside its `receive`. */
 export const bytes = plain<Uint8Array>('putBytes', 'bytes', value => `4 + ${value}.length`)
 
-/** An absent flag arrives as false. */
+/** A boolean field. A value of undefined is decoded as false. */
 export const flag: FieldType<boolean | undefined> = {
   size: int32.size,
   write: value => int32.write(`${value} ? 1 : 0`),
@@ -50,7 +50,7 @@ export const oneOf = <const Names extends readonly string[]>(...names: Names): F
 
 const constant = (read: string): FieldType<unknown> => ({ size: () => '', write: () => '', read })
 
-/** Encodes a value as `yes` or as `no`, after a flag that says which. */
+/** Encodes a value with the field type `yes` if `condition` holds, else with `no`. A leading flag says which. */
 const either = <T>(
   condition: (value: string) => string,
   yes: FieldType<never>,
@@ -72,7 +72,7 @@ export const list = <T>(item: FieldType<T>): FieldType<readonly T[]> => ({
   read: `fields.list(() => ${item.read})`
 })
 
-/** The block lets nested loops use the same names. */
+/** Generates a loop over a list. It is wrapped in a block, so that nested loops can use the same variable names. */
 const forEach = (items: string, statements: (item: string) => string): string =>
   `{ const items = ${items}; for (const item of items) { ${statements('item')} } }`
 
@@ -91,7 +91,7 @@ export function struct<T> (layout: Layout<T>): FieldType<T> {
   }
 }
 
-/** As {@link struct}, but an object that has none of the `rare` fields travels and arrives without them. */
+/** Like {@link struct}, but if an object has none of the `rare` fields, they are neither encoded nor decoded. */
 export function sparseStruct<T, Rare extends keyof T> (usual: Layout<Omit<T, Rare>>, rare: Layout<Pick<T, Rare>>) {
   const hasRare = (value: string) => Object.keys(rare).map(name => `${value}.${name} !== undefined`).join(' || ')
   return either<T>(hasRare, struct<object>({ ...usual, ...rare }), struct<object>(usual))
@@ -105,7 +105,7 @@ export function codec<M extends Message> (
   code: number,
   layout: Layout<Omit<M, 'kind'>>
 ): MessageCodec {
-  // The frame's code tells the kind, so it takes no bytes.
+  // `kind` is not encoded, because the type code in the frame's header already identifies it.
   const { size, write, read } = struct<Message>({ kind: constant(`'${kind}'`), ...layout })
   const source = `'use strict'; return {
     size (message) { let size = 0; ${size('message')} return size },

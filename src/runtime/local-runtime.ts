@@ -42,7 +42,7 @@ export class LocalRuntime implements Placer {
   static async start<Init> (options: LocalRuntimeOptions<Init>): Promise<LocalRuntime> {
     const slots = options.actorsMax ?? actorsMax
     const scheduler = options.scheduler ?? nodeScheduler
-    // These fields are set below. The program may start actors while it is being opened.
+    // The callbacks below need these two objects, which are created later. The program may start actors as it opens.
     const late: { running?: RunningProgram, runtime?: LocalRuntime } = {}
     const system = new ActorSystem({
       thread,
@@ -94,14 +94,14 @@ export class LocalRuntime implements Placer {
 
   async move (): Promise<void> {}
 
-  /** Replaces the program's `init`. */
+  /** Passes the running program new data in place of the `init` that it was started with. */
   async update (init: unknown): Promise<void> {
     this.#running.update?.(init)
   }
 
   /**
-   * Resolves when the actors have done the work that is due after the manual clock has moved, which is when none of
-   * them had work in a whole round.
+   * Resolves when the actors have done the work that became due because the date was set by hand, as tests do. It polls
+   * all actors until none of them has work left.
    * @throws Error  the actors are still busy after a minute; they continue their work
    */
   async followDate (): Promise<void> {

@@ -29,7 +29,6 @@ export class Mailbox<T> {
     return true
   }
 
-  /** Takes the oldest item, or returns undefined when there is none. */
   shift (): T | undefined {
     if (this.#count === 0) return undefined
     const item = this.#items[this.#first]

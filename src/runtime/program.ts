@@ -28,7 +28,7 @@ export interface Placer {
   /**
    * Starts an actor unless one with that name exists, and returns its id, which the name keeps in this process.
    * Resolves when the actor runs, or when its thread exits first, in which case the actor restarts with the thread.
-   * @param thread  where to start the actor; by default, the least loaded of the threads with the fewest of its family
+   * @param thread  where to start it; by default, the least loaded of the threads with fewest actors of its `family`
    * @throws if the actor could not be started, or no id is left
    */
   place(name: string, spec: ActorSpec, thread?: ThreadIndex): Promise<ActorId>
@@ -45,17 +45,17 @@ export interface ThreadContext<Init = unknown> {
   readonly system: ActorSystem
   readonly thread: ThreadIndex
   readonly threads: number
-  /** Plain data from the code that started the threads. */
+  /** The program's start-up data, copied from the code that started the threads. */
   readonly init: Init
   readonly placer: Placer
   /**
-   * Opens a channel to {@link RunningProgram.acceptPort} of another thread, for what a ring cannot carry. It closes if
-   * that thread does not run, and when either thread exits. Absent if the runtime has no worker threads.
+   * Opens a channel to {@link RunningProgram.acceptPort} of another thread, for data that cannot be sent as bytes. It
+   * closes if that thread does not run, and when either thread exits. Absent if the runtime has no worker threads.
    */
   readonly openPort?: (thread: ThreadIndex) => MessagePort
   /**
-   * Has the code that started the threads do something, and waits for it. It is called from effects. Absent if the
-   * runtime has no worker threads.
+   * Sends a request to the code that started the threads, and resolves with its result. Actors call it from effects,
+   * never inside `receive`. Absent if the runtime has no worker threads.
    */
   readonly askMain?: <Result = void>(request: object) => Promise<Result>
 }
@@ -68,9 +68,9 @@ export interface RunningProgram {
   update?(init: any): void
   /** Takes the other end of a channel that a thread has opened with {@link ThreadContext.openPort}. */
   acceptPort?(port: MessagePort): void
-  /** Called once, when the thread has first been idle for a while and has collected the garbage of its start. */
+  /** Called once, after the thread's first idle period, in which it collects the garbage left by its start-up. */
   readonly rested?: (() => void) | undefined
-  /** Plain data for the supervisor's stats. */
+  /** Returns this thread's statistics for the supervisor, as data that can be copied between threads. */
   stats?(): unknown
   /**
    * The first step of shutdown: stops accepting requests and completes those in flight. Actors still run on all
@@ -81,7 +81,7 @@ export interface RunningProgram {
   close?(): Promise<void>
 }
 
-/** A program module exports one of these as `program`. */
+/** The application that the runtime runs on each thread. Its module must export it under the name `program`. */
 export interface Program<Init = any> {
   /** The codecs of the hot-path messages. The list must be the same on every thread. */
   readonly codecs: readonly MessageCodec[]

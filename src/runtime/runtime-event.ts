@@ -12,7 +12,10 @@ export type RuntimeEvent =
   } |
   { readonly kind: 'actor-given-up', readonly actor: ActorId, readonly attempt: number, readonly error: Error } |
   { readonly kind: 'actor-close-failed', readonly actor: ActorId, readonly error: Error } |
-  /** The actor's files may still be open. A worker thread exits on this event; without workers, the wait continues. */
+  /**
+   * An actor is overdue in closing, so its files may still be open. A worker thread exits on this event. A runtime
+   * without worker threads keeps waiting for the actor.
+   */
   { readonly kind: 'actor-close-late', readonly actor: ActorId, readonly closeMs: number } |
   { readonly kind: 'actor-lost', readonly actor: ActorId, readonly error: Error } |
   {

@@ -1,6 +1,6 @@
 /**
- * A hierarchical timing wheel. It stores (owner, row, due time) for millions of rows, and delivers those that are due.
- * The cost of an insert, a cancel and a time step does not depend on the number of waiting rows.
+ * A hierarchical timing wheel for millions of timers. Each entry is a due time and two numbers that identify it to the
+ * caller, `owner` and `row`. The cost of an insert, a cancel and a time step does not depend on the entry count.
  *
  * Each level is a ring of 512 slots, and each slot is a list of entries. 256 slots of one level, called a turn, cover
  * as much time as one slot of the next level. A ring holds two turns: the present one and the next.
@@ -59,7 +59,7 @@ export interface TimingWheelStats {
 }
 
 export class TimingWheel {
-  /** The links of the circular lists. Free places are linked by `next` alone. */
+  /** The links of the slots' circular, doubly linked lists. Unused elements form a free list through `#next` alone. */
   #next = new Int32Array(0)
   #previous = new Int32Array(0)
   #due = new Float64Array(0)
@@ -106,7 +106,7 @@ export class TimingWheel {
   }
 
   /**
-   * @param owner  0 to 65,535
+   * @param owner  identifies the entry to the caller, together with `row`; 0 to 65,535
    * @param row    a uint32
    * @param due    whole milliseconds. If that is now or earlier, the next {@link advance} delivers the entry, even if
    *   the time has not changed
@@ -147,7 +147,7 @@ export class TimingWheel {
       if (this.#previous[entry] === free || !isGone(this.#owners[entry]!)) continue
       this.#unlink(entry)
       this.#release(entry)
-      // Releasing the last entry may have reset the arrays.
+      // Removing the wheel's last entry may have shrunk the arrays, so the scan must not continue.
       if (this.#count === 0) return 0
     }
     return end < this.#used ? end : 0
@@ -176,8 +176,8 @@ export class TimingWheel {
 
   /**
    * Delivers the entries with `due <= now`, earliest first, although entries that were overdue when inserted may come
-   * out of order. Then it cascades entries to lower levels. If {@link nextDue} is at or before `now` afterwards, work
-   * remains, and the caller should call again in the next turn.
+   * out of order. Then it moves upcoming entries to the wheel's finer levels. If {@link nextDue} is at or before `now`
+   * afterwards, work remains, and the caller should call again in the next event loop turn.
    *
    * @param now  whole milliseconds. It may jump in either direction; after a jump back, all entries are reassigned to
    *   slots incrementally
@@ -202,7 +202,7 @@ export class TimingWheel {
 
   /**
    * The next time at which {@link advance} has work, for setting a timer; Infinity if the wheel is empty. It is never
-   * later than the earliest due time, and often earlier, because entries have to cascade.
+   * later than the earliest due time, and often earlier, because entries must move to finer levels in advance.
    */
   get nextDue (): number {
     if (this.#next[loose] !== loose) return this.#now
@@ -226,7 +226,7 @@ export class TimingWheel {
     return slotOf(level, first / widths[level]!)
   }
 
-  /** Cascades the slot after the present one on each level. Called when no due entries remain. */
+  /** Moves the entries in each level's next slot down to finer levels. Called when no due entries remain. */
   #moveAhead (now: number, max: number): void {
     this.#moveTo(now)
     let left = max
@@ -235,7 +235,7 @@ export class TimingWheel {
     }
   }
 
-  /** Handles a clock that was set back. An entry's slot depends on the position, so all entries need new slots. */
+  /** Handles a clock that was set back. An entry's slot depends on the current time, so all entries need new slots. */
   #goBack (now: number): void {
     for (let slot = 0; slot < loose; slot++) {
       if (this.#next[slot] === slot) continue
@@ -272,7 +272,7 @@ export class TimingWheel {
     return left
   }
 
-  /** Moves the entries of a list to the slots that match the current position. @returns the unused part of `max` */
+  /** Moves up to `max` entries of a list to their slots for the current time. Returns the unused part of `max`. */
   #moveFrom (list: number, max: number): number {
     let left = max
     for (let entry; left > 0 && (entry = this.#next[list]!) !== list; left--) {
@@ -282,9 +282,9 @@ export class TimingWheel {
     return left
   }
 
-  /** Puts an entry into the lowest ring that reaches it. */
+  /** Puts an entry into the finest level of the wheel whose time range includes the entry's due time. */
   #place (entry: number): void {
-    // An entry beyond all rings waits in the last slot of the highest ring, and an overdue one in the present slot.
+    // An entry due beyond the wheel's range waits in the top level's last slot, an overdue one in the current slot.
     const due = Math.min(Math.max(this.#due[entry]!, this.#position), this.#ends[top]! - 1)
     let level = 0
     while (due >= this.#ends[level]!) level++
@@ -327,7 +327,7 @@ export class TimingWheel {
     const previous = this.#previous[entry]!
     const next = this.#next[entry]!
     this.#join(previous, next)
-    // The slot's bit is cleared only if nothing but the head of its list is left.
+    // If the entry was the last one in its slot, the slot is marked as empty in the bitmaps.
     if (previous !== next || next === loose) return
     const word = next >>> 5
     this.#full[word]! &= ~(1 << (next & 31))
@@ -347,7 +347,7 @@ export class TimingWheel {
     return this.#used++
   }
 
-  /** Frees the place of an unlinked entry. After the last entry, the arrays shrink to their minimum size. */
+  /** Puts an unlinked entry on the free list. If the wheel is now empty, the arrays shrink to their minimum size. */
   #release (entry: number): void {
     this.#next[entry] = this.#firstFree
     this.#previous[entry] = free

@@ -15,5 +15,5 @@ export class SaslError extends Error {
   override readonly name = 'SaslError'
 }
 
-/** Begins the error message of a SaslAuthenticate without a handshake, if the client cannot do without a login. */
+/** The start of the error message for a SaslAuthenticate sent without a handshake, where a login is mandatory. */
 export const loginRequired = 'this listener requires a login'

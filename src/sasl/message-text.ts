@@ -14,7 +14,7 @@ export interface Header {
 
 export const bytesOf = (text: string): Uint8Array => Buffer.from(text)
 
-/** @throws SaslError  the bytes are not UTF-8. Replacing them would let different passwords match. */
+/** @throws SaslError  the bytes are not UTF-8. Replacing invalid bytes would let different passwords match. */
 export function textOf (message: Uint8Array): string {
   if (!isUtf8(message)) throw new SaslError('the message is not UTF-8')
   return Buffer.from(message.buffer, message.byteOffset, message.length).toString()
@@ -22,7 +22,7 @@ export function textOf (message: Uint8Array): string {
 
 export const base64Of = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
-/** Returns bytes with their own memory, so that sending them to a thread copies nothing else of Node's buffer pool. */
+/** Decodes into a buffer of its own. Sending a pooled Buffer to a thread would copy the whole pool along with it. */
 export const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'base64'))
 
 export const escapeName = (name: string): string => name.replaceAll('=', '=3D').replaceAll(',', '=2C')
@@ -34,8 +34,8 @@ export function unescapeName (escaped: string): string {
 }
 
 /**
- * Reads the header at the start of a client's first message. The flag `y` is accepted, because no mechanism with
- * channel binding is offered that an attacker could have hidden from the client.
+ * Reads the GS2 header of a client's first message. The flag `y` says that the client supports channel binding but
+ * believes the server does not. It is accepted: the broker offers none, so this cannot be a downgrade attack.
  *
  * @throws SaslError
  */

@@ -4,10 +4,10 @@ import { bytesOf, plainHeader, readHeader, textOf } from './message-text.ts'
 
 const separator = '\x01'
 
-/** The challenge for a rejected token. It is the same for every cause, which only the audit log learns. */
+/** The server's reply to a rejected token. It is the same for every cause; only the audit log records the cause. */
 export const bearerRejection = bytesOf('{"status":"invalid_token"}')
 
-/** A client's response to a challenge, by which a server such as Kafka reports a rejected token. */
+/** The byte with which a client must acknowledge the message in which a server, such as Kafka, rejects its token. */
 export const bearerAcknowledgement = Uint8Array.of(1)
 
 export interface Bearer {
@@ -16,7 +16,7 @@ export interface Bearer {
   readonly actsAs: string
 }
 
-/** @param extensions  further pairs (KIP-342), which some hosted services need */
+/** @param extensions  additional key-value pairs (KIP-342), which some hosted Kafka services require */
 export function writeBearer (token: string, extensions: Readonly<Record<string, string>> = {}): Uint8Array {
   const pairs = [`auth=Bearer ${token}`, ...Object.entries(extensions).map(([key, value]) => `${key}=${value}`)]
   return bytesOf([plainHeader, ...pairs, separator].join(separator))

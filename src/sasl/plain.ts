@@ -2,7 +2,7 @@
 import { SaslError } from './mechanisms.ts'
 import { bytesOf, textOf } from './message-text.ts'
 
-/** The audit log keeps the name of a failed login in memory for a while. No valid name is nearly as long. */
+/** Bounds user names, as the audit log keeps those of failed logins in memory. Valid names are far shorter. */
 const userLengthMax = 1024
 
 export interface PlainCredentials {

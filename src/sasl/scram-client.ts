@@ -22,7 +22,7 @@ import {
   xor
 } from './scram-keys.ts'
 
-/** A password that remembers its last salted form, so that all connections of a client share one PBKDF2. */
+/** A password that caches its last salted hash, so that a client runs the slow PBKDF2 once for all connections. */
 export class ScramPassword {
   readonly mechanism: ScramMechanism
   readonly #password: string
@@ -59,7 +59,7 @@ export class ScramClient {
     return bytesOf(plainHeader + this.#firstBare)
   }
 
-  /** @throws SaslError  the challenge is malformed, or its iterations would weaken the proof or stall the client */
+  /** @throws SaslError  the challenge is malformed, or its iteration count is unsafely low or too slow to compute */
   async final (serverFirst: Uint8Array): Promise<Uint8Array> {
     const challenge = textOf(serverFirst)
     const match = /^r=([^,]+),s=([^,]+),i=(\d+)(?:,|$)/.exec(challenge)
@@ -83,7 +83,7 @@ export class ScramClient {
     return bytesOf(`${unproven},p=${base64Of(proof)}`)
   }
 
-  /** @throws SaslError  the server has not proven that it knows the user's verifier */
+  /** @throws SaslError  the server has not proven that it holds the keys derived from the user's password */
   verify (serverFinal: Uint8Array): void {
     const signature = /^v=([^,]+)/.exec(textOf(serverFinal))?.[1]
     if (this.#signature === undefined || !isSameKey(fromBase64(signature ?? ''), this.#signature)) {

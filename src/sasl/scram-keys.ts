@@ -19,7 +19,7 @@ export interface ScramVerifier {
   readonly serverKey: Uint8Array
 }
 
-/** The bounds of Kafka. The lower one is also the default. */
+/** The range of PBKDF2 iteration counts that Kafka allows. The minimum is also the default. */
 export const iterationsMin = 4096
 export const iterationsMax = 16_384
 
@@ -51,8 +51,8 @@ export const randomKey = (): Uint8Array => new Uint8Array(nodeCrypto().randomByt
 export const randomNonce = (): string => nodeCrypto().randomBytes(16).toString('hex')
 
 /**
- * Returns a salt from at least 17 random bytes. It has the form that Kafka's tools use, 130 bits in base 36, so that a
- * stranger cannot tell the salt of a real user from an invented one.
+ * Builds a salt from at least 17 random bytes, in the form that Kafka's tools use: 130 bits in base 36. An attacker
+ * therefore cannot tell a real user's salt from the fake salt that the broker sends for an unknown user.
  */
 export function saltFrom (random: Uint8Array): Uint8Array {
   const bits = BigInt.asUintN(130, BigInt(`0x${Buffer.from(random).toString('hex')}`))
@@ -88,7 +88,7 @@ export function verifierOf (
   }
 }
 
-/** Returns the verifier of a password with a new salt. */
+/** Derives what a broker stores to check a password (the SCRAM verifier), using a new random salt. */
 export async function makeVerifier (
   mechanism: ScramMechanism,
   password: string,

@@ -3,10 +3,10 @@ import { SaslError, type ScramMechanism } from './mechanisms.ts'
 import { base64Of, bytesOf, fromBase64, plainHeader, readHeader, textOf, unescapeName } from './message-text.ts'
 import { hash, hmac, isSameKey, keyBytes, randomNonce, type ScramVerifier, xor } from './scram-keys.ts'
 
-/** The server keeps the first message until the last, so its size is bounded far below that of a frame. */
+/** Limits the client's first message to a small size, because the server keeps it in memory throughout the login. */
 const messageBytesMax = 4096
 
-/** One login, from the client's first message on. */
+/** The server's state for one SCRAM login. It is created from the client's first message. */
 export class ScramServer {
   readonly user: string
   readonly #mechanism: ScramMechanism
@@ -31,13 +31,12 @@ export class ScramServer {
     this.#nonce = this.#clientNonce + serverNonce
   }
 
-  /** Returns the server's first message. */
   challenge (verifier: ScramVerifier): Uint8Array {
     return bytesOf(this.#challenge(verifier))
   }
 
   /**
-   * Checks the client's proof against the verifier of the challenge.
+   * Checks the client's proof of the password against `verifier`, which must be the one given to {@link challenge}.
    * @returns the server's final message, or undefined if the password is wrong
    * @throws SaslError  the message is malformed or belongs to another login
    */
@@ -47,7 +46,7 @@ export class ScramServer {
     const match = /^(c=([^,]+),r=([^,]+)(?:,[^,]+)*),p=([^,]+)$/.exec(textOf(clientFinal))
     if (match === null) throw new SaslError('the final SCRAM message is malformed')
     const [unproven, binding, nonce, proofText] = match.slice(1) as [string, string, string, string]
-    // Kafka ignores this field, so a client may send the usual value whatever its header was.
+    // `c=` should repeat the first message's header. Kafka never checks it, so the default header is accepted too.
     if (binding !== base64Of(bytesOf(this.#header)) && binding !== btoa(plainHeader)) {
       throw new SaslError('the final SCRAM message repeats another header')
     }

@@ -42,7 +42,7 @@ export function isOneAcl (filter: AclFilter): filter is Acl {
     permissionType !== Permission.Any
 }
 
-/** @param acls  by {@link aclKey} */
+/** Returns the ACLs that the filter matches. `acls` must be keyed by {@link aclKey}. */
 export function aclsMatching (filter: AclFilter, acls: ReadonlyMap<string, Acl>): Acl[] {
   if (!isOneAcl(filter)) return acls.values().filter(acl => matches(filter, acl)).toArray()
   const acl = acls.get(aclKey(filter))

@@ -1,10 +1,10 @@
 /**
- * Remembers what the mode `migrate` has tolerated on a thread, so that an operator can see what `on` would break. Each
- * kind has its own limit, so that many denials cannot hide a plaintext link.
+ * Records the insecure connections and denied requests that the security mode `migrate` let through on a thread, to
+ * show what mode `on` would break. Each kind has its own limit, so that many denials cannot hide a plaintext link.
  */
 import type { Finding, Findings } from './audit.ts'
 
-/** The most findings of one kind on a thread. */
+/** How many distinct findings of one kind, such as plaintext clients, a thread remembers at most. */
 export const findingsMax = 250
 
 type Subject = Omit<Finding, 'open' | 'count' | 'lastMs'>
@@ -15,7 +15,7 @@ export class FindingTable {
   readonly #kinds = new Map<Finding['kind'], Map<string, Entry>>()
   #omitted = 0
 
-  /** Counts one occurrence. @returns undefined if the table is full of open connections */
+  /** Counts a finding and returns its entry, or undefined if the table is full of entries with open connections. */
   note (subject: Subject, wallMs: number): Entry | undefined {
     let entries = this.#kinds.get(subject.kind)
     if (entries === undefined) this.#kinds.set(subject.kind, entries = new Map())

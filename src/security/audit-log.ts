@@ -1,34 +1,37 @@
 /**
  * Turns the security events of a thread into JSON lines.
  *
- * A client can cause logins and denials at any rate. The first event of a kind is written at once, and its repeats are
- * written as one line with a `count` when the period ends. Logins, failed logins and denials each have their own limit
- * for distinct events in a period, so that strangers cannot displace the events of users. Changes are not merged,
- * because their order matters, and they have their own buffer. Routine changes, such as cancellations of jobs, are the
- * exception: after the first few of a period, they lose their details and are merged.
+ * A client can cause logins and denials at any rate. An event is written at once the first time, and its repeats are
+ * written as one line with a `count` every 10 seconds. Logins, failed logins and denials each have their own limit for
+ * distinct events in such a period, so that attackers cannot displace users' events. Administrative changes are not
+ * merged, because their order matters, and they have their own buffer. Routine changes, such as cancellations of jobs,
+ * are the exception: after the first few of a period, they lose their details and are merged.
  */
 import { printable } from '../base/text/printable.ts'
 import type { Audit, AuditedClient, Change, Denial, Findings, InsecureConnection, Login } from './audit.ts'
 import { FindingTable } from './audit-findings.ts'
 
-/** The period in which repeats are merged. */
+/** The period over which repeats of an identical event are counted, and then logged as one line. */
 export const mergeMs = 10_000
-/** The most distinct events of one type in a period. */
+/** The most distinct events of one type, such as failed logins, that are logged per `mergeMs`. */
 export const distinctMax = 1000
-/** Each client gets this many until twice that limit is reached, so that one client's flood cannot hide the others. */
+/**
+ * Beyond `distinctMax`, a client is still logged until it has this many distinct events in the period, so that one
+ * client's flood cannot hide the others. At twice `distinctMax`, all new events are dropped.
+ */
 const distinctPerClient = 10
-/** The most routine changes in a period that keep their details, for one principal, API and resource. */
+/** How many routine changes, such as job cancellations, are logged in full per period, principal, API and resource. */
 export const detailedMax = 20
 /** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
 const textCharsMax = 512
-/** The lines that stay in memory for the console. Each event has its own, so that logins cannot displace changes. */
+/** How many recent lines are kept for the web console per event type, so that logins cannot displace changes. */
 const recentMax = 500
 
 export interface AuditLogOptions {
   /** The fields that name the broker and the thread in each line. */
   readonly source: Readonly<Record<string, string | number>>
   readonly wallMs: () => number
-  /** Each of the two writes a line without blocking, or reports it to {@link AuditLog.lose}. */
+  /** These write a line for a change or another event. Neither blocks; lost lines go to {@link AuditLog.lose}. */
   readonly writeChange: (line: string) => void
   readonly writeOther: (line: string) => void
   readonly countLost: (count: number) => void
@@ -36,11 +39,11 @@ export interface AuditLogOptions {
 
 type Fields = Readonly<Record<string, string | undefined>>
 
-/** The distinct events of one type in a period. */
+/** Counts the repeats of each distinct event of one type during one `mergeMs` period. */
 class Repeats {
   readonly events = new Map<string, { readonly fields: Fields, count: number }>()
   readonly countsByClient = new Map<string, number>()
-  /** The list of recent lines that these events go to, if it is not that of their `event`. */
+  /** The name of the in-memory list that keeps these events' recent lines. By default it is their `event` field. */
   readonly list: string | undefined
 
   constructor (list?: string) {
@@ -51,7 +54,7 @@ class Repeats {
 export class AuditLog implements Audit {
   readonly #options: AuditLogOptions
   readonly #findings = new FindingTable()
-  /** The events of the current period. */
+  /** The events seen in the current `mergeMs` period, by type, with how often each was repeated. */
   readonly #repeats = {
     logins: new Repeats(),
     failedLogins: new Repeats(),
@@ -59,9 +62,9 @@ export class AuditLog implements Audit {
     failedChanges: new Repeats(),
     routineChanges: new Repeats('routine')
   } as const
-  /** The routine changes of the period that have kept their details. */
+  /** Counts the routine changes, such as job cancellations, that were logged in full in this `mergeMs` period. */
   #detailed = { total: 0, counts: new Map<string, number>() }
-  /** The newest lines by event, oldest first. */
+  /** The most recent log lines of each event type, oldest first. */
   readonly #recent = new Map<string, string[]>()
   /** The events that were lost in the current period. */
   #lost = 0
@@ -73,7 +76,7 @@ export class AuditLog implements Audit {
   login (client: AuditedClient, { mechanism, failure }: Login): void {
     const isAccepted = failure === undefined
     const { logins, failedLogins } = this.#repeats
-    // A stranger can claim any principal.
+    // Failed logins are limited per host, not per principal, because an attacker can claim any principal.
     this.#merge(isAccepted ? logins : failedLogins, isAccepted ? client.principal : client.host, {
       event: 'login',
       outcome: isAccepted ? 'accepted' : 'rejected',
@@ -133,7 +136,7 @@ export class AuditLog implements Audit {
     this.#options.countLost(count)
   }
 
-  /** Writes the repeats and the losses of the period. Call it every {@link mergeMs}, and before the log closes. */
+  /** Logs how many events were repeated or dropped. Call it every {@link mergeMs}, and before the log closes. */
   endPeriod (): void {
     this.#detailed = { total: 0, counts: new Map() }
     for (const { events, countsByClient, list } of Object.values(this.#repeats)) {

@@ -7,10 +7,9 @@ import type { Caller } from './caller.ts'
 
 /** The client that caused an event. */
 export interface AuditedClient {
-  /** After a failed login, the principal that the client claimed, or empty if there is none. */
+  /** The client's principal. After a failed login it is the one that the client claimed, or empty if none. */
   readonly principal: string
   readonly host: string
-  /** The name of the listener. */
   readonly listener: string
 }
 
@@ -23,13 +22,13 @@ export interface Login {
 export interface Denial {
   /** The name of an API, a beanstalkd command or an HTTP route. */
   readonly api: string
-  /** Such as `Read`. */
+  /** The ACL operation that was denied, such as `Read`. */
   readonly operation: string
-  /** Such as `Topic:orders`. */
+  /** The resource to which access was denied, such as `Topic:orders`. */
   readonly resource: string
   /** The text of the ACL that denies, or undefined if no ACL matches. */
   readonly acl?: string | undefined
-  /** False if the mode `migrate` served the request nevertheless. */
+  /** False if the request was served anyway, because the security mode `migrate` only logs denials. */
   readonly isEnforced: boolean
 }
 
@@ -41,20 +40,20 @@ export interface Change {
   readonly detail?: string | undefined
   /** The name of the error, if the change failed. */
   readonly failure?: string | undefined
-  /** Whether applications too make such changes, at any rate. The log then only counts most of them. */
+  /** Whether applications make this change at high rates, as with cancelling jobs. Most are then only counted. */
   readonly isRoutine?: boolean | undefined
 }
 
-/** A connection that the mode `migrate` accepts and `on` would reject. */
+/** A connection without TLS or a login, which the security mode `migrate` accepts but mode `on` would reject. */
 export interface InsecureConnection {
   readonly kind: 'plaintext-link' | 'plaintext-client' | 'anonymous-client'
   /** The remote address, without a port. */
   readonly host: string
-  /** The name of the listener, or empty for a link. */
+  /** The name of the listener, or empty for a connection between brokers. */
   readonly listener: string
 }
 
-/** Returns the reasons for which `on` would reject a client that this listener accepts in the mode `migrate`. */
+/** Returns why the security mode `on` would reject a client that this listener accepts in the mode `migrate`. */
 export function insecureKinds (caller: Caller, { tls, login }: ListenerConfig): Array<InsecureConnection['kind']> {
   return [
     ...tls === 'expected' && !caller.isTls ? ['plaintext-client' as const] : [],
@@ -62,7 +61,7 @@ export function insecureKinds (caller: Caller, { tls, login }: ListenerConfig): 
   ]
 }
 
-/** Connections or denials of one kind that the mode `migrate` has tolerated. A field that does not apply is empty. */
+/** A tally of like connections or denials that the security mode `migrate` let through. Unused fields are empty. */
 export interface Finding extends AuditedClient, Pick<Denial, 'operation' | 'resource'> {
   readonly kind: InsecureConnection['kind'] | 'would-deny'
   /** The number of connections that are open now. */
@@ -75,7 +74,7 @@ export interface Finding extends AuditedClient, Pick<Denial, 'operation' | 'reso
 
 export interface Findings {
   readonly findings: readonly Finding[]
-  /** The number of findings that did not fit. One that returns after it was dropped may count again. */
+  /** The number of findings dropped for lack of space. A dropped finding that recurs may be counted again. */
   readonly omitted: number
 }
 
@@ -84,18 +83,18 @@ export interface Audit {
   denial(client: AuditedClient, denial: Denial): void
   change(client: AuditedClient, change: Change): void
   /**
-   * Lists a connection in the security status.
+   * Records a connection without TLS or a login, so that the security status report lists it.
    * @returns a function to call when the connection closes; further calls have no effect
    */
   insecure(connection: InsecureConnection): () => void
   findings(): Findings
-  /** Returns the newest lines of one event, or for null of all. Absent if no lines are kept. */
+  /** Returns the recent log lines of one event type, or of all types for null. Absent if no lines are kept. */
   recent?(event: string | null): string[]
 }
 
 const ignore = (): void => {}
 
-/** The audit of a broker whose security is off. */
+/** An `Audit` that records nothing, for a broker whose security is off. */
 export const noAudit: Audit = {
   login: ignore,
   denial: ignore,

@@ -1,6 +1,6 @@
 /**
  * Decides what the ACLs allow, as Kafka's StandardAuthorizer does: an operation needs an ACL that allows it and none
- * that denies it. Super users and the mode `migrate` are the business of the gateway's `Rights`.
+ * that denies it. The exemptions for super users and the security mode `migrate` are in the gateway's `Rights`.
  */
 import { type Acl, anyPrincipal, Operation, PatternType, Permission, wildcard } from '../domain/acl.ts'
 import { canonicalAddress } from './ip-address.ts'
@@ -18,24 +18,24 @@ export interface Explanation {
   readonly acl: Acl | undefined
 }
 
-/** An ACL in the form for lookups. */
+/** An ACL prepared for fast checks, with its host normalized and its operations as bit masks. */
 interface Rule {
   readonly acl: Acl
   readonly host: string
-  /** The bits of the operations that the ACL allows, with those that they imply. */
+  /** A bit mask of the operations that the ACL allows, including implied ones: Read implies Describe, for example. */
   readonly allowed: number
   readonly denied: number
 }
 
 /** The rules of one principal. */
 interface Patterns {
-  /** By {@link patternKey}. */
+  /** The rules for each resource pattern, keyed by {@link patternKey}. */
   readonly rules: Map<string, Rule[]>
-  /** How many prefixes have each length. A lookup tries only these lengths. */
+  /** The number of prefixed ACLs for each prefix length. A lookup tries only a name's prefixes of these lengths. */
   readonly prefixLengths: Map<number, number>
 }
 
-/** The cached decisions for one subject. */
+/** The cached authorization decisions for one principal and host. */
 interface Decisions {
   /** The allowed operations, by resource type and name. */
   readonly operations: Array<Map<string, number> | undefined>
@@ -46,7 +46,7 @@ interface Decisions {
 /** The capacity of the cache. A long name counts as several entries, so that this also bounds the memory. */
 export const cachedMax = 100_000
 const charactersPerEntry = 64
-/** The number of entries that the maps of a subject count as. */
+/** The fixed cost, in cache entries, of the maps that are allocated for each pair of principal and host. */
 const subjectEntries = 8
 
 const bit = (operation: number): number => 1 << operation
@@ -54,9 +54,9 @@ const allOperations = Object.values(Operation).filter(code => code > Operation.A
 const implyDescribe = bit(Operation.Read) | bit(Operation.Write) | bit(Operation.Delete) | bit(Operation.Alter)
 
 export class Authorizer {
-  /** By principal. */
+  /** The ACL rules of each principal. */
   readonly #patterns = new Map<string, Patterns>()
-  /** By principal and host. Nested maps spare each hit the allocation of a combined key. */
+  /** The cached decisions, by principal and then host. Nesting the maps avoids building a combined key per lookup. */
   readonly #cache = new Map<string, Map<string, Decisions>>()
   #cached = 0
 
@@ -92,7 +92,7 @@ export class Authorizer {
 
   /**
    * Returns the allowed operations, each as the bit `1 << operation`. They may include operations that mean nothing for
-   * the resource type. A repeated call allocates nothing, if any ACL allows something.
+   * the resource type. If an Allow ACL matches, the result is cached, so a repeated call allocates nothing.
    */
   operations (subject: Subject, type: number, name: string): number {
     const known = this.#cache.get(subject.principal)?.get(subject.host)?.operations[type]?.get(name)
@@ -103,7 +103,8 @@ export class Authorizer {
       allowed |= rule.allowed
       denied |= rule.denied
     }
-    // Clients can make up any number of names, and V8 hashes very long strings by their length alone.
+    // Names that no ACL allows are not cached, because clients can make up any number of them. Nor are very long names,
+    // which would collide because V8 hashes them by their length alone.
     if (allowed !== 0 && name.length <= nameLengthMax) {
       const { operations } = this.#decisionsWithCapacity(subject, name)
       ;(operations[type] ??= new Map()).set(name, allowed & ~denied)
@@ -148,7 +149,7 @@ export class Authorizer {
         if (resourceType !== type || !rules.some(rule => isFor(rule, host) && (rule.allowed & bit(operation)) !== 0)) {
           continue
         }
-        // A pattern is of no use only if one denial covers all of its names.
+        // This Allow pattern grants some resource, unless a single Deny ACL covers every name that the pattern matches.
         const isOneName = patternType === PatternType.Literal && resourceName !== wildcard
         const covering = this.#matching(subject, type, resourceName).filter(({ acl }) =>
           isOneName || isWildcard(acl) || (patternType === PatternType.Prefixed && acl.patternType === patternType)
@@ -180,7 +181,7 @@ export class Authorizer {
     return [this.#patterns.get(principal), this.#patterns.get(anyPrincipal)].filter(patterns => patterns !== undefined)
   }
 
-  /** Returns the cached decisions of a subject, after making space for one about `name`. */
+  /** Returns a subject's cached decisions, and reserves space to add one for `name`. A full cache is cleared first. */
   #decisionsWithCapacity ({ principal, host }: Subject, name: string): Decisions {
     const forName = entriesOf(name)
     const forSubject = subjectEntries + entriesOf(principal) + entriesOf(host)

@@ -1,4 +1,4 @@
-/** The identity of a client, which rights, quotas and the audit log go by. */
+/** The identity of a client, as used for authorization, quotas and the audit log. */
 import type { SaslMechanism } from '../sasl/mechanisms.ts'
 
 /**
@@ -16,14 +16,14 @@ export interface Origin {
   readonly isTls: boolean
 }
 
-/** A caller is immutable plain data, so it can be a key of a WeakMap and cross threads. A login replaces it. */
+/** A client's identity. It is immutable data, so it can key a WeakMap and cross threads. A login creates a new one. */
 export interface Caller extends Origin {
   /** `User:alice`, `User:oauth:SUBJECT`, `User:CN=…` or `User:ANONYMOUS`. */
   readonly principal: string
   readonly mechanism: LoginMechanism
 }
 
-/** The user whose verifiers are in the security folder instead of the metadata. */
+/** The built-in administrator, whose password hashes are in the security folder instead of the cluster metadata. */
 export const adminUser = 'admin'
 export const principalOf = (name: string): string => `User:${name}`
 export const adminPrincipal = principalOf(adminUser)

@@ -1,6 +1,6 @@
 /**
- * How a broker lets the console's process act for a caller. That process is trusted like a broker, because it runs as
- * the same user and could read the secrets anyway.
+ * The protocol by which a broker lets the web console's process act on behalf of a client. That process is trusted like
+ * a broker, because it runs as the same OS user and could read the secrets anyway.
  *
  * ```
  *  thread --HTTP request with a Delegation--> console --DialRequest--> the same thread
@@ -17,19 +17,19 @@ export interface LocalSocket {
   readonly key: string
 }
 
-/** The headers that a thread adds to a request. It removes any that the client has sent under these names. */
+/** The headers that a broker adds to requests it forwards to the console. It removes a client's own copies. */
 export const keyHeader = 'ringmq-console-key'
 export const delegationHeader = 'ringmq-console-delegation'
 
-/** A request without a delegation gets only the files of the page. */
+/** Tells the web console for whom it acts in an HTTP request. A request without this gets only static files. */
 export interface Delegation {
   readonly caller: Caller
-  /** Whether the caller has logged in with the form. */
+  /** Whether the caller has a session cookie from the console's login form. */
   readonly hasCookie: boolean
   readonly broker: HostPort & { readonly nodeId: number, readonly clusterId: string }
   /** The path of `http.public_url`. */
   readonly pathPrefix?: string
-  /** Takes a {@link DialRequest}. */
+  /** The socket to which the console sends a {@link DialRequest} to get a Kafka connection as this caller. */
   readonly dialAt: LocalSocket
 }
 
@@ -38,11 +38,11 @@ export const writeDelegation = (delegation: Delegation): string =>
 
 export const readDelegation = (header: string): Delegation => JSON.parse(Buffer.from(header, 'base64').toString())
 
-/** The request and the response are JSON text, each after its length as an int32. */
+/** The console's request for a connection to a broker. It and its response are JSON, after an int32 length. */
 export interface DialRequest {
   readonly key: string
   readonly caller: Caller
-  /** A broker's address on the default listener, which may be unreachable from here. */
+  /** Identifies the wanted broker by its address on the default listener, which need not be reachable from here. */
   readonly to: HostPort
 }
 
@@ -56,7 +56,7 @@ export interface LinkRoute {
   /** The frame that opens the connection, in base64. The broker responds with a frame whose key is `welcomeKey`. */
   readonly hello: string
   readonly welcomeKey: number
-  /** Absent if the links are not encrypted. `psk` is in base64. */
+  /** The TLS settings, or absent if connections between brokers are not encrypted. `psk` is in base64. */
   readonly tls?: { readonly options: object, readonly identity: string, readonly psk: string } | undefined
 }
 
@@ -69,7 +69,7 @@ export function dialFrame (message: DialRequest | DialResponse): Buffer {
 /** The messages from the console's process to the broker's main thread. */
 export type ConsoleNews = { readonly kind: 'ready' } | { readonly kind: 'idle', readonly connections: number }
 
-/** The first message in the other direction. Each later one comes with a connection. */
+/** The broker's first message to the console's process. Each later message hands over a connection. */
 export interface ConsoleStart {
   readonly key: string
   readonly idleMs: number

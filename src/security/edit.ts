@@ -1,4 +1,4 @@
-/** The changes that clients request, which the active controller turns into records. */
+/** The changes to users, ACLs and quotas that clients request. The active controller makes them metadata records. */
 import type { Acl, AclFilter } from '../domain/acl.ts'
 import type { QuotaEntity, QuotaValues } from './quota.ts'
 import type { CredentialRemoved, CredentialSet } from './records.ts'

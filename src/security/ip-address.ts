@@ -1,4 +1,4 @@
-/** Compares IP addresses, of which Java and Node.js write the same one differently. */
+/** Normalizes IP addresses for comparison, because Java and Node.js write the same IPv6 address differently. */
 
 /**
  * Returns an IP address in the form that a caller's host has, or undefined if the text is not an IP address. For

@@ -40,7 +40,7 @@ export function checkLogins ({ listeners, hasSignIn }: LoginPolicy, files: FileC
   })
 }
 
-/** Returns a line for the users that a listener cannot admit, and for stored principals that nobody can have. */
+/** Returns warnings about users who lack a listener's SCRAM mechanism, and misspelled ACL or quota principals. */
 export function reviewPrincipals (
   { listeners }: LoginPolicy,
   { users, acls, quotas }: Pick<SecurityTables, 'users' | 'acls' | 'quotas'>

@@ -18,17 +18,20 @@ export interface Spending {
 interface Bucket {
   readonly name: QuotaName
   value: number
-  /** Negative while in debt. */
+  /** The tokens left in the bucket. It is negative when clients have used more than their quota. */
   balance: number
   refilledAtMs: number
 }
 
-/** Beyond this many buckets, new client ids share one bucket of their user, and beyond twice as many, one in all. */
+/**
+ * Once this many buckets exist, new client ids share one bucket per user. Once twice as many exist, users that have no
+ * such bucket yet all share a single one for each type of quota.
+ */
 export const bucketsMax = 10_000
 
 export class QuotaBuckets {
   readonly #buckets = new Map<string, Bucket>()
-  /** The unreported spending, by key. */
+  /** The amount taken from each bucket that has not been reported to the other threads yet. */
   readonly #spent = new Map<string, number>()
 
   get count (): number {
@@ -55,7 +58,7 @@ export class QuotaBuckets {
     return report
   }
 
-  /** Subtracts the report of another thread. */
+  /** Subtracts from this thread's buckets what another thread reports that its clients have used. */
   subtract (report: readonly Spending[], nowMs: number): void {
     for (const spending of report) {
       const key = this.#keyOf({ ...spending, fallbackKey: spending.key })
@@ -63,7 +66,7 @@ export class QuotaBuckets {
     }
   }
 
-  /** Drops the buckets that are full, because a new bucket is the same. */
+  /** Frees the buckets that are full. Nothing is lost, because a bucket that is created again starts full. */
   sweep (nowMs: number): void {
     for (const [key, bucket] of this.#buckets) {
       refill(bucket, nowMs)
@@ -86,7 +89,7 @@ export class QuotaBuckets {
     bucket.value = quota.value
     refill(bucket, nowMs)
     bucket.balance -= amount
-    // Work is throttled for a second at most, which cannot stop its debt from growing. It must not last for hours.
+    // This quota delays a request by 1 s at most, so its debt can keep growing. Cap it, or it could last for hours.
     if (bucket.name === 'request_percentage') bucket.balance = Math.max(bucket.balance, -10 * capacityOf(bucket))
     return Math.max(0, -bucket.balance / ratePerMs(bucket))
   }
@@ -101,7 +104,7 @@ function ratePerMs ({ name, value }: Bucket): number {
   return name === 'request_percentage' ? value / 100 : value / 1000
 }
 
-/** Topics and connections come in bursts at the start of an application, so their budget accumulates for longer. */
+/** Returns a bucket's size: 1 s of its rate, or 10 s for topics and connections, which come in bursts at start-up. */
 function capacityOf (bucket: Bucket): number {
   const isBursty = bucket.name === 'controller_mutation_rate' || bucket.name === 'connection_creation_rate'
   return ratePerMs(bucket) * (isBursty ? 10_000 : 1000)

@@ -6,12 +6,12 @@ export interface Limit {
   readonly value: number
   /** Clients with the same key share the quota. */
   readonly key: string
-  /** The key of the user as a whole, for when there are too many keys. */
+  /** A key shared by all of the user's clients. It replaces `key` when too many token buckets exist. */
   readonly fallbackKey: string
 }
 
 export interface QuotaClient {
-  /** The principal without its type. */
+  /** The principal without its `User:` prefix. */
   readonly user: string
   readonly clientId: string
 }
@@ -35,7 +35,7 @@ function entitiesOf ({ user, clientId }: QuotaClient): QuotaEntity[] {
   ]
 }
 
-/** Returns a client's limits. Each name is resolved on its own, and a default applies to each client separately. */
+/** Returns the most specific limit of each quota type. A default quota gives each client its own allowance. */
 export function clientLimits (quotas: Quotas, client: QuotaClient): Map<QuotaName, Limit> {
   const { user, clientId } = client
   return limitsOf(quotas, entitiesOf(client), { user }, entity => ({
@@ -48,7 +48,7 @@ export function addressLimits (quotas: Quotas, ip: string): Map<QuotaName, Limit
   return limitsOf(quotas, [{ ip }, { ip: null }], { ip: null }, () => ({ ip }))
 }
 
-/** @param sharers  returns the clients that share the quota of an entity */
+/** @param sharers  maps a quota's entity, which may be a default, to the actual clients that share one allowance */
 function limitsOf (
   quotas: Quotas,
   entities: readonly QuotaEntity[],

@@ -3,7 +3,7 @@
 export const entityTypes = ['user', 'client-id', 'ip'] as const
 export type EntityType = typeof entityTypes[number]
 
-/** Has a user, a client id, both, or an IP address. A null name stands for the default of its type. */
+/** Whom a quota applies to: a user, a client id, both, or an IP address. Null means the default for that type. */
 export type QuotaEntity = { readonly [Type in EntityType]?: string | null }
 
 const ofClients = (entity: QuotaEntity): boolean => entity.ip === undefined
@@ -17,7 +17,7 @@ const kinds = {
   request_percentage: { fits: ofClients, wholeMax: undefined },
   controller_mutation_rate: { fits: ofClients, wholeMax: undefined },
   connection_creation_rate: { fits: (entity: QuotaEntity) => !ofClients(entity), wholeMax: intMax },
-  // A client id belongs to a request, not to a connection.
+  // A connection limit cannot be set per client id, because that id belongs to a request, not to a connection.
   'ringmq.connections': { fits: (entity: QuotaEntity) => entity['client-id'] === undefined, wholeMax: intMax }
 } as const
 

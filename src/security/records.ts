@@ -19,7 +19,7 @@ export interface CredentialSet extends Authored {
   readonly disconnect: boolean
 }
 
-/** Removing a user's last credential deletes the user. */
+/** Removes a user's credential for one SCRAM mechanism. Removing the last credential deletes the user. */
 export interface CredentialRemoved extends Authored {
   readonly kind: 'credential-removed'
   readonly user: string

@@ -14,7 +14,7 @@ export interface CertificateSummary {
   readonly expiresAtMs: number
 }
 
-/** PEM texts. */
+/** A certificate chain and its private key, both as PEM text. */
 export interface KeyPair {
   /** The broker's certificate, followed by its intermediate certificates. */
   readonly cert: string
@@ -25,13 +25,13 @@ export interface KeyPair {
 export interface Revocations {
   readonly issuer: { readonly name: string, readonly keyId: string | undefined }
   /**
-   * Hexadecimal serial numbers between commas, by their last two digits. A thread receives and searches such texts
-   * quickly, whereas building a large set would stall it.
+   * The revoked serial numbers in hexadecimal, as comma-delimited strings keyed by the numbers' last two digits. A
+   * thread can receive and search such strings quickly, whereas building a large Set would stall it.
    */
   readonly serials: Readonly<Partial<Record<string, string>>>
 }
 
-/** The newest lists of one CA, as the API `securityStatus` describes them. */
+/** Summarizes the newest certificate revocation lists of one CA, for the `securityStatus` API. */
 export interface RevocationSummary {
   readonly issuer: string
   readonly keyId: string
@@ -40,7 +40,7 @@ export interface RevocationSummary {
   readonly digests: readonly string[]
 }
 
-/** What listeners serve TLS with. */
+/** The certificates, keys and revocation lists that the listeners use for TLS. */
 export interface TlsFiles extends KeyPair {
   /** The listeners that have a certificate of their own. */
   readonly listeners?: ReadonlyArray<KeyPair & { readonly name: string }>
@@ -48,7 +48,7 @@ export interface TlsFiles extends KeyPair {
   readonly ca: readonly string[]
   readonly crl: readonly Revocations[]
   readonly revocations?: readonly RevocationSummary[]
-  /** The contents of `cert`, `listeners`, `ca` and the expiring lists in this order, for status reports. */
+  /** Summaries for status reports: of `cert`, `listeners`, `ca` and revocation lists that expire, in this order. */
   readonly certificates: readonly CertificateSummary[]
 }
 
@@ -68,19 +68,19 @@ export interface TlsLockouts {
   readonly certificates: string | undefined
 }
 
-/** Ends a `signInProblem` in spite of which the sign-in works. */
+/** The suffix of a `signInProblem` message when sign-in still works, because the last valid files stay in use. */
 export const previousInUse = '; the previous content stays in use'
 
-/** Tokens cause at most one request for the issuer's keys in this time. */
+/** The minimum time between two downloads of the token issuer's signing keys that clients' tokens can trigger. */
 export const keyReloadMsMin = 30_000
 
-/** Plain data, because it is sent to threads. It contains secrets and must never be logged. */
+/** The loaded security files, as data that can be sent to threads. It contains secrets and must never be logged. */
 export interface FileContents {
   readonly tls?: TlsFiles | undefined
   readonly providerAccess?: ProviderAccess | undefined
   /** The cause and the remedy if the console's sign-in does not work, or its files are invalid. */
   readonly signInProblem?: string | undefined
-  /** One or two secrets. Links are dialed with the first, and accepted with either. */
+  /** One or two shared secrets. A broker connects to other brokers with the first, and accepts either from them. */
   readonly clusterSecrets?: readonly Uint8Array[] | undefined
   /** The SCRAM verifiers of `admin`, one RFC 5803 line for each mechanism. */
   readonly adminVerifiers?: readonly string[] | undefined
@@ -108,7 +108,7 @@ export class SecurityFiles {
     this.#current = contents
   }
 
-  /** A part keeps its identity until its content changes, so `!==` detects a change. */
+  /** The current contents. Each field stays the same object until its content changes, so `!==` detects a change. */
   get current (): FileContents {
     return this.#current
   }

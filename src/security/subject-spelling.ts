@@ -16,10 +16,10 @@ const usualTypes = new Map([
   ['S', 'ST'],
   ['E', 'emailAddress']
 ])
-/** A type, a value, and the separator before the next type. */
+/** Matches one attribute of a certificate subject, such as `CN = a,`, and captures its type, value and separator. */
 const attribute = / *([\w.]+) *= *(?! )("[^"]*"|(?:\\.|[^\\])*?) *(?:([,+])(?= *[\w.]+ *=)|$)/gsy
 
-/** Returns the principal as these listeners would spell it. One that is no subject stays as it is. */
+/** Rewrites a principal that is a certificate subject as these listeners would spell it. Others are unchanged. */
 export function respelled (principal: string, listeners: Listeners): string {
   if (principal.length > nameLengthMax) return principal
   const name = /^User:(?:subject=)?([ /]*[\w.]+ *=.*)$/s.exec(principal)?.[1]
@@ -29,7 +29,7 @@ export function respelled (principal: string, listeners: Listeners): string {
   const subject = name.startsWith('/') ? name.split(/\/(?=[\w.]+=)/).slice(1).reverse().join() : name
   return principalOf(subject.replaceAll(attribute, (_, type: string, given: string, separator: string = '') => {
     const value = given.replace(/^"(.*)"$/s, '$1').replaceAll(/\\.|[,+;<>]/gs, text => text.padStart(2, '\\'))
-    // Rules can change the case of a type, and spell some types as Java does.
+    // Keep the attribute's type as written, since mapping rules may change its case or use Java's name for it.
     if (rules.length > 0) return `${type}=${value}${separator}`
     return type === emailOid && value.startsWith('#16')
       ? `emailAddress=${Buffer.from(value.slice(5), 'hex').toString()}${separator}`

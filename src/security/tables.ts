@@ -12,9 +12,9 @@ export const securityLimits = {
   users: 10_000,
   acls: 50_000,
   quotas: 10_000,
-  /** For all tables together. A snapshot of the metadata, with its topics, must fit into a link's frame of 32 MiB. */
+  /** The size of all tables together. A metadata snapshot, with topics, must fit a 32 MiB inter-broker message. */
   bytes: 16 << 20,
-  /** For one request, whose records form one batch of the log. Kafka has the same limit on the number. */
+  /** The limits for one request, whose records form one metadata log batch. Kafka allows as many entries. */
   requestEntries: 10_000,
   requestBytes: 4 << 20
 } as const
@@ -25,11 +25,11 @@ export const nameLengthMax = 1024
 export interface User {
   readonly name: string
   /**
-   * The version of the tables at which the user was created or last disconnected. A thread that has missed records sees
-   * from it whether the user's connections may stay open.
+   * The tables' version when the user was created, or when a change last asked to close its connections. A thread that
+   * has missed records compares this number to tell whether the user's connections may stay open.
    */
   readonly epoch: number
-  /** In the order in which they were set, which snapshots keep. */
+  /** The user's password hash for each SCRAM mechanism, in the order they were set. Snapshots keep that order. */
   readonly credentials: { readonly [Mechanism in ScramMechanism]?: ScramVerifier }
 }
 
@@ -55,14 +55,13 @@ export class SecurityTables {
   /** The number of records applied since the log began. Tables of the same version are equal on all brokers. */
   version = 0
   readonly users: Map<string, User>
-  /** By {@link aclKey}. */
+  /** All ACLs, keyed by {@link aclKey}. */
   readonly acls: Map<string, Acl>
-  /** By {@link entityKey}. */
+  /** The quotas of each user, client id or address, keyed by {@link entityKey}. */
   readonly quotas: Map<string, Quota>
   /** An upper bound for the size of the entries in a snapshot. */
   bytes = 0
 
-  /** @param original  the tables to copy */
   constructor (original?: SecurityTables) {
     this.users = new Map(original?.users)
     this.acls = new Map(original?.acls)
@@ -128,7 +127,7 @@ export class SecurityTables {
 /** Returns a text that differs for any two ACLs. */
 export const aclKey = (acl: Acl): string => JSON.stringify(packAcl(acl))
 
-// Each constant below covers the field names, the numbers and the length prefixes.
+// These functions bound an entry's size in a snapshot. Their constants cover field names, numbers and lengths.
 export const aclBytes = ({ resourceName, principal, host }: Acl): number =>
   16 + textBytes(resourceName, principal, host)
 
@@ -162,7 +161,7 @@ function withOwnBytes (user: User): User {
   return { ...user, credentials: Object.fromEntries(credentials) }
 }
 
-/** Decoded bytes are views that would keep their whole message or snapshot alive. */
+/** Copies a verifier's bytes. As decoded, they are views that would keep a whole message or snapshot in memory. */
 function copyOf ({ iterations, salt, storedKey, serverKey }: ScramVerifier): ScramVerifier {
   return {
     iterations,

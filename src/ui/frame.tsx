@@ -1,4 +1,4 @@
-/** The frame around every screen: the navigation, the caller's identity, and the choice of the screen by address. */
+/** The layout around every screen. It shows the navigation and the current user, and picks the screen by URL. */
 import { Fragment, type VNode } from 'preact'
 import { useLocation } from 'preact-iso/router'
 import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks'
@@ -22,7 +22,7 @@ export function Frame (): VNode {
   const path = useLocation().path.slice(root.length)
   const me = usePolled(api('GET /me'), { isBackground: true })
   const main = useRef<HTMLElement>(null)
-  // A change of tabs keeps the screen, with its scroll position.
+  // Identify the screen without the tab at the end of its path, so that switching tabs keeps the scroll position.
   const screen = path.split('/').slice(0, 4).join('/')
   useLayoutEffect(() => {
     scrollTo(0, 0)
@@ -30,7 +30,7 @@ export function Frame (): VNode {
     return closeDialog
   }, [screen])
 
-  // The screens wait for the identity, so that a browser without a login sends only one request.
+  // Render no screen until `GET /me` succeeds, so that a browser that is not logged in sends only that request.
   if (me.data === undefined) {
     return <main class='login'>
       <Brand />

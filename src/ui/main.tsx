@@ -1,4 +1,4 @@
-/** The entry of the console's page. */
+/** The entry point of the web console in the browser. */
 import { render, type VNode } from 'preact'
 import { LocationProvider } from 'preact-iso/router'
 import { guardText } from './components/text-guard.ts'
@@ -17,7 +17,7 @@ function Console (): VNode {
   </LocationProvider>
 }
 
-// The icon's address is relative, and browsers would resolve it again for each screen.
+// Make the favicon's URL absolute. Browsers would resolve the relative one anew against each screen's path.
 document.querySelector<HTMLLinkElement>('link[rel=icon]')!.href = `${root}/ui/assets/icon.svg`
 guardText()
 restoreTheme()

@@ -75,7 +75,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #rejoin: Rejoin
   /** The members that are reachable and not shutting down. */
   readonly #present = new Set<MemberId>()
-  /** The per-thread client ports of the members that have them. */
+  /** The client port of each thread, for the brokers that let clients connect to their threads directly. */
   readonly #threadPorts = new Map<MemberId, readonly number[]>()
   #active: Active | undefined
   #leader = 0 as MemberId
@@ -143,9 +143,9 @@ export class Controller implements Actor<ControllerMessage> {
     this.#broker = new SelfRegistration(options, state)
     this.#rejoin = new Rejoin(options, state)
     this.#host = new StateMachineHost({
-      // A broker with a full disk may lead the metadata log, because the files of deleted topics may be what fills the
-      // disk, and they are removed only once a leader has confirmed the metadata. The exception is a standalone broker
-      // below the feature level that stores consumer groups in a log. It must be able to write the new level first, or
+      // A broker with a full disk may lead the metadata log. Files of deleted topics may be what fills the disk, and
+      // they are removed only after a leader confirms the deletion. The exception is a standalone broker whose feature
+      // level still keeps consumer groups in memory. It raises the level on becoming leader, and if that write failed,
       // its groups would stay in memory until it stops.
       leadsWithFullDisk: () => this.#isClustered || state.featureLevel >= internalTopicsLevel,
       replica,
@@ -303,7 +303,6 @@ export class Controller implements Actor<ControllerMessage> {
     if (security !== undefined) this.#security.applied(security, out)
   }
 
-  /** Handles a topic that was loaded from a snapshot. */
   #onSnapshotTopic (topic: TopicState): void {
     this.#leaders.markKnown(topic.id)
     this.#replicas.assigned(topic, [...topic.partitions.keys()], this.#out)
@@ -334,7 +333,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   // ---- the active controller
 
-  /** Called after anything that may have changed the high watermark, the role or the leader. */
+  /** Applies newly committed metadata, and reacts if the metadata log's leader or this broker's role has changed. */
   #follow (): void {
     const { entries, replica: { leader } } = this.#options
     this.#host.follow(this.#out, this.#now)
@@ -363,7 +362,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (!this.#isClustered) this.#active.finalizeAlone(out)
   }
 
-  /** Ends the active role. The state machine host has already notified the requests that were waiting for a commit. */
+  /** Stops being the active controller. `#host` has already notified the requests that were waiting for a commit. */
   #deactivate (out: Outbox): void {
     const active = this.#active!
     this.#options.note({ term: active.term }, 'this is no longer the active controller')
@@ -449,7 +448,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   #leave (request: BrokerLeaving): void {
     this.#broker.leaving = true
-    // Brokers that shut down at the same time must not hand their partitions over to this broker.
+    // Tell all brokers that this one is leaving, so that others that shut down do not transfer leaderships to it.
     for (const member of this.#others()) this.#send(member, this.#broker.beat())
     this.#shutdownHandover.ask(request, this.#out, this.#now)
     this.#report()
@@ -563,8 +562,8 @@ export class Controller implements Actor<ControllerMessage> {
   #leaderElected (
     { topicId, partition, term, leader, inSync, voters, joint = false, generation = -1 }: LeaderElected
   ): void {
-    // The partition's actor is not known yet, so clients must not be directed to it. It is asked to announce its leader
-    // again once its placement is confirmed.
+    // The supervisor has not yet confirmed that the partition's actor started, so clients cannot be routed to it.
+    // Ignoring the report is safe, because the actor is asked to repeat it when the confirmation arrives.
     const actor = this.#replicas.actorOf(topicId, partition)
     if (actor === noActor) return
     const { member: self, threads } = this.#options
@@ -613,7 +612,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#publish()
   }
 
-  /** Publishes the changes, and then replies to the create requests whose new partitions all have leaders. */
+  /** Publishes metadata changes, then replies to the create requests whose new partitions all have leaders. */
   #publish (): void {
     for (const id of this.#publisher.publish(this.#out)) {
       if (this.#creations.count > 0 && this.#isLed(id)) this.#creations.settled(id, this.#out)
@@ -631,9 +630,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#active?.tick(this.#out, this.#now)
   }
 
-  /**
-   * Sends a heartbeat to the active controller, and registers this broker if its registration is missing or outdated.
-   */
+  /** Sends a heartbeat to the active controller, and renews this broker's registration if it is missing or stale. */
   #report (): void {
     const { nodeId, member } = this.#options
     const beat = this.#broker.beat()

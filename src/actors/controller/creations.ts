@@ -44,7 +44,7 @@ export class Creations {
     }
   }
 
-  /** Ends the wait of a request. Does nothing if the wait has already ended. */
+  /** Stops waiting for leaders and replies to the create request, unless it has been answered already. */
   expire (number: number, out: Outbox): void {
     const creation = this.#open.get(number)
     if (creation === undefined) return

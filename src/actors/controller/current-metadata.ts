@@ -9,14 +9,12 @@ import type { ActiveRequest, Respond } from './replies.ts'
 import type { MetadataRead, ReadMetadata } from './messages.ts'
 
 /**
- * `known` is true if the replayed state includes everything that was committed before the read, and false if that could
- * not be confirmed.
+ * The callback of a metadata read. `known` is true if this broker has applied everything that was committed before the
+ * read began, and false if that could not be confirmed.
  */
 type Known = (known: boolean, out: Outbox) => void
 
-/**
- * Bounds the waiting reads, because an active controller that has lost its majority does not reply until it is deposed.
- */
+/** The limit on waiting reads, which pile up while an active controller without a majority cannot reply. */
 const waitingMax = 10_000
 
 export class CurrentMetadata {
@@ -36,7 +34,7 @@ export class CurrentMetadata {
     if (!this.#isRequested) this.#next()
   }
 
-  /** Serves a read for a network actor. */
+  /** Brings this broker's metadata up to date at a network actor's request, publishes it, and then replies. */
   respond ({ replyTo, correlation }: ReadMetadata, out: Outbox): void {
     const done: Known = (known, out) => {
       this.#publish()

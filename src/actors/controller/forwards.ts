@@ -13,9 +13,7 @@ import type { Forward, ForwardReply } from './peer-messages.ts'
 const inFlightMax = 10_000
 /** The timeout for a request that has none of its own. */
 const defaultMs = 10_000
-/**
- * Added to a request's own timeout. The active controller enforces that timeout, and its reply needs time to arrive.
- */
+/** Extra wait beyond a request's timeout, so that the active controller's own timeout reply has time to arrive. */
 const graceMs = 2500
 const longestMs = 120_000
 
@@ -33,10 +31,7 @@ export class Forwards {
   readonly #incarnation: number
   #next = 1
 
-  /**
-   * @param incarnation  a number that differs each time the controller starts, so that replies to an earlier run are
-   *   recognized
-   */
+  /** @param incarnation Differs at each controller start, to detect replies to requests from before a restart. */
   constructor (incarnation: number) {
     this.#incarnation = incarnation
   }
@@ -57,7 +52,7 @@ export class Forwards {
     return { kind: 'forward', life: this.#incarnation, number, request }
   }
 
-  /** Handles a reply. A reply to an earlier incarnation, or to a request that has already failed, is dropped. */
+  /** Handles the active controller's reply. Drops it if the request predates a restart or has already failed. */
   onReply ({ life, number, reply, endOffset }: ForwardReply, replayedEnd: Offset, out: Outbox): void {
     const open = life === this.#incarnation ? this.#inFlight.get(number) : undefined
     if (open === undefined) return

@@ -1,7 +1,7 @@
 /**
- * Announces the partitions that this broker leads to all other brokers. It sends changes at the end of each turn,
- * everything when a broker comes up, and a slice of the partitions every second, so that a lost announcement is
- * repaired within half a minute.
+ * Announces the partitions that this broker leads to all other brokers. Changes are sent in batches as they happen, and
+ * a broker that comes up gets the full list. Part of the list is also repeated every second, so that a lost
+ * announcement is repaired within half a minute.
  */
 import type { ActorId, MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -24,7 +24,7 @@ export interface GossipOptions {
   /** The actor that manages this thread's connections to other brokers, or undefined on a standalone broker. */
   readonly links: ActorId | undefined
   readonly others: () => readonly MemberId[]
-  /** See {@link LeadersAnnounced}. */
+  /** The client port of each of this broker's threads, if they have any. Sent in {@link LeadersAnnounced}. */
   readonly threadPorts?: readonly number[] | undefined
 }
 

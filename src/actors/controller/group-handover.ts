@@ -1,7 +1,7 @@
 /**
  * Drives the migration of consumer groups from memory into `__consumer_offsets`. When a cluster is raised to the
  * feature level that stores groups in a log, one broker holds them in memory. The active controller has assigned the
- * topic to that broker, and the topic is still closed:
+ * topic to that broker, and the topic serves no clients until these steps are done:
  *
  * ```
  *   all partitions are led here ──▶ the in-memory coordinator stops, and writes ──▶ open-groups, to the
@@ -47,7 +47,7 @@ export function closedGroups (
   return topic !== undefined && isClosed(topic) ? { topic, holder: topic.partitions[0]!.initial[0]! } : undefined
 }
 
-/** How long to wait for all partitions to be led here. A starting broker may need this long to open them. */
+/** How long the migration waits for this broker to open and lead all partitions of `__consumer_offsets`. */
 const timeoutMs = 60_000
 
 export interface GroupHandoverOptions {
@@ -63,8 +63,8 @@ export interface GroupHandoverOptions {
 export class GroupHandover {
   readonly #options: GroupHandoverOptions
   /**
-   * The time since which some partition has not been led here. Undefined if all are, or if this broker has no groups to
-   * migrate.
+   * When the migration began to wait for this broker to lead all partitions of `__consumer_offsets`. Undefined if it
+   * leads them all, or has no groups to migrate.
    */
   #incompleteSince: number | undefined
 
@@ -72,7 +72,7 @@ export class GroupHandover {
     this.#options = options
   }
 
-  /** Starts or retries the migration, if this broker holds the groups. */
+  /** Starts or retries writing the consumer groups to `__consumer_offsets`, if this broker has them in memory. */
   check (out: Outbox, now: number): void {
     const { self, groups, state, leaders, replicas } = this.#options
     const closed = closedGroups(state)

@@ -8,8 +8,8 @@ import type { MetadataState } from './metadata/state.ts'
 import { metadataTopicId } from './options.ts'
 
 /**
- * @param readMetadata  calls back once `state` includes everything committed so far, or with false if that could not be
- *   confirmed
+ * Tells the requesting actor which of the given topic ids were deleted. `readMetadata` calls back once `state` includes
+ * everything committed so far, or with false if that could not be confirmed.
  */
 export function tellDeleted (
   { actor, ids }: CheckTopics,

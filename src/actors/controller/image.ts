@@ -84,7 +84,10 @@ export interface Nodes {
   readonly removing: readonly NodeId[]
 }
 
-/** Maps an assignment from members to nodes. A node that only replaces its data folder is neither added nor removed. */
+/**
+ * Converts an assignment from Raft member ids to broker ids. A broker whose replica only moves to its new data folder
+ * is listed as neither added nor removed.
+ */
 export function nodesOf (
   { replicas, adding, removing }: Pick<Assignment, 'replicas' | 'adding' | 'removing'>,
   state: MetadataState
@@ -119,7 +122,7 @@ export interface Self {
 
 /**
  * @param controller   the member of the active controller, or 0 if none is known
- * @param threadPorts  the thread ports of each member; see {@link BrokerImage}
+ * @param threadPorts the client port of each thread, by broker; see {@link BrokerImage}
  */
 export function clusterImage (
   state: MetadataState,
@@ -129,7 +132,7 @@ export function clusterImage (
 ): ClusterImage {
   const brokers = [...state.brokers.values()].filter(({ nodeId }) => nodeId !== self.nodeId).map(brokerImage)
   const own = state.brokers.get(self.nodeId)
-  // The registered address may be from the previous run, so this broker uses its current one.
+  // This broker lists itself with its current address, because the one in the metadata may predate a restart.
   brokers.push(
     brokerImage({ ...self.registration, nodeId: self.nodeId, member: self.member, fenced: own?.fenced ?? false })
   )

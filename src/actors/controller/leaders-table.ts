@@ -29,12 +29,12 @@ export interface LeaderReport extends Leadership {
   readonly partition: PartitionIndex
 }
 
-/** The maximum number of topics whose leaders are remembered although the topic is not in this broker's metadata. */
+/** The maximum number of topics whose leader reports are kept although this broker's metadata lacks the topic. */
 const unknownTopicsMax = 1000
 
 export class LeadersTable {
   readonly #leaders = new Map<TopicId, Array<Leadership | undefined>>()
-  /** The topics that are not in the metadata yet, or no longer, oldest first. */
+  /** The topics that have leader reports but are not in the metadata (yet, or any longer), oldest first. */
   readonly #unknownTopics = new Set<TopicId>()
   readonly #partitionsMax: number
   readonly #isKnown: (topicId: TopicId) => boolean
@@ -44,7 +44,7 @@ export class LeadersTable {
     this.#isKnown = options.isKnown
   }
 
-  /** @returns whether the report changed anything */
+  /** Stores a leader's report, unless a newer one is known. Returns whether the partition's leadership changed. */
   learn ({ topicId, partition, ...report }: LeaderReport): boolean {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
     const { term, leader, inSync, voters, joint, generation, saidAt, thread } = report
@@ -61,7 +61,7 @@ export class LeadersTable {
     return this.#leaders.get(topicId)?.[partition]
   }
 
-  /** Records that the topic is now in the metadata. */
+  /** Records that the topic is now in the metadata, so that its leaders are not evicted with unknown topics. */
   markKnown (topicId: TopicId): void {
     this.#unknownTopics.delete(topicId)
   }

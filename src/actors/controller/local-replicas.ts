@@ -46,7 +46,7 @@ const removalRetryMs = 10_000
  */
 const placedAtOnce = 50
 
-/** The timer message that retries a failed placement or removal. */
+/** The timer message that retries a failed attempt to start, stop or delete replicas. */
 export interface RetryPlacement extends Message {
   readonly kind: 'retry-placement'
   readonly topicId: TopicId
@@ -56,7 +56,7 @@ export interface RetryPlacement extends Message {
 interface Local {
   stage: 'placing' | 'here' | 'stopping' | 'stopped' | 'removing'
   actor: ActorId
-  /** Whether the current step has failed and is waiting for a retry. */
+  /** Whether starting, stopping or deleting the replica (see `stage`) has failed and is waiting for a retry. */
   failed: boolean
 }
 
@@ -76,7 +76,7 @@ export class LocalReplicas {
   /** The partitions that are assigned to this member. */
   readonly #wanted = new Map<TopicId, Set<number>>()
   readonly #local = new Map<TopicId, Map<number, Local>>()
-  /** The partitions that this member once held and that were already unassigned at startup. */
+  /** The partitions that may still have files on this broker, but were no longer assigned to it at startup. */
   readonly #obsolete = new Map<TopicId, Set<number>>()
   #running = false
   /**
@@ -85,12 +85,12 @@ export class LocalReplicas {
    * partition, and must not vote as if it had never had one.
    */
   #trusted: boolean
-  /** Whether the read that sets `#trusted` is in flight. */
+  /** Whether a request is in flight to confirm that this broker has caught up with the committed metadata. */
   #isRequestInFlight = false
 
   constructor (options: LocalReplicasOptions) {
     this.#options = options
-    // On a standalone broker, no other broker can have committed anything.
+    // A standalone broker's metadata cannot be stale, because no other broker can have committed anything.
     this.#trusted = options.peers.length === 0
   }
 
@@ -136,7 +136,7 @@ export class LocalReplicas {
     }
   }
 
-  /** Handles new or changed assignments of these partitions. */
+  /** Starts, updates or stops this broker's replicas of the given partitions after their assignment has changed. */
   assigned (topic: TopicState, partitions: readonly number[], out: Outbox | undefined): void {
     const { self } = this.#options
     for (const partition of partitions) {
@@ -165,7 +165,7 @@ export class LocalReplicas {
     }
   }
 
-  /** Starts acting on the assignments, which were only recorded until now. */
+  /** Starts the assigned replicas. Before this call, assignments replayed at startup are only recorded. */
   run (out: Outbox): void {
     this.#running = true
     if (this.#trusted) this.#removeObsolete(out)
@@ -219,8 +219,8 @@ export class LocalReplicas {
     }
     this.#tellLinks(placed, [], out)
     this.#reconcile(topicId, partitions, out)
-    // Leaders announce themselves when elected. Ask again, in case a replica was elected before its placement was
-    // confirmed.
+    // The controller ignores a leader's announcement until the replica's start is confirmed, which is only now. Ask
+    // each replica to repeat it, in case it has been elected already.
     for (const { actor } of placed) out.tell(actor, announceLeader)
   }
 
@@ -245,7 +245,7 @@ export class LocalReplicas {
     this.#reconcile(topicId, partitions, out)
   }
 
-  /** Marks the current step of these partitions as failed, and schedules a retry. */
+  /** Records that starting, stopping or deleting these replicas has failed, and schedules a retry. */
   #scheduleRetry (topicId: TopicId, partitions: readonly PartitionIndex[], delayMs: number, out: Outbox): void {
     const locals = this.#local.get(topicId)
     for (const partition of partitions) if (locals?.has(partition) === true) locals.get(partition)!.failed = true
@@ -263,7 +263,7 @@ export class LocalReplicas {
     for (const partition of placing) {
       const isWanted = this.#isWanted(topicId, partition)
       if (!isWanted && this.#trusted) {
-        // The failed placement may have left files behind.
+        // The replica is no longer wanted, but its failed start may have left files, so it is stopped and deleted.
         locals!.get(partition)!.stage = 'stopping'
         stopping.push(partition)
       } else {
@@ -278,8 +278,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Removes stopped replicas that are still unassigned after a metadata read. A replica may be assigned and placed
-   * again while the read is in flight.
+   * Brings the metadata up to date, and then deletes the files of the stopped replicas that are still unassigned. A
+   * replica that was assigned and started again in the meantime is skipped.
    */
   #removeIfUnassigned (topicId: TopicId, partitions: readonly PartitionIndex[]): void {
     const checked = new Map<PartitionIndex, Local>()
@@ -314,7 +314,7 @@ export class LocalReplicas {
     )
   }
 
-  // ---- the next step
+  // ---- starting and stopping replicas to match the assignments
 
   #reconcile (topicId: TopicId, partitions: readonly number[], out: Outbox): void {
     const { placer, state } = this.#options
@@ -369,8 +369,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Sends the settings and the assignment. A standalone broker sends no assignment, because each of its partitions
-   * knows that it is the only voter.
+   * Sends the topic's settings and the replica assignment to a partition's actor. A standalone broker sends no
+   * assignment, because each of its partitions knows that it is the only voter.
    */
   #tellIntent (topic: TopicState, partition: number, actor: ActorId, out: Outbox): void {
     this.#tellConfig(topic, actor, out)

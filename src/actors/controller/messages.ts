@@ -91,15 +91,18 @@ export interface ProducerIdAllocated extends Reply {
 }
 
 /**
- * Assigns each of these slots (hash buckets of message groups) to a partition, until they are released. The reply
- * is {@link SlotsAssigned}.
+ * Assigns each of these slots (hash buckets of message groups) to a partition, where it stays until the topic's slots
+ * are released for redistribution. The reply is {@link SlotsAssigned}.
  */
 export interface AssignSlots extends Request {
   readonly kind: 'assign-slots'
   readonly topicId: TopicId
-  /** An empty list reads the whole table. */
+  /** The slots to assign. An empty list assigns nothing, and returns the partition of every slot of the topic. */
   readonly slots: readonly number[]
-  /** Whether the client names the generation in its batches. Any other client pins the topic's slots. */
+  /**
+   * Whether the client stamps its batches with the version (generation) of the slot assignment. A client that does not
+   * would miss a change, so its request blocks the topic's slots from being redistributed.
+   */
   readonly namesGeneration?: boolean
 }
 
@@ -107,24 +110,27 @@ export interface SlotsAssigned extends Reply, Outcome {
   readonly kind: 'slots-assigned'
   /** The partition of each slot in the request. */
   readonly partitions: readonly number[]
-  /** Absent below feature level 13, where it is 0. */
+  /** The version of the topic's slot-to-partition assignment. Absent below feature level 13, where it is 0. */
   readonly generation?: number
 }
 
-/** Begins a release of a topic's slots, or finishes one. The reply is {@link SlotsReleased}. */
+/**
+ * Begins or finishes a release, which unassigns a topic's slots (hash buckets of message groups) so that they can be
+ * spread over the partitions anew. The reply is {@link SlotsReleased}.
+ */
 export interface ReleaseSlots extends Request {
   readonly kind: 'release-slots'
   readonly topicId: TopicId
-  /** The generation of the release to finish. */
+  /** The generation that was returned when the release began, to finish that release. Omit it to begin a new one. */
   readonly finishes?: number
-  /** Lifts the pin, see {@link SlotRelease.isPinned}. */
+  /** Confirms that producers which would not notice the release have stopped; see {@link SlotRelease.isPinned}. */
   readonly oldProducersStopped?: boolean
 }
 
 export interface SlotsReleased extends Reply, Outcome {
   readonly kind: 'slots-released'
   readonly generation: number
-  /** The numbers of the topic's partitions and of its assigned slots. */
+  /** `partitions` is the topic's partition count, and `slots` is the number of slots assigned to a partition. */
   readonly partitions: number
   readonly slots: number
 }
@@ -177,11 +183,11 @@ export interface BrokerConfigRequest extends Omit<ConfigRequest, 'topic'> {
   readonly broker: string
 }
 
-/** The reply is {@link ConfigsAltered}, sent once the change is durable. Partitions apply the change asynchronously. */
+/** The reply is {@link ConfigsAltered}, sent once the change is durable. Partitions apply it asynchronously. */
 export interface AlterConfigs extends Request {
   readonly kind: 'alter-configs'
   readonly topics: readonly ConfigRequest[]
-  /** Since feature level 9. */
+  /** The changes to broker settings. Supported since feature level 9. */
   readonly brokers?: readonly BrokerConfigRequest[]
   readonly validateOnly: boolean
 }
@@ -192,7 +198,7 @@ export interface ConfigsAltered extends Reply {
   readonly results: readonly NamedResult[]
 }
 
-/** Since feature level 10. The reply is {@link SecurityAltered}, sent once the changes are durable. */
+/** Changes users, ACLs or quotas, since feature level 10. {@link SecurityAltered} is the reply, once durable. */
 export interface AlterSecurity extends Request {
   readonly kind: 'alter-security'
   /** The principal of the client. */
@@ -213,8 +219,8 @@ export interface SecurityAltered extends Reply, Outcome {
 }
 
 /**
- * Stores a silence of alerts, or removes the one with its id if it ends when it starts. Since feature level 12. The
- * reply is {@link SilenceAltered}.
+ * Stores a silence, which mutes matching alerts for a time. If its end time equals its start time, the stored silence
+ * with the same id is removed instead. Since feature level 12. The reply is {@link SilenceAltered}.
  */
 export interface AlterSilence extends Request {
   readonly kind: 'alter-silence'
@@ -309,9 +315,7 @@ export interface TransferLeaders extends Request {
 export interface DrainBroker extends Request {
   readonly kind: 'drain-broker'
   readonly nodeId: NodeId
-  /**
-   * True starts moving the replicas off the broker. False stops that, so that the broker is assigned partitions again.
-   */
+  /** True starts moving replicas off the broker. False stops that, and the broker may get new partitions again. */
   readonly drain: boolean
 }
 
@@ -422,7 +426,7 @@ export interface AdvertisedListener {
 
 /** A broker's description of itself. */
 export interface BrokerRegistration {
-  /** The setting `node_id`. */
+  /** The broker's name, from its `node_id` setting. */
   readonly name: string
   /** The id of the broker's data folder. */
   readonly directoryId: string
@@ -432,7 +436,7 @@ export interface BrokerRegistration {
   readonly raftPort: number
   readonly rack: string | null
   readonly features: FeatureRange
-  /** The Kafka listeners other than `default`. Omitted if there are none, and not stored below `securityLevel`. */
+  /** The Kafka listeners other than `default`, if any. They are stored only from feature level `securityLevel` on. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
 }
 
@@ -480,7 +484,7 @@ export interface BrokerLeft extends Reply {
   readonly kind: 'broker-left'
   /** The number of partitions that this broker still leads, not counting those that no other broker could lead. */
   readonly partitionsLeft: number
-  /** The number of partitions that this broker has handed over since the first request. */
+  /** The number of partition leaderships that this broker has transferred since its shutdown began. */
   readonly partitionsGiven: number
 }
 
@@ -500,8 +504,8 @@ export interface MetadataRead extends Reply, Outcome {
 }
 
 /**
- * Sent by a network actor when it starts, to get the whole image ({@link MetadataImage}). Changes are pushed to all
- * network actors.
+ * Sent by a network actor when it starts, to get a full copy of the metadata ({@link MetadataImage}). Later changes are
+ * pushed to all network actors.
  */
 export interface SubscribeMetadata extends Request {
   readonly kind: 'subscribe-metadata'
@@ -513,17 +517,17 @@ export interface SubscribeMetadata extends Request {
  */
 export interface SyncSecurity extends Request {
   readonly kind: 'sync-security'
-  /** The version of the network actor's tables. */
+  /** The version of the users, ACLs and quotas that the network actor currently has. */
   readonly version: number
 }
 
 export interface SecuritySynced extends Reply {
   readonly kind: 'security-synced'
-  /** The controller's tables, or null if they are not newer. */
+  /** All users, ACLs and quotas, or null if the network actor's copy is already up to date. */
   readonly tables: PackedSecurity | null
   /** The end of the metadata log that this broker has applied. */
   readonly offset: number
-  /** Whether a metadata read has succeeded since the controller started. */
+  /** Whether this broker has confirmed with the active controller, since starting, that its metadata is current. */
   readonly isCurrent: boolean
 }
 
@@ -536,7 +540,7 @@ export interface BrokerImage {
   readonly nodeId: NodeId
   /** The member id of the broker's current data folder. */
   readonly member: MemberId
-  /** The setting `node_id`. */
+  /** The broker's name, from its `node_id` setting. */
   readonly name: string
   /** The address for clients. */
   readonly host: string
@@ -545,10 +549,7 @@ export interface BrokerImage {
   readonly raftHost: string
   readonly raftPort: number
   readonly rack: string | null
-  /**
-   * The client port of each thread, on the same host, by thread index. Omitted if the threads have no ports of their
-   * own.
-   */
+  /** Each thread's client port on `host`, by thread index. Omitted if the threads have no ports of their own. */
   readonly threadPorts?: readonly number[] | undefined
   /** The addresses for the clients of other listeners than `default`. Omitted if there are none. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
@@ -568,7 +569,7 @@ export interface ClusterImage {
   readonly featureLevel: number
   /** The broker settings that the metadata stores. Omitted if there are none. */
   readonly brokerConfigs?: BrokerConfigs
-  /** The silences of alerts, of which some may have ended. Omitted if there are none. */
+  /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
   readonly silences?: readonly Silence[]
 }
 
@@ -599,9 +600,7 @@ export interface TopicImage {
   readonly id: TopicId
   readonly config: Readonly<Record<string, string>>
   readonly partitions: readonly PartitionImage[]
-  /**
-   * The partition of each slot (a hash bucket of message groups). Undefined until the topic's first slot is assigned.
-   */
+  /** The partition of each slot (a hash bucket of message groups). Undefined until the first slot is assigned. */
   readonly slots?: SlotTable | undefined
   readonly slotRelease?: SlotRelease | undefined
 }
@@ -613,17 +612,14 @@ export interface MetadataImage extends Reply {
   readonly cluster: ClusterImage
 }
 
-/**
- * Sent by a controller after it starts. The image replaces everything that was published before the controller
- * restarted.
- */
+/** Sent to the network actors when the controller starts or restarts. It replaces their whole metadata copy. */
 export interface MetadataReplaced extends Message {
   readonly kind: 'metadata-replaced'
   readonly topics: readonly TopicImage[]
   readonly cluster: ClusterImage
 }
 
-/** A change to the image, sent in the order of the metadata log. Each topic replaces the one with the same id. */
+/** Updates a network actor's copy of the metadata, in log order. Each topic replaces the one with the same id. */
 export interface MetadataChanged extends Message {
   readonly kind: 'metadata-changed'
   readonly topics: readonly TopicImage[]
@@ -635,9 +631,9 @@ export interface MetadataChanged extends Message {
 }
 
 export interface SecurityChanged {
-  /** The version of the tables after the change. */
+  /** The version of the users, ACLs and quotas after the change. */
   readonly version: number
-  /** The last records before that version. A network actor that lacks earlier ones sends {@link SyncSecurity}. */
+  /** The latest changes, leading up to `version`. A receiver that missed earlier ones sends {@link SyncSecurity}. */
   readonly records: readonly SecurityRecord[]
   /** The end of the metadata log that this broker has applied. */
   readonly offset: number

@@ -47,7 +47,7 @@ export const controllerTiming: ControllerTiming = {
   controllerWaitMs: 10_000
 }
 
-/** Returns the timing for a session timeout. A short session gets faster heartbeats, or it would end between two. */
+/** Returns the timing for a session timeout. Heartbeats speed up if needed, so that three fit in a session. */
 export function timingFor (sessionMs: number): ControllerTiming {
   return { ...controllerTiming, sessionMs, beatMs: Math.min(controllerTiming.beatMs, Math.floor(sessionMs / 3)) }
 }
@@ -58,9 +58,9 @@ export interface ControllerOptions {
   readonly entries: LogEntries<MetadataRecord, Metadata>
   readonly compaction: CompactionLimits
   readonly placer: Placer
-  /** The group coordinator, which forgets the offsets of deleted topics. */
+  /** The group coordinator. It is told when a topic is deleted, so that it drops the topic's committed offsets. */
   readonly groups: ActorId
-  /** The network actors of all threads: each holds an image of the metadata. */
+  /** The network actors of all threads. Each serves clients from its own copy of the metadata. */
   readonly edges: readonly ActorId[]
   /**
    * The actors that manage the connections to other brokers, one per thread, starting with the controller's own thread.

@@ -1,11 +1,11 @@
-/** Tracks the addresses of the brokers, for the links actors of all threads and for brokers that join. */
+/** Tracks the brokers' addresses, for the actors that connect to other brokers and for replies to join requests. */
 import type { ActorId, MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PeerAddress, PeersChanged } from '../../replica/link-messages.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 import type { MetadataState } from './metadata/state.ts'
 
-/** How long a reported address is kept. This is longer than a rejoining broker waits before it reports again. */
+/** How long an address from a join request or reply is kept. A rejoining broker repeats its request sooner. */
 const reportedTtlMs = 20_000
 
 export interface PeerListOptions {
@@ -29,7 +29,7 @@ export class PeerList {
    * may be stale.
    */
   readonly #reported = new Map<MemberId, { readonly peer: PeerAddress, readonly until: number }>()
-  /** The peer list that was last sent to the links actors, as JSON. */
+  /** The peer list last sent to the actors that connect to other brokers, as JSON, to detect changes. */
   #lastSent = ''
 
   constructor (options: PeerListOptions) {
@@ -56,7 +56,7 @@ export class PeerList {
     this.tell(out)
   }
 
-  /** Drops expired reports. A correct address has reached the log by then. */
+  /** Drops expired addresses learned from join messages. A correct address is in the metadata log by then. */
   expire (out: Outbox, now: number): void {
     if (this.#reported.size === 0) return
     for (const [member, { until }] of this.#reported) if (until <= now) this.#reported.delete(member)
@@ -64,8 +64,8 @@ export class PeerList {
   }
 
   /**
-   * Returns all members, including this broker, by ascending member id. A founder that has not registered keeps its
-   * last known address.
+   * Returns the addresses of all members, including this broker, by ascending member id. An initial voter that has not
+   * registered yet is listed with its last known address.
    */
   all (): PeerAddress[] {
     const { state } = this.#options
@@ -78,7 +78,7 @@ export class PeerList {
     return [...peers.values()].filter(({ host }) => host !== '').toSorted((a, b) => a.member - b.member)
   }
 
-  /** Sends the peer list to the links actors of all threads, if it has changed. */
+  /** If the peer list has changed, sends it to the actor on each thread that connects to other brokers. */
   tell (out: Outbox): void {
     const { links } = this.#options
     this.#forgetKnown()
@@ -90,7 +90,7 @@ export class PeerList {
     for (const actor of links) out.tell<PeersChanged>(actor, { kind: 'peers-changed', peers })
   }
 
-  /** Sends the peer list to a links actor that has just started. */
+  /** Sends the peer list to a newly started actor that manages a thread's connections to other brokers. */
   sendAllTo (links: ActorId, out: Outbox): void {
     out.tell<PeersChanged>(links, { kind: 'peers-changed', peers: this.#others() })
   }

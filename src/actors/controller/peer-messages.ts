@@ -9,9 +9,7 @@ import type { LeaderReport } from './leaders-table.ts'
 /** A request that an inactive controller forwards to the active one. The reply is {@link ForwardReply}. */
 export interface Forward extends Message {
   readonly kind: 'forward'
-  /**
-   * A number that differs each time the forwarding controller starts, so that it can ignore replies to an earlier run.
-   */
+  /** Differs at each start of the forwarding controller, so that it can ignore replies from before a restart. */
   readonly life: number
   readonly number: number
   /** A request without `replyTo` and `correlation`. */
@@ -24,7 +22,7 @@ export interface ForwardReply extends Message {
   readonly number: number
   /** A reply without `correlation`. */
   readonly reply: Message
-  /** The log entries that the reply depends on are below this offset. */
+  /** The forwarding broker must apply the metadata log up to this offset before it passes the reply on. */
   readonly endOffset: Offset
 }
 
@@ -34,10 +32,7 @@ export interface ForwardReply extends Message {
 export interface LeadersAnnounced extends Message {
   readonly kind: 'leaders-told'
   readonly leaders: readonly LeaderReport[]
-  /**
-   * The client port of each of the sender's threads, by thread index. Omitted if the threads have no ports of their
-   * own.
-   */
+  /** The sender's client ports, by thread index. Omitted if its threads have no ports of their own. */
   readonly threadPorts?: readonly number[] | undefined
 }
 
@@ -52,7 +47,7 @@ export interface BrokerBeat extends Message {
   readonly bytes: number
 }
 
-/** The active controller tells the broker that leads these partitions to hand them over. */
+/** The active controller tells the leader of these partitions to transfer each leadership to the replica `to`. */
 export interface HandOver extends Message {
   readonly kind: 'hand-over'
   readonly partitions: ReadonlyArray<

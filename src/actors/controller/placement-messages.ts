@@ -1,8 +1,8 @@
-/** The messages that tell the controller the outcome of placing, stopping and removing partition actors. */
+/** The messages that tell the controller the outcome of starting (placing), stopping and removing partition actors. */
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
 
-/** The supervisor's reply to a placement. `actors` is in the order of the requested partitions. */
+/** The supervisor's reply once it has started partition actors. `actors` is in the order of `partitions`. */
 export interface PartitionsPlaced extends Message {
   readonly kind: 'partitions-placed'
   readonly topicId: TopicId

@@ -1,6 +1,6 @@
 /**
- * Keeps the network actors' copies of the metadata current. Changes are batched until the end of the turn, or published
- * just before the reply to the request that caused them.
+ * Keeps the network actors' copies of the metadata current. Changes are collected until the controller has handled its
+ * current batch of messages, or published just before the reply to the request that caused them.
  */
 import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -73,7 +73,7 @@ export class Publisher {
     out.turnEnd()
   }
 
-  /** @returns the topics that were published */
+  /** Sends the pending metadata changes to the network actors, and returns the ids of the changed topics. */
   publish (out: Outbox): TopicId[] {
     const ids = [...this.#changed]
     const security = this.#options.security.take()

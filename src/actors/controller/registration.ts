@@ -43,7 +43,8 @@ export interface RegistrationContext {
 
 /**
  * Decides the request of a broker that wants to become a member, or to look up its ids. A repeated request gets the
- * same ids. A data folder that `yields` does not take its node back from the folder that replaced it.
+ * same ids. With `yields` set, a broker whose node id now belongs to another data folder is rejected, instead of
+ * reclaiming the id.
  */
 export function decideJoin (
   { yields, ...body }: BrokerRegistration & { readonly yields?: boolean },
@@ -98,7 +99,7 @@ export function decideRegistration (
   const broker = state.brokers.get(nodeId)
   const stored = atLevel(body, state.featureLevel)
   if (broker === undefined || broker.member === member) return registered(stored, nodeId, member, broker)
-  // An earlier data folder of the node has returned. It is rejected while the folder that replaced it is running.
+  // The broker was started on a data folder that has since been replaced. Reject it while the replacement runs.
   return isReachable(broker) ? collision(body) : registered(stored, nodeId, member, undefined)
 }
 
@@ -168,7 +169,7 @@ export function assertFit (record: MetadataRecord, body: BrokerRegistration): vo
   if (record.kind === 'feature-finalized') assertLevel(record.level, body)
 }
 
-/** @throws TooOld */
+/** @throws TooOld if the cluster's feature level is higher than this broker supports */
 export function assertLevel (level: number, body: BrokerRegistration): void {
   const problem = level > body.features.max ? levelProblem(body, level) : undefined
   if (problem !== undefined) {
@@ -176,13 +177,13 @@ export function assertLevel (level: number, body: BrokerRegistration): void {
   }
 }
 
-/** Returns the member, current or retired, that has this data folder. */
+/** Returns the Raft member id of a data folder, even if the folder has since been replaced or unregistered. */
 export function memberWith (directoryId: string, state: MetadataState): MemberId | undefined {
   for (const [member, known] of state.members) if (known.directoryId === directoryId) return member
   return undefined
 }
 
-/** @param broker  the existing registration, if it is for the same member */
+/** Accepts a registration. No record is needed if it equals `broker`, the same member's stored registration. */
 function registered (
   body: BrokerRegistration,
   nodeId: NodeId,
@@ -217,7 +218,7 @@ function registered (
   return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, member, record }
 }
 
-/** The active controller's rejection of a data folder while another one of the same node is running. */
+/** Returns the error for a broker whose `node_id` is in use by a running broker with a different data folder. */
 export function collision ({ name }: BrokerRegistration): RegistrationDecided {
   return rejection(
     ErrorCode.DUPLICATE_RESOURCE,

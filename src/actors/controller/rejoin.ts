@@ -2,11 +2,12 @@
  * Reconnects a restarted broker that hears from no leader. The other brokers may be trying its old address, or may have
  * stopped trying, so it repeats a join request until it hears from a leader.
  *
- * A broker that was paused or cut off for a whole session asks as well. It may have been removed meanwhile, and the
- * others do not contact a removed broker.
+ * A broker that was paused or cut off for a whole session timeout also sends join requests. It may have been removed
+ * meanwhile, and the others do not contact a removed broker.
  *
- * A replaced data folder takes its node back if an operator starts it in place of its successor. A broker that merely
- * wakes up, or that has long waited beside a running successor, *yields*: its successor may only be restarting.
+ * A broker on a replaced data folder reclaims its node id if an operator starts it instead of the replacement. If it
+ * merely wakes from a pause, or has long been rejected because the replacement runs, it *yields*: it does not reclaim
+ * the id, because the replacement may only be restarting.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'
@@ -18,7 +19,7 @@ import type { ControllerOptions } from './options.ts'
 import { collision } from './registration.ts'
 
 const joinBackOff = { firstMs: 1000, msMax: 4000 }
-/** A starting broker yields after its successor has run beside it for this many sessions. */
+/** A starting broker stops claiming its node id once another has been using it for this many session timeouts. */
 const claimSessions = 10
 
 /** The outcome of one round of join requests. */
@@ -28,7 +29,7 @@ export interface JoinAttempted extends Message {
   readonly peers: readonly PeerAddress[]
   /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
-  /** Set if the reason comes from the active controller, and is that the broker was removed or replaced. */
+  /** Set if the active controller rejected the request because this broker was removed or replaced. */
   readonly isRemoved?: true
 }
 
@@ -40,14 +41,14 @@ export class Rejoin {
   #isBack: boolean
   #collidingSince = Infinity
   #hasClaimExpired = false
-  /** When this broker started or last knew a leader. Infinity after a rejection. */
+  /** When this broker started or last knew a leader, to detect long absences. Infinity after a rejected join. */
   #inTouchAt: number | undefined
-  /** Whether the cluster has yet to confirm this broker after an absence. */
+  /** Whether this broker was out of contact for a session timeout, and must check that it is still a member. */
   #wasAbsent = false
   #isInFlight = false
   #dueAt = 0
   #attempts = 0
-  /** Set when the cluster has replaced or unregistered this data folder. The local metadata must then not be served. */
+  /** Why the cluster rejected this broker's data folder. While it is set, the local metadata must not be served. */
   #rejection: string | undefined
 
   constructor (options: RejoinOptions, state: MetadataState) {
@@ -64,7 +65,7 @@ export class Rejoin {
     return this.#rejection !== undefined
   }
 
-  /** @param isBack  whether this broker knows a leader and has caught up with its commits */
+  /** Sends a join request if one is due. `isBack` says whether this broker knows a leader and has caught up. */
   tick (isBack: boolean, peers: () => readonly PeerAddress[], out: Outbox, now: number): void {
     this.#inTouchAt ??= now
     // A standalone broker has no peers to ask.
@@ -80,13 +81,15 @@ export class Rejoin {
   onAttempted ({ peers, rejection, isRemoved }: JoinAttempted, isServing: boolean, out: Outbox, now: number): void {
     this.#isInFlight = false
     this.#dueAt = now + backOffMs(joinBackOff, ++this.#attempts)
-    // Only the active controller knows that the successor runs, so an outage must not use up the claim.
+    // Measure for how long another running broker has been using this node id. Only the active controller reports such
+    // a collision, so time without a controller must not count towards giving up the id.
     const collides = rejection === collision(this.#options.registration).errorMessage
     this.#collidingSince = collides ? Math.min(this.#collidingSince, now) : Infinity
     this.#hasClaimExpired ||= now - this.#collidingSince > claimSessions * this.#options.timing.sessionMs
     // If no broker gave a definite response, the previous outcome stands.
     if (peers.length === 0 && rejection === undefined) return
-    // A running broker asks until the active controller decides. If it cannot yield, asking could displace another.
+    // After a rejection, keep asking until the active controller accepts this broker or says that it was removed. That
+    // is safe only with `yields`. Otherwise a request could take the node id from this broker's replacement.
     this.#wasAbsent = rejection !== undefined && isRemoved !== true && this.yields
     if (rejection !== undefined) this.#inTouchAt = Infinity
     if (rejection !== undefined && rejection !== this.#rejection) {

@@ -1,6 +1,6 @@
 /**
- * Supplies the network actors with users, ACLs and quotas. Changes travel with the other changes of the metadata. The
- * whole tables can take megabytes, so they are sent only as a reply, which a full ring does not drop.
+ * Supplies the network actors with users, ACLs and quotas. Changes travel with the other metadata changes. A full copy
+ * can take megabytes, so it is sent only as a reply: replies are not dropped when a thread's ring buffer is full.
  */
 import type { LogEntries } from '../../replica/log-entries.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -10,7 +10,7 @@ import type { SecurityChanged, SecuritySynced, SyncSecurity } from './messages.t
 import type { Metadata } from './metadata/metadata.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 
-/** More records in one turn come from a broker that catches up. Its network actors fetch the tables instead. */
+/** The limit on unpublished changes. If catching up exceeds it, the network actors fetch a full copy instead. */
 const recordsMax = 10_000
 
 export class SecurityFeed {
@@ -31,7 +31,7 @@ export class SecurityFeed {
     out.turnEnd()
   }
 
-  /** Called when a snapshot has replaced the tables. */
+  /** Called when a snapshot was loaded. A new version with no records makes the network actors fetch a full copy. */
   replaced (): void {
     this.#records = []
   }
@@ -44,7 +44,10 @@ export class SecurityFeed {
     return { version: this.#entries.machine.state.security.version, records, offset: this.#entries.appliedEnd }
   }
 
-  /** Until one metadata read has succeeded, each request tries one: the stored tables may have deleted users. */
+  /**
+   * Sends a network actor the users, ACLs and quotas if its copy is older. Until this broker has once confirmed that
+   * its metadata is current, each request first tries to do so, because stale metadata may still list deleted users.
+   */
   sync (request: SyncSecurity, out: Outbox): void {
     if (this.#isCurrent) return this.#respond(request, out)
     this.#metadata.read((known, out) => {

@@ -20,7 +20,7 @@ const stepPartitionsMax = 200
  * retries would block writes continuously.
  */
 const transferRetryMs = 1500
-/** The key of the metadata group in `#requestedAt`. */
+/** The key that stands for the metadata Raft group in the map of leadership transfer times (`#requestedAt`). */
 const metadataKey = ''
 
 export interface ShutdownHandoverStep extends Message {
@@ -41,11 +41,11 @@ export class ShutdownHandover {
   readonly #parts: ShutdownHandoverParts
   readonly #requests: BrokerLeaving[] = []
   #deadline = 0
-  /** A shutdown that has begun cannot be cancelled. */
+  /** Whether the leadership transfers have begun. It is never reset, because a shutdown cannot be cancelled. */
   #begun = false
   #over = false
   #ledAtFirst = 0
-  /** The time when each partition was last asked to hand over. */
+  /** When each partition was last asked to transfer its leadership, so that retries can be spaced out. */
   readonly #requestedAt = new Map<string, number>()
 
   constructor (parts: ShutdownHandoverParts) {
@@ -82,7 +82,7 @@ export class ShutdownHandover {
     return [...leaders.ledBy(self)].length
   }
 
-  /** @returns the number of partitions led here that another broker could lead */
+  /** Starts some leadership transfers. Returns how many partitions led here could still move to another broker. */
   #handOver (out: Outbox, now: number): number {
     const { self, leaders, replicas } = this.#parts
     const given = new Map<MemberId, number>()
@@ -111,7 +111,7 @@ export class ShutdownHandover {
     return best
   }
 
-  /** @returns whether this broker leads the metadata group and another broker could lead it */
+  /** Tries to transfer the leadership of the metadata log. Returns whether there is a transfer to wait for. */
   #handOverMetadata (out: Outbox, now: number): boolean {
     const { self, replica, mayLead } = this.#parts
     if (replica.role !== 'leader') return false

@@ -24,7 +24,7 @@ export class Usage {
 
 export class Budget {
   readonly config: GroupConfig
-  /** The resources that groups with current or joining members use in memory, in addition to their committed state. */
+  /** The resources that groups with current or joining members use in memory, on top of their committed state. */
   readonly live = new Usage()
   /**
    * The resources that proposed entries will add once they are committed. Each entry counts in full, even if several of
@@ -33,7 +33,7 @@ export class Budget {
   readonly undecided = new Usage()
   readonly #saved: { readonly usage: Readonly<Usage> }
 
-  /** @param saved  the committed state */
+  /** @param saved The groups' committed state, whose usage also counts against the limits. */
   constructor (config: GroupConfig, saved: { readonly usage: Readonly<Usage> }) {
     this.config = config
     this.#saved = saved
@@ -49,9 +49,7 @@ export class Budget {
     return this.#saved.usage.committedPartitions + this.undecided.committedPartitions
   }
 
-  /**
-   * Whether `bytes` more fit. A change without growth always fits, so groups in a full partition can still rebalance.
-   */
+  /** Whether `bytes` more fit in the limit. Zero or fewer always fit, so groups can still rebalance at the limit. */
   hasCapacityFor (bytes: number): boolean {
     return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax
   }

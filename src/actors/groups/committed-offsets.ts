@@ -12,7 +12,7 @@ import type { Usage } from './budget.ts'
 export const offsetBytes = 32
 /** The estimated memory cost of a topic in a group, excluding its offsets. */
 const topicBytes = 256
-/** The numbers per row: partition, offset and leader epoch. */
+/** How many array elements one committed offset takes: the partition, the offset and the leader epoch. */
 const width = 3
 
 interface TopicOffsets {
@@ -186,7 +186,7 @@ export class CommittedOffsets {
 
 const bytesOf = (metadata = ''): number => Buffer.byteLength(metadata)
 
-/** Returns the index at which the partition's row starts, or would be inserted. */
+/** Binary-searches (partition, offset, epoch) triples for the index where a partition is, or would be inserted. */
 function find (rows: readonly number[], partition: number): number {
   let start = 0
   let end = rows.length / width

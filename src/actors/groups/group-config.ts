@@ -13,9 +13,9 @@ export interface GroupConfig {
    */
   readonly newMemberJoinTimeoutMs: number
   /**
-   * How long a rebalance waits for an invited member, which has been told its id but has not joined with it. Apache
-   * Kafka waits for the whole session, during which no member consumes. That wait is wasted if the client asked twice
-   * and uses only the second id, as librdkafka may.
+   * How long a rebalance waits for a client that was told its member id (MEMBER_ID_REQUIRED) to join with it. Apache
+   * Kafka waits for the whole session, during which no member consumes. That wait is wasted if the client asked for an
+   * id twice and uses only the second, as librdkafka may.
    */
   readonly newcomerAwaitedMs: number
   readonly groupsMax: number

@@ -55,9 +55,7 @@ import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './trans
 const clientIdLengthMax = 255
 const expiryCheckMs = 60_000
 const groupTimer: GroupTimer = { kind: 'group-timer' }
-/**
- * The maximum number of groups that one expiry check removes. If it is reached, the next check follows a second later.
- */
+/** The most groups that one expiry check removes. If it is reached, the next check follows a second later. */
 const expiredMax = 1000
 
 export interface GroupCoordinatorOptions {
@@ -70,7 +68,7 @@ export interface GroupCoordinatorOptions {
   readonly place?: GroupsPlace
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
-  /** See `TransactionOffsetsOptions`. */
+  /** When an earlier coordinator's last log entry arrived (monotonic). Older connections may hold stale requests. */
   readonly inheritedAtMs?: number
   readonly config?: Partial<GroupConfig>
 }
@@ -104,9 +102,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   readonly #live = new Map<string, LiveGroup>()
   readonly #busy: BusyKeys<GroupEntry, GroupRequest>
   readonly #expiry = new Deadline('', () => {})
-  /** The number of expiry proposals that are still in flight. */
+  /** The number of proposals to remove expired groups or offsets that are still waiting to be committed. */
   #removing = 0
-  /** The wall-clock time for which `followDate` last proposed all due expiries. */
+  /** The wall-clock time at which `followDate` last expired everything due, so that it does not repeat the work. */
   #followedMs = -1
 
   constructor (options: GroupCoordinatorOptions) {
@@ -138,7 +136,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return { bytes, committedPartitions, members }
   }
 
-  /** Called once, when the replica has become leader and the table is up to date. */
+  /** Restores the groups that have members. Called once, when the replica leads and has applied its whole log. */
   led (out: Outbox, now: number): void {
     for (const [groupId, { isEmpty }] of this.#table.groups) if (!isEmpty) this.#open(groupId, now)
     this.#checkTopics(out)
@@ -146,8 +144,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   /**
-   * Called last, when the replica has lost leadership. The state machine host has already notified the requests that
-   * were waiting for a commit.
+   * Rejects the waiting requests when the replica has lost leadership. Requests that were waiting for a commit have
+   * already been answered by the state machine host.
    */
   deposed (out: Outbox): void {
     for (const { group } of this.#live.values()) group.abandon(out)
@@ -162,7 +160,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.settle(out, now)
   }
 
-  /** @returns whether the reply was to one of this coordinator's own requests */
+  /** Handles a transaction coordinator's reply. Returns false if it answers no request of this coordinator. */
   onReply (reply: Reply, out: Outbox, now: number): boolean {
     const handled = this.#transactions.onReply(reply, out, now)
     if (handled === false) return false
@@ -171,7 +169,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return true
   }
 
-  /** See {@link Actor.followDate}. */
+  /** Expires the groups and offsets that are due after a manual clock was moved. See {@link Actor.followDate}. */
   followDate (out: Outbox, now: number): boolean {
     const wallMs = this.#options.wallMs(now)
     if (this.#removing > 0 || wallMs === this.#followedMs) return this.#removing > 0
@@ -180,7 +178,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return true
   }
 
-  /** Resumes the groups whose entries have been committed. Call it after anything that may have committed entries. */
+  /** Resumes the groups that were paused until their log entries committed. Call it after any possible commit. */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) {
       this.#resume(step.key, now - step.busySince, out, now)
@@ -249,9 +247,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     }
   }
 
-  // --- one step of a group
+  // --- running an operation on a group
 
-  /** Runs one step of a group immediately, and holds its replies until the entries that it produced are committed. */
+  /** Runs an operation on a group now, but withholds its replies until the log entries it produced are committed. */
   #step (live: LiveGroup, step: (replies: ReplySink) => void, out: Outbox, now: number): void {
     const replies = new HeldReplies()
     step(replies)
@@ -293,7 +291,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #passDeadlines (out: Outbox, now: number): void {
     this.#deadlines.fired(now)
-    // Deadlines that are set during this loop wait for the next round.
+    // The count is taken up front, so that handlers that set new deadlines cannot keep this loop running forever.
     for (let left = this.#deadlines.count; left > 0; left--) {
       const deadline = this.#deadlines.take(now)
       if (deadline === undefined) return
@@ -324,8 +322,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   /**
-   * Updates the number of bytes that the group is charged. The table of committed state already counts the members of
-   * the last generation, so only the amount by which the current members exceed that is added.
+   * Updates how many bytes the group counts against the memory limit. Its committed members are already counted, so
+   * only the amount by which its current members exceed them is added.
    */
   #count (live: LiveGroup): void {
     const { groupId, protocolType, members } = live.group
@@ -509,7 +507,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   /**
    * Removes empty groups that have been inactive for their retention time. Each entry names the last activity that this
    * check saw, so a group that becomes active before the entry is committed stays.
-   * @returns whether all expired groups were covered
+   * @returns false if the limit per check was reached, so that expired groups may remain
    */
   #expire (out: Outbox, now: number): boolean {
     const { offsetsRetentionMs, emptyRetentionMs } = this.#config

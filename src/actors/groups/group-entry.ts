@@ -66,7 +66,7 @@ export interface OffsetsStaged {
   readonly topics: OffsetsSaved['topics']
 }
 
-/** A transaction marker. It commits or discards the transaction's staged offsets in all groups of this partition. */
+/** A transaction marker. It commits or discards the transaction's pending offsets in this partition's groups. */
 export interface OffsetsEnded {
   readonly kind: 'offsets-ended'
   readonly producerId: number

@@ -13,17 +13,14 @@ import { Usage } from './budget.ts'
 
 export class TableGroup {
   /**
-   * The group's newest `group` entry, with its assignments merged in. Undefined if no member has ever joined, so that
-   * the group has only offsets.
+   * The group's latest committed generation, with its members and their assignments. Undefined if no member has ever
+   * joined, so that the group has only offsets.
    */
   changed: GroupChanged | undefined
   readonly offsets: CommittedOffsets
   /** The time of the group's last activity: a new generation or an offset commit. */
   at = 0
-  /**
-   * The estimated size of the group's id, protocol type and members in bytes, as counted against the coordinator's
-   * limit.
-   */
+  /** The estimated bytes of the group's id, protocol type and members, which count against the memory limit. */
   bytes = 0
 
   constructor (usage: Usage) {

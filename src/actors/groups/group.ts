@@ -50,7 +50,7 @@ export class Group {
   readonly #sync: Deadline
   /** The members that have joined this generation but have not sent SyncGroup yet. */
   readonly #awaitedSyncs = new Set<string>()
-  /** How much longer the first rebalance of an empty group may wait for more members. Null outside such a rebalance. */
+  /** How much longer the first rebalance of an empty group may wait for more members. Null at other times. */
   #initialWaitMs: number | null = null
   #newMemberAdded = false
 
@@ -114,8 +114,8 @@ export class Group {
   }
 
   /**
-   * Extends all deadlines by the time for which the members' requests were held back, so that the delay expires no
-   * member.
+   * Extends all deadlines by the time for which the group was paused waiting for a commit. Heartbeats were queued
+   * during that time, so members could otherwise expire through no fault of their own.
    */
   postpone (byMs: number): void {
     const sessions = Array.from(this.members, ({ session }) => session)
@@ -250,10 +250,7 @@ export class Group {
     )
   }
 
-  /**
-   * Whether the subscribed topics differ. The rest of the metadata is ignored, because it may change with every
-   * restart.
-   */
+  /** Whether the members subscribe to different topics. Other metadata is ignored, as any restart may change it. */
   #readsOtherTopics (member: Member, old: Member): boolean {
     if (this.protocolType !== 'consumer') return false
     const [topics, before] = [member, old].map(({ protocols }) => subscribedTopics(protocols.get(this.protocolName!)!))
@@ -437,7 +434,7 @@ export class Group {
     }
   }
 
-  /** Removes the members that did not send SyncGroup in time. If the leader is among them, this unblocks the others. */
+  /** Removes the members that did not send SyncGroup in time and rebalances, so a silent leader blocks nobody. */
   #endSyncing (out: ReplySink, now: number): void {
     assert(this.#awaitedSyncs.size > 0, 'the sync deadline goes with the last member it waits for')
     for (const memberId of [...this.#awaitedSyncs]) this.#remove(this.members.get(memberId)!, out)
@@ -446,7 +443,7 @@ export class Group {
 
   // --- heartbeats and leaving
 
-  /** Returns the error code for the response. */
+  /** Handles a member's heartbeat, which renews its session if valid. Returns the error code for the response. */
   heartbeat ({ memberId, instanceId, generation }: Heartbeat, now: number): number {
     const rejection = this.members.check(memberId, instanceId)
     if (rejection !== ErrorCode.NONE) return rejection

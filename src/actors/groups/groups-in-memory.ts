@@ -25,13 +25,13 @@ import type {
 
 /** The maximum number of migration requests in flight to the partitions. */
 const inFlightMax = 100
-/** The maximum number of offsets per commit. */
+/** The maximum number of offsets in one of the commit requests that migrate a group to `__consumer_offsets`. */
 const offsetsMax = 1000
 const moveDeadlineMs = 10_000
-/** The maximum number of retries, a second apart, for rejected offsets. No group is served meanwhile. */
+/** How often the migration retries rejected offset commits, a second apart. No group is served meanwhile. */
 const attemptsMax = 10
 
-/** One request in the migration of a group. */
+/** A request that copies a group's members, or some of its offsets, into a partition of `__consumer_offsets`. */
 type Move =
   Pick<ContinueGroup, 'kind' | 'groupId' | 'changed'> |
   Pick<OffsetCommit, 'kind' | 'groupId' | 'generation' | 'memberId' | 'instanceId' | 'topics'>
@@ -56,20 +56,19 @@ export class GroupsInMemory implements Actor {
   readonly #table = new GroupTable()
   /** The in-memory coordinator, or undefined once it has stopped. */
   #coordinator: GroupCoordinator | undefined
-  /** The requests that are still to be sent. */
+  /** The migration requests that are still to be sent to the partitions of `__consumer_offsets`. */
   #left: Move[] = []
   /**
    * The requests that restore the members. They are sent last, because a group with members rejects commits from
    * non-members.
    */
   #last: Move[] = []
-  /** The requests that the partitions have rejected. They are retried at the controller's next handover request. */
+  /** The migration requests that were rejected. They are retried when the controller next asks for the migration. */
   #rejected: Move[] = []
   #attempts = 0
-  /** The last warning that was logged. */
   #lastWarning = ''
   readonly #inFlight = new Map<number, Move>()
-  /** The controller's latest handover request. */
+  /** The controller's latest request to migrate the groups into `__consumer_offsets`. */
   #request: HandOverGroups | undefined
 
   constructor (options: GroupsInMemoryOptions) {
@@ -167,7 +166,7 @@ export class GroupsInMemory implements Actor {
       this.#warnOnce({ commits: this.#rejected.length, groups: [...groups].slice(0, 10) }, text)
     }
     if (!isOver) return
-    // Drop the rejected commits. Once the topic is open it gets newer offsets, which a retry must not overwrite.
+    // Give up on the rejected commits. Clients will soon commit newer offsets, which a retry must not overwrite.
     this.#rejected = []
     if (this.#last.length > 0) {
       this.#left = this.#last.splice(0)
@@ -176,7 +175,7 @@ export class GroupsInMemory implements Actor {
     out.tell<GroupsHandedOver>(replyTo, { kind: 'groups-handed-over', correlation, isLost: false })
   }
 
-  /** Whether all groups fit into their partitions. */
+  /** Whether every partition of `__consumer_offsets` would stay within its size limit after the migration. */
   #fits (partitions: number): boolean {
     const bytes: number[] = Array(partitions).fill(0)
     for (const [groupId, { changed, offsets }] of this.#table.groups) {
@@ -213,7 +212,7 @@ export class GroupsInMemory implements Actor {
   }
 }
 
-/** Converts a group's offsets into commits like those of a standalone consumer, each small enough for any log. */
+/** Splits a group's offsets into small commit requests without a member id, to migrate them into the log. */
 function commitsOf (groupId: string, offsets: CommittedOffsets): Move[] {
   const moves: Move[] = []
   for (const { id, partitions } of offsets.fetch(null)) {

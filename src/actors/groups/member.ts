@@ -107,10 +107,7 @@ export function joinSettingsOf ({ sessionTimeoutMs, rebalanceTimeoutMs, protocol
 type Protocol = readonly [name: string, metadata: Uint8Array] | JoinGroup['protocols'][number]
 type Joining = Pick<SavedMember, 'instanceId' | 'clientId' | 'clientHost'> & { readonly protocols: Iterable<Protocol> }
 
-/**
- * Returns the memory cost of a member, from its JoinGroup. The member id is short, and is covered by
- * {@link objectBytes}.
- */
+/** Estimates a member's memory cost from its JoinGroup. The short member id is covered by {@link objectBytes}. */
 export function joinBytes ({ instanceId, clientId, clientHost, protocols }: Joining): number {
   let bytes = objectBytes + textBytes(instanceId, clientId, clientHost)
   for (const protocol of protocols) {

@@ -11,12 +11,12 @@ import { joinBytes, type Member, objectBytes } from './member.ts'
 
 export class Membership {
   readonly #members = new Map<string, Member>()
-  /** instanceId → memberId */
+  /** The current member id of each static member, by group instance id. */
   readonly #static = new Map<string, string>()
   /** Protocol name → how many members support it. */
   readonly #supporters = new Map<string, number>()
   readonly #invited = new Map<string, Deadline>()
-  /** The clients that were told their member id, and that a rebalance still waits for to join with it. */
+  /** The member ids given out with MEMBER_ID_REQUIRED whose second JoinGroup a rebalance still waits for. */
   readonly #awaited = new Set<string>()
   readonly #usage: Usage
 
@@ -32,7 +32,7 @@ export class Membership {
   get size (): number {
     return this.#members.size
   }
-  /** The size of the members and their metadata, excluding assignments and invited members. */
+  /** The size in bytes of the joined members and their JoinGroup metadata, excluding their assignments. */
   get joinBytes (): number {
     return this.#joinBytes
   }
@@ -75,7 +75,7 @@ export class Membership {
     this.#usage.members++
   }
 
-  /** Removes an invited member and returns its deadline, or undefined if there is no such member. */
+  /** Forgets a member id given out with MEMBER_ID_REQUIRED. Returns its deadline, or undefined if it is unknown. */
   removeInvited (memberId: string): Deadline | undefined {
     const deadline = this.#invited.get(memberId)
     if (deadline === undefined) return undefined
@@ -103,7 +103,7 @@ export class Membership {
     this.#count(member, 1)
   }
 
-  /** Runs `change`, which alters a member's protocols or assignment, and updates the counts. */
+  /** Runs `change`, which alters a member's protocols or assignment, and updates the size and protocol counts. */
   change (member: Member, change: () => void): void {
     this.#count(member, -1)
     change()
@@ -141,9 +141,7 @@ export class Membership {
     return false
   }
 
-  /**
-   * Whether all members have joined the rebalance, and it waits for no client that has only been told its member id.
-   */
+  /** Whether all members have joined the rebalance, and no client that was just given a member id is awaited. */
   get haveAllJoined (): boolean {
     if (this.#awaited.size > 0) return false
     for (const member of this) if (member.joining === null) return false

@@ -29,7 +29,7 @@ export interface JoinGroup extends Request {
   /** The client's address as users see it, for example `/127.0.0.1`. */
   readonly clientHost: string
   readonly sessionTimeoutMs: number
-  /** Equals the session timeout if the request version has no such field. */
+  /** How long a rebalance waits for this member. Request versions without this field use the session timeout. */
   readonly rebalanceTimeoutMs: number
   readonly protocolType: string
   /** The protocols, in the order of the member's preference. */
@@ -46,7 +46,7 @@ export interface Joined extends Reply {
   /** The new generation, or -1 on error. */
   readonly generation: number
   readonly protocolType: string | null
-  /** Response versions without a nullable field send an empty string for null. */
+  /** The selected protocol. Null is sent as an empty string in response versions whose field is not nullable. */
   readonly protocolName: string | null
   readonly leader: string
   readonly skipAssignment: boolean
@@ -69,7 +69,7 @@ export interface SyncGroup extends Request {
   readonly generation: number
   readonly memberId: string
   readonly instanceId: string | null
-  /** Null if the request version has no such field. */
+  /** The protocol type that the member expects of the group. Null if the request version has no such field. */
   readonly protocolType: string | null
   readonly protocolName: string | null
   readonly assignments: readonly { readonly memberId: string, readonly assignment: Uint8Array }[]
@@ -100,8 +100,8 @@ export interface LeaveGroup extends Request {
   readonly kind: 'leave-group'
   readonly groupId: string
   /**
-   * Has one element if the request version has no list. An empty `memberId` with an `instanceId` removes that static
-   * member.
+   * The members that leave. Older request versions name exactly one. An empty `memberId` with an `instanceId` removes
+   * that static member.
    */
   readonly members: readonly { readonly memberId: string, readonly instanceId: string | null }[]
 }
@@ -109,8 +109,8 @@ export interface LeaveGroup extends Request {
 export interface Left extends Reply {
   readonly kind: 'left'
   /**
-   * The error of the whole request. If it is 0, response versions without a list report the only member's error
-   * instead.
+   * The error of the whole request. If it is 0, older response versions, which have no member list, report the error of
+   * their single member in its place.
    */
   readonly errorCode: number
   readonly members: readonly {
@@ -120,9 +120,7 @@ export interface Left extends Reply {
   }[]
 }
 
-/**
- * Commits offsets. The requester has checked that the partitions exist, because the coordinator has no topic metadata.
- */
+/** Commits offsets. The sender has checked that the partitions exist, as the coordinator has no topic metadata. */
 export interface OffsetCommit extends Request {
   readonly kind: 'offset-commit'
   readonly groupId: string
@@ -143,7 +141,7 @@ export interface OffsetCommit extends Request {
 
 /**
  * Like {@link OffsetCommit}, but from a producer: the offsets take effect when its transaction commits. The reply is
- * {@link OffsetsCommitted}, sent once the offsets are staged.
+ * {@link OffsetsCommitted}, sent once the offsets are stored as pending.
  */
 export interface TransactionOffsetCommit extends Omit<OffsetCommit, 'kind'> {
   readonly kind: 'transaction-offset-commit'
@@ -170,7 +168,7 @@ export interface OffsetsCommitted extends Reply {
 
 export interface OffsetFetch extends Request {
   readonly kind: 'offset-fetch'
-  /** Has one element if the request version has no list. */
+  /** The groups whose offsets are fetched. Older request versions name exactly one. */
   readonly groups: readonly {
     readonly groupId: string
     /** The partitions to fetch, or null for all offsets of the group. */
@@ -235,14 +233,14 @@ export interface OffsetsDeleted extends Reply {
  */
 export interface ListCommitted extends Request {
   readonly kind: 'list-committed'
-  /** The maximum number of partitions over all groups. A group that would exceed it is omitted. */
+  /** The maximum number of partition offsets in the reply. A group that would exceed it is omitted. */
   readonly partitionsMax: number
 }
 
 export interface CommittedListed extends Reply {
   readonly kind: 'committed-listed'
   readonly groups: readonly CommittedGroup[]
-  /** The number of omitted groups. */
+  /** The number of groups that were left out because the reply would have exceeded `partitionsMax`. */
   readonly omitted: number
 }
 
@@ -352,10 +350,7 @@ export interface GroupsHandedOver extends Reply {
   readonly isLost: boolean
 }
 
-/**
- * Sends a group's newest generation from the in-memory coordinator to the group's partition, where its members
- * continue.
- */
+/** Migrates a group's generation and members from the in-memory coordinator to `__consumer_offsets`. */
 export interface ContinueGroup extends Request {
   readonly kind: 'continue-group'
   readonly groupId: string

@@ -18,7 +18,7 @@ export class OffsetExpiry {
     this.#isSettled = isSettled
   }
 
-  /** Returns the topics to which some group has not committed since `moment`. */
+  /** Returns the topics whose offsets may have expired, as some group has not committed to them since `moment`. */
   candidates (moment: number): ReadonlySet<TopicId> {
     const ids = new Set<TopicId>()
     for (const [groupId, group] of this.#table.groups) {
@@ -27,7 +27,7 @@ export class OffsetExpiry {
     return ids
   }
 
-  /** @param names  the names of the candidates. A topic without a name keeps its offsets. */
+  /** Returns entries that expire the idle offsets of unsubscribed topics. Topics missing from `names` are kept. */
   expired (names: ReadonlyMap<TopicId, string>, moment: number): OffsetsExpired[] {
     const entries: OffsetsExpired[] = []
     for (const [id, group] of this.#table.groups) {

@@ -16,8 +16,8 @@ import type { GroupTable } from './group-table.ts'
 import type { FetchedGroup, OffsetFetch, OffsetsFetched } from './messages.ts'
 
 /**
- * The longest wait. After it the client gets the committed offset, or UNSTABLE_OFFSET_COMMIT if it requires stable
- * offsets.
+ * The longest time that an offset fetch waits for an open transaction to end. The client then gets the last committed
+ * offset, or UNSTABLE_OFFSET_COMMIT if it requires stable offsets.
  */
 const waitMs = 1000
 /** The offsets of a group that does not exist. */
@@ -35,14 +35,14 @@ export class OffsetFetches {
   readonly #options: OffsetFetchesOptions
   /** The waiting fetches, each with its deadline. */
   readonly #waiting = new Map<OffsetFetch, Deadline>()
-  /** The value of {@link StagedOffsets.endedCount} at the last check. */
+  /** The last seen {@link StagedOffsets.endedCount}. Waiting fetches are checked again only when it changes. */
   #endedCount = 0
 
   constructor (options: OffsetFetchesOptions) {
     this.#options = options
   }
 
-  /** Replies with the committed offsets, after confirming that no newer coordinator has committed more. */
+  /** Replies with the committed offsets, after confirming that this coordinator is still the leader. */
   fetch (request: OffsetFetch, out: Outbox, now: number): void {
     const { deadlines, decisions, waitingMax } = this.#options
     decisions.read((known, out) => {

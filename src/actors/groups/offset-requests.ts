@@ -24,7 +24,6 @@ const nothing = new Usage()
 interface Size {
   /** The amounts by which the commit increases the coordinator's resource usage. */
   readonly added: Usage
-  /** The size of the log entry. */
   entryBytes: number
 }
 
@@ -100,8 +99,8 @@ export class OffsetRequests {
     }
     const growth = isNew ? offsetBytes + metadataBytes : Math.max(metadataBytes - present, 0)
     if (growth > 0 && bytes + added.bytes + growth > config.bytesMax) return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
-    // A staged offset is stored beside the one that it will replace. So that transactions continue in a full partition,
-    // such offsets have extra room for one largest commit, and wait for other transactions to end if that is used up.
+    // A transactional offset takes extra space until its transaction ends. So that transactions work at the memory
+    // limit, they may exceed it by the size of the largest commit. Beyond that, the producer is told to retry.
     const stored = isStaged ? offsetBytes + metadataBytes : growth
     if (isStaged && bytes + added.bytes + stored > config.bytesMax + config.entryBytesMax) {
       return ErrorCode.CONCURRENT_TRANSACTIONS

@@ -20,7 +20,7 @@ export class HeldReplies implements ReplySink {
     for (const { to, reply } of this.#held) out.tell(to, reply)
   }
 
-  /** Rejects the requests instead, because their entries were lost or have an unknown outcome. */
+  /** Sends errors in place of the withheld replies, because their log entries may not have been committed. */
   reject (out: ReplySink): void {
     for (const { to, reply } of this.#held) reject({ replyTo: to, correlation: reply.correlation }, out)
   }

@@ -19,9 +19,9 @@ import type { OffsetsEnded, OffsetsStaged, OffsetsSaved, SavedOffset } from './g
  * Beyond that the oldest is evicted, and only the transaction coordinator rejects its late requests.
  */
 const endedMax = 50_000
-/** An ended transaction is also forgotten after this time, which equals the expiry of transactional ids. */
+/** How long an ended transaction is remembered to ignore its late requests. Transactional ids last as long. */
 const endedMsMax = 7 * 24 * 3_600_000
-/** The estimated memory cost of a staged offset, excluding its metadata. */
+/** The estimated memory cost of an offset that waits for its transaction to end, excluding its metadata. */
 export const stagedOffsetBytes = 128
 
 interface StagedOffset {
@@ -29,13 +29,13 @@ interface StagedOffset {
   readonly offset: SavedOffset
 }
 
-/** The staged offsets of one partition by producer id, newest last. */
+/** The offsets that open transactions have written for one partition, by producer id, newest last. */
 type Producers = Map<number, StagedOffset>
 
 interface OpenTransaction {
   readonly epoch: number
   readonly number: number
-  /** The time when the transaction last staged offsets, in milliseconds since 1970. */
+  /** When the transaction last wrote offsets to this partition, in milliseconds since 1970. */
   readonly at: number
   readonly groups: Set<string>
 }
@@ -62,14 +62,14 @@ export type SavedStaged = readonly [
 const keyOf = (topic: TopicId, partition: number): string => `${topic}/${partition}`
 
 export class StagedOffsets implements OpenTransactions {
-  /** The staged offsets by group id, and then by topic and partition. */
+  /** The offsets that wait for their transactions to end, by group id, and then by topic and partition. */
   readonly #groups = new Map<string, Map<string, Producers>>()
   /** The open transactions by producer id. A producer has one transaction at a time. */
   readonly #transactions = new Map<number, OpenTransaction>()
   /** The last ended transaction of each producer, oldest first. */
   readonly #ended: Map<number, SavedEnd>
   readonly #usage: Usage
-  /** Counts the staged offsets that have been removed, so that waiting fetches can detect progress. */
+  /** Rises whenever a pending offset is committed or discarded, so that waiting fetches know when to check again. */
   endedCount = 0
 
   constructor (usage: Usage, [transactions, groups, ended]: SavedStaged = [[], [], []]) {
@@ -92,7 +92,7 @@ export class StagedOffsets implements OpenTransactions {
     return this.#groups.size === 0
   }
 
-  /** Whether the group has staged offsets. */
+  /** Whether the group has offsets that wait for a transaction to end. */
   has (id: string): boolean {
     return this.#groups.has(id)
   }
@@ -101,10 +101,7 @@ export class StagedOffsets implements OpenTransactions {
     return this.#groups.get(id)?.has(keyOf(topic, partition)) === true
   }
 
-  /**
-   * Returns the topics that have staged offsets.
-   * @param ids  the groups to search; all groups if omitted
-   */
+  /** Returns the topics with offsets that wait for a transaction to end, in the groups `ids` (by default, all). */
   topics (ids: Iterable<string> = this.#groups.keys()): ReadonlySet<TopicId> {
     const topics = new Set<TopicId>()
     for (const id of ids) {
@@ -119,7 +116,7 @@ export class StagedOffsets implements OpenTransactions {
     return this.#transactions.get(producerId)?.epoch
   }
 
-  /** Returns the number of the producer's open transaction. */
+  /** Returns the sequence number that identifies the producer's open transaction, or undefined if none is open. */
   openFrom (producerId: number): number | undefined {
     return this.#transactions.get(producerId)?.number
   }
@@ -129,17 +126,17 @@ export class StagedOffsets implements OpenTransactions {
     return Array.from(this.#transactions).filter(([, { at }]) => at <= moment).map(([producerId]) => producerId)
   }
 
-  /** Whether the transaction has staged offsets here and has no marker yet. */
+  /** Whether the transaction has written offsets here, and its commit or abort marker has not arrived yet. */
   isOpen (producerId: number, number: number): boolean {
     return this.#transactions.get(producerId)?.number === number
   }
 
-  /** Whether this transaction, or a later one of the producer, has its marker. */
+  /** Whether a commit or abort marker was applied for this transaction, or for a later one of the same producer. */
   hasEnded (producerId: number, number: number): boolean {
     return (this.#ended.get(producerId)?.[1] ?? -1) >= number
   }
 
-  /** Stages the entry's offsets. Returns false if their transaction has already ended. */
+  /** Stores the entry's offsets as pending until their transaction ends. Returns false if it has already ended. */
   add ({ id, at, producerId, epoch, number, topics }: OffsetsStaged): boolean {
     const open = this.#transactions.get(producerId)
     if (this.hasEnded(producerId, number) || (open !== undefined && open.number > number)) return false
@@ -152,7 +149,7 @@ export class StagedOffsets implements OpenTransactions {
     return true
   }
 
-  /** Applies a marker, and returns the offsets that it commits. */
+  /** Applies a transaction's commit or abort marker, and returns the offsets that take effect as a result. */
   end (
     { producerId, number, isCommit, at }: OffsetsEnded
   ): ReadonlyArray<{ readonly id: string, readonly topic: TopicId, readonly committed: SavedOffset }> {

@@ -7,8 +7,8 @@
  *   transaction-offset-commit ──▶ join-transaction ── ok ──▶ the group checks member and generation ──▶ offsets-pending
  *   write-markers ──▶ offsets-ended ◀── find-outcome, if no marker arrives
  * ```
- * The group checks the member after the confirmation, in the same turn that proposes the entry. Otherwise a rebalance
- * in between could give the member's partitions to other members, which would read the older offsets.
+ * The group checks the member only after the confirmation, and proposes the log entry without any wait in between.
+ * Otherwise a rebalance could give the member's partitions to other members, which would read the older offsets.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
@@ -36,9 +36,7 @@ import type { OffsetCommit, OffsetsCommitted, TransactionOffsetCommit } from './
 const heldMsMax = 6000
 const joinTimeoutMs = 5000
 const coordinatorMs = 4000
-/**
- * The maximum number of producers whose newest connection is remembered. The least recently seen producer is evicted.
- */
+/** The most producers whose newest connection is tracked to detect stale requests. The least recent is evicted. */
 const connectionsMax = 50_000
 
 /** The partition that stores the groups, and the actor that routes requests to transaction coordinators. */
@@ -74,7 +72,7 @@ export class TransactionOffsets {
   readonly #options: TransactionOffsetsOptions
   /** The waiting commits, by the correlation id of their `join-transaction` request. */
   readonly #inFlight = new Map<number, TransactionOffsetCommit>()
-  /** The newest connection of each producer in its newest epoch, as the time when it was opened. */
+  /** By producer id, the latest epoch and when the newest connection was opened. Used to reject stale requests. */
   readonly #connections = new Map<number, { readonly epoch: number, readonly connection: number }>()
   readonly #outcomes: Outcomes | undefined
 
@@ -89,7 +87,7 @@ export class TransactionOffsets {
     }
   }
 
-  /** Asks the transaction coordinator to confirm this partition as a participant. The reply goes to {@link onReply}. */
+  /** Asks the transaction coordinator to confirm that the transaction includes this partition; see `onReply`. */
   join (request: TransactionOffsetCommit, out: Outbox): void {
     const { place, waitingMax } = this.#options
     if (place === undefined) return reject(request, out)
@@ -116,7 +114,8 @@ export class TransactionOffsets {
   }
 
   /**
-   * @returns the commit, if it may proceed to its group; otherwise whether the reply was to a request of this object
+   * Handles a transaction coordinator's reply. Returns the waiting offset commit if it may now go on to its group.
+   * Otherwise returns true if the reply was dealt with here, and false if it answers someone else's request.
    */
   onReply (reply: Reply, out: Outbox, now: number): boolean | JoinedCommit {
     const request = this.#inFlight.get(reply.correlation)
@@ -140,7 +139,10 @@ export class TransactionOffsets {
     return true
   }
 
-  /** @returns false if the producer has a newer connection, or may have had one to an earlier coordinator */
+  /**
+   * Guards against delayed requests from a connection that the producer has abandoned. Returns false if the producer
+   * has since used a newer connection, or may have used one with an earlier coordinator.
+   */
   #acceptConnection ({ producerId, epoch, connection, adds }: TransactionOffsetCommit): boolean {
     // If the request has `adds`, the producer gets a new epoch with each transaction. That fences its late requests, so
     // a connection from before this coordinator took over is acceptable.
@@ -192,7 +194,10 @@ export class TransactionOffsets {
     }
   }
 
-  /** @param outcome  the outcome of the producer's newest transaction, or undefined if no coordinator knows one */
+  /**
+   * Ends a transaction whose marker never arrived, unless its coordinator says that it is still open. `outcome`
+   * describes the producer's newest transaction, and is undefined if no coordinator knows of one.
+   */
   #found (producerId: number, outcome: OutcomeKnown | undefined, at: number, out: Outbox): void {
     const { decisions, table: { staged } } = this.#options
     const number = staged.openFrom(producerId)!

@@ -1,23 +1,24 @@
 /**
- * Decides which jobs a client may see and change. Ids are easy to guess, and only the leader knows the tube of a job,
- * so the leader checks the requests that name an id or a token. It treats a denied job as absent.
+ * Decides which jobs a client may see and change. ACLs apply to tubes, and only the leader knows a job's tube, so the
+ * leader checks the requests that name a job id (which is easy to guess) or a reservation token. A job that the client
+ * may not access is reported as not existing.
  */
 import { Operation } from '../../domain/acl.ts'
 import type { FinishJob, FromClient, JobCaller } from './messages.ts'
 
-/** The ACLs of the leader's own thread. */
+/** Checks a client's rights on tubes, using the copy of the ACLs on the job leader's thread. */
 export interface TubeRights {
-  /** Whether the ACLs are current enough to decide about this caller. They are not just after a start. */
+  /** Whether the ACLs are current enough to decide about this caller. Right after startup, they may be stale. */
   canDecide(caller: JobCaller): boolean
-  /** A denial goes to the audit log. */
+  /** Whether the caller may perform the operation on the tube. A denial is written to the audit log. */
   allows(caller: JobCaller, api: string, operation: Operation, tube: string): boolean
-  /** As {@link allows}, without an audit line, for tubes that the client has not asked for. */
+  /** Like {@link allows}, but a denial is not audited. It filters tubes that the client did not ask for by name. */
   shows(caller: JobCaller, operation: Operation, tube: string): boolean
   /** Records a change in the audit log. */
   changed?(caller: JobCaller, api: string, tube: string, detail: string): void
 }
 
-/** Everything is allowed if the request has no caller, or if this broker's security is off. */
+/** Checks job requests against the ACLs. It allows everything if a request has no caller or security is off. */
 export class JobAccess {
   readonly #rights: TubeRights | undefined
 
@@ -42,12 +43,15 @@ export class JobAccess {
   }
 }
 
-/** A worker ends its own reservations with Read. Without a token, a request changes a job that it does not hold. */
+/**
+ * Returns the ACL operation that finishing a job requires. A worker that has the reservation token needs only Read. A
+ * client without a token changes a job that it has not reserved, which needs Delete or Alter.
+ */
 export function finishOperation ({ token, to }: Pick<FinishJob, 'token' | 'to'>): Operation {
   return token !== 0 ? Operation.Read : to === 'deleted' ? Operation.Delete : Operation.Alter
 }
 
-/** Whether a message may take over or end a claim. Clients choose their tokens, so a token alone proves nothing. */
+/** Whether the sender is the principal that made the claim. Its token is no proof, as clients choose tokens. */
 export function isOwnerOf (claim: FromClient, { caller }: FromClient): boolean {
   return caller === undefined || caller.principal === claim.caller?.principal
 }

@@ -4,24 +4,24 @@ import { jobBounds } from '../../domain/job-bounds.ts'
 export interface JobLimits {
   /** The maximum number of tubes with jobs. Each takes about 1 KiB. */
   readonly tubesMax: number
-  /** The maximum number of claims without a response. */
+  /** The maximum number of claims (workers' requests to reserve jobs) that may wait for a response. */
   readonly claimsMax: number
   /** The maximum number of reservations. Each takes about 250 bytes. */
   readonly reservationsMax: number
-  /** The maximum number of tubes with limits. */
+  /** The maximum number of tubes that have a concurrency, rate or attempt limit configured. */
   readonly limitedTubesMax: number
-  /** The maximum number of keys with unfinished jobs, counted once for each tube. Each takes about 650 bytes. */
+  /** The maximum number of fairness keys with unfinished jobs, summed over all tubes. Each takes about 650 bytes. */
   readonly keysMax: number
-  /** Statistics are kept for at least this many jobs. */
+  /** The leader keeps per-job statistics, such as counts of timeouts and releases, for at least this many jobs. */
   readonly historiesMax: number
   /** The maximum total size of idempotency keys. Each snapshot of the jobs holds them all, and is built in memory. */
   readonly idempotencyKeysBytesMax: number
   /** The maximum total size of new jobs that are not committed yet. */
   readonly putsBytesMax: number
-  /** The maximum number of done jobs that no flow needs, and the maximum total size of all results. */
+  /** The most finished jobs to keep (not counting those that a flow needs), and the most bytes of all results. */
   readonly resultsMax: number
   readonly resultsBytesMax: number
-  /** The maximum memory for progress reports, and for last errors. */
+  /** The maximum memory for the jobs' progress reports, and for the error messages of their last failed attempts. */
   readonly progressBytesMax: number
   readonly errorsBytesMax: number
   /** The maximum memory for stack traces, and for trace contexts. Further ones are dropped. */
@@ -29,16 +29,19 @@ export interface JobLimits {
   readonly tracesBytesMax: number
   /** The maximum number of debounce ids with jobs. Each takes about 400 bytes. */
   readonly debounceIdsMax: number
-  /** The maximum number of receipts. Only those that order debounced puts are on the heap. */
+  /**
+   * The maximum number of receipts, which record a request's outcome so that its retry is not applied twice. Only the
+   * receipts that keep debounced puts in order take heap memory.
+   */
   readonly receiptsMax: number
-  /** The number of paused tubes at which a further pause without end is refused. */
+  /** Once this many tubes are paused, requests to pause another one indefinitely are rejected. */
   readonly pausedTubesMax: number
-  /** The maximum number of waits, and of the jobs that they wait for. An awaited job takes about 150 bytes. */
+  /** The most client sessions that wait for job results, and the most jobs in them (about 150 bytes each). */
   readonly waitsMax: number
   readonly awaitedJobsMax: number
 }
 
-/** @param heapBytes  the limit of the thread's heap */
+/** Returns the job limits, scaled to `heapBytes`, the maximum size of the thread's JavaScript heap. */
 export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
   return {
     tubesMax: Math.floor(heapBytes / 4096),
@@ -64,7 +67,7 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
 }
 
 /**
- * Returns the maximum number of tubes, including those that clients only use, watch or wait for. The margin lets
- * workers wait for jobs when puts have reached their limit.
+ * Returns the maximum number of tubes, including empty ones that clients only use, watch or wait for. It is higher than
+ * `tubesMax`, so that workers can still wait on an empty tube when no more tubes with jobs are allowed.
  */
 export const allTubesMax = ({ tubesMax }: JobLimits): number => 1.5 * tubesMax

@@ -38,7 +38,7 @@ interface AllParts extends QueueHost {
   readonly progress: Progress
 }
 
-/** The stored jobs and their indexes. A change of leader replaces the fields, so a component must not keep them. */
+/** The stored jobs and their indexes. A leader change replaces the fields, so components must not cache them. */
 export interface JobTables {
   store: PendingStore
   rows: Rows
@@ -49,10 +49,10 @@ export interface JobTables {
 
 /** What the queue needs to know from its partition. */
 export interface QueueHost {
-  /** Whether the disk has space only for ending reservations. */
+  /** Whether the disk is so full that jobs can no longer be reserved, and only running ones can be finished. */
   readonly isDiskFull: () => boolean
-  /** Whether the remaining space is needed to reserve jobs and to free old segments. */
+  /** Whether disk space is so low that the rest must be saved for reserving jobs and freeing old log segments. */
   readonly isDiskLow: () => boolean
-  /** Returns the date, ignoring an unconfirmed forward jump, because an expired result cannot be restored. */
+  /** Returns the wall-clock time, ignoring a forward jump until confirmed, so that results do not expire early. */
   readonly guardedDateMs: (now: number) => number
 }

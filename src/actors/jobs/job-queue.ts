@@ -51,13 +51,13 @@ import { Statuses } from './flows/statuses.ts'
 import { type JobCounts, Tubes } from './queue/tubes.ts'
 import { Waiters, type WaitOver } from './flows/waiters.ts'
 
-/** The maximum number of expired reservations that are ended per turn. */
+/** The maximum number of expired reservations that are ended in one pass, so that other work is not held up. */
 const overduePerTurn = 8192
 /** The longest time between two checks for due jobs, because the wall clock may jump. */
 const checkIntervalMsMax = 1000
-/** The shortest time between two checks. */
+/** The shortest time between two checks for due jobs and expired reservations. */
 const retryMs = 1
-/** The delay before an expired reservation with an entry in flight is checked again. */
+/** The delay before an expired reservation is checked again, if its job has an uncommitted change. */
 const busyMs = 100
 const openMax = 100_000
 
@@ -81,7 +81,7 @@ export interface JobSettings {
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
   readonly featureLevel?: () => number
   readonly jobLimits?: JobLimits
-  /** Undefined if security is off. */
+  /** Checks the ACLs on tubes. Undefined if security is off. */
   readonly tubeRights?: TubeRights | undefined
 }
 
@@ -89,12 +89,12 @@ export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'repl
   readonly reads: PendingReads
 }
 
-/** The queue passes the most frequent requests on directly. Each other request is in the `handlers` of a component. */
+/** The most frequent requests, which the queue dispatches directly. All others go through the `handlers` table. */
 type Frequent = 'put-jobs' | 'claim-jobs' | 'finish-job' | 'wait-jobs'
 type Handlers = { [R in JobRequest as Exclude<R['kind'], Frequent>]: (request: R, out: Outbox) => void }
 
 export class JobQueue {
-  /** The store reports the changes of its rows to this. */
+  /** Keeps the tubes and other in-memory indexes up to date. The store reports each change of a job to it. */
   readonly placement: Placement
   readonly runs: JobRuns
   readonly #replica: PendingReplica
@@ -120,7 +120,7 @@ export class JobQueue {
   readonly #cancellations: Cancellations
   readonly #flowCancels: FlowCancels
   readonly #receipts: Receipts
-  /** The fields are set when this replica first becomes the leader. */
+  /** The stored jobs and their indexes. The fields are unset until this replica first becomes the leader. */
   readonly #tables = {} as JobTables
   readonly #time = { now: 0, dateMs: 0 }
   /** The monotonic time at which the {@link JobsTime} timer fires. */
@@ -254,7 +254,7 @@ export class JobQueue {
     return { ...this.#tables.tubes.counts, resultBytes, droppedResults, evictedResults, awaited: this.#waiters.idCount }
   }
 
-  /** Whether no request is waiting for a response, not counting claims and waits. */
+  /** Whether no request awaits a response, apart from long polls for jobs to reserve or for job results. */
   get isIdle (): boolean {
     return this.#responses.open.size === 0
   }
@@ -264,8 +264,8 @@ export class JobQueue {
   }
 
   /**
-   * Call it before each request and event, and before the store applies entries: a TTR starts when its reservation is
-   * committed.
+   * Updates the queue's clock. Call it before each request and event. Also call it before the store applies entries,
+   * because a job's time to run (TTR) starts when its reservation is committed.
    */
   setTime (now: number, dateMs: number): void {
     this.#time.now = now
@@ -286,7 +286,7 @@ export class JobQueue {
     return this.placement.isComplete
   }
 
-  /** Empties the tubes and flows. A follower keeps none. */
+  /** Resets the in-memory indexes of tubes, flows and debounced jobs, which only a leader maintains. */
   #forgetRows (): void {
     const flows = this.#tables.flows = new Flows(this.#tables.rows, row => this.placement.refresh(row))
     const debounces = this.#tables.debounces = new Debounces(this.#tables.rows, row => this.placement.refresh(row))
@@ -356,9 +356,9 @@ export class JobQueue {
     this.#responses.send(request, reply, out)
   }
 
-  // ---- turns and time
+  // ---- batched work and timers
 
-  /** Sends the responses that have become possible because the store advanced or followers confirmed the leader. */
+  /** Sends the responses that were waiting for entries to be applied, or for followers to confirm this leader. */
   advance (out: Outbox): void {
     if (!this.#isReady) return
     this.#newJobs.advance(this.#tables.store.end, out)
@@ -367,7 +367,7 @@ export class JobQueue {
     this.#processDue(out)
   }
 
-  /** Called after the last request of a turn. Appends the resulting entries, one batch per entry type. */
+  /** Appends the log entries from all requests of this event loop turn, in one batch per entry type. */
   endTurn (out: Outbox): void {
     if (!this.#isReady) return
     // The log may have failed or a leadership transfer begun since the requests arrived. Their entries are then
@@ -412,7 +412,7 @@ export class JobQueue {
 
   /** Processes everything that is due, and sets the timer for the next due time. */
   #processDue (out: Outbox): void {
-    // Due work waits until the leader can append its entries.
+    // Handling due jobs and expiries writes log entries, so it must wait until the leader can append.
     if (!this.#isReady || !this.#replica.canAppend) return
     for (const tube of this.#tables.tubes.due(this.#time.dateMs)) {
       this.#claims.markReady(tube, out)

@@ -1,4 +1,7 @@
-/** Gives each request, other than a claim, exactly one response, also if the leader is deposed first. */
+/**
+ * Ensures that each job request gets exactly one response, even if the leader is deposed first. Requests to reserve
+ * jobs (claims) are tracked separately.
+ */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
@@ -14,7 +17,7 @@ import {
 } from './messages.ts'
 import { OpenRequests } from './open-requests.ts'
 
-/** Returns the name that all attempts of a call share, or undefined if the request has no retry token. */
+/** Returns a key that is the same for a request and all its retries, or undefined if it has no retry token. */
 export function callOf (request: JobRequest): string | undefined {
   const { retry } = request as Retried
   return retry && `${request.kind} ${retry.sender} ${retry.sequence}`
@@ -22,22 +25,22 @@ export function callOf (request: JobRequest): string | undefined {
 
 export class JobResponses {
   readonly open = new OpenRequests<JobRequest>()
-  /** The names of the calls that have an open request. */
+  /** The retry keys (see `callOf`) of the unanswered requests, to recognize a retry of one that is in progress. */
   readonly calls = new Set<string>()
-  /** Responses that wait for ReadIndex, at most one for each request in flight. */
+  /** The responses that wait for Raft's ReadIndex to confirm leadership, at most one per request in flight. */
   readonly #reads: ReadIndexQueue<() => void>
 
   constructor (replica: PendingReplica) {
     this.#reads = new ReadIndexQueue(replica)
   }
 
-  /** Delays a response that is true only if this replica still leads. */
+  /** Calls `respond` once a majority has confirmed that this replica still leads, so the response is not stale. */
   confirm (out: Outbox, respond: () => void): void {
     this.#reads.add(respond, out)
     out.turnEnd()
   }
 
-  /** @param end  the exclusive offset up to which the store has applied the log */
+  /** Sends the responses whose leadership check has passed, given that the log is applied up to offset `end`. */
   serveConfirmed (end: number): void {
     while (this.#reads.hasReady(end)) this.#reads.take()()
   }
@@ -47,12 +50,12 @@ export class JobResponses {
     if (this.#close(request)) out.tell(request.replyTo, reply)
   }
 
-  /** Sends the response that the request declares. Frequent requests use {@link send}, which copies nothing. */
+  /** Sends a success response with these result fields. Frequent requests use {@link send} to avoid the copy. */
   succeed<R extends JobRequest> (request: R, result: ResultOf<R['kind']>, out: Outbox): void {
     this.send(request, { ...emptyReply(request, ErrorCode.NONE), ...result }, out)
   }
 
-  /** @param isRepeated  whether an earlier request with the same token has already done it */
+  /** Replies whether the change was made. `isRepeated` means that an earlier try with the same token had made it. */
   done (request: JobRequest, isDone: boolean, out: Outbox, isRepeated = false): void {
     const { correlation } = request
     const reply: JobDone = { kind: 'job-done', correlation, errorCode: ErrorCode.NONE, isDone, isRepeated }
@@ -73,7 +76,7 @@ export class JobResponses {
 
   /** Rejects all open requests after the loss of leadership. */
   stop (out: Outbox): void {
-    // The outcome of a put or a kick is unknown, so its error must not invite an automatic retry.
+    // A put or kick may have taken effect and is unsafe to repeat, so its error must not cause an automatic retry.
     for (const request of this.open.takeAll()) {
       reject(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
     }

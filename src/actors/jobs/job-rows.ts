@@ -9,7 +9,7 @@ export const StoredOutcome = { completed: 1, failed: 2, cancelled: 3, resultDrop
 /** The values of the column `onChildFailure`, which are stored in the log. Every job of a flow has one. */
 export const StoredPolicy = { fail: 1, run: 2 } as const
 
-/** Returns the row of the job with this id, or -1. Other rows have ids too, but clients cannot name them. */
+/** Returns the store row of the job with this id, or -1. Rows that are not jobs, such as tube limits, give -1. */
 export function findJob (rows: Rows, id: number): number {
   const row = rows.find(id)
   const state = rows.state(row)
@@ -18,7 +18,7 @@ export function findJob (rows: Rows, id: number): number {
     : -1
 }
 
-/** Returns undefined unless the job is done. */
+/** Returns whether the job completed, failed or was cancelled, or undefined if it has not ended. */
 export function outcomeOf ({ optional }: Rows, row: number): JobOutcome | undefined {
   const outcome = optional.number(row, 'outcome')
   if (outcome === 0) return undefined
@@ -33,7 +33,7 @@ export const keepsResult = ({ optional }: Rows, row: number): boolean =>
   optional.number(row, 'keepMs') !== 0 || optional.number(row, 'parent') !== 0
 
 /**
- * Returns the optional columns of a new job, or undefined if it is a plain one.
+ * Returns the optional fields to store with a new job, or undefined if it has no options and is in no flow.
  * @param parent  the id of the job's parent, or 0
  */
 export function optionalColumnsOf (job: NewJob, parent: number, isInFlow: boolean): OptionalColumns | undefined {

@@ -36,7 +36,7 @@ export const ttrMsMax = 1000 * (2 ** 32 - 1)
 /** The longest idempotency key that a log entry can hold, in bytes of UTF-8. */
 export const idempotencyKeyBytesMax = 255
 
-/** No real request has a longer list, so a longer one is treated as malformed. */
+/** The maximum length of a list in a message. No real request exceeds it, so a longer list counts as malformed. */
 const listMax = 1_000_000
 
 const isCount = integerOf(0)
@@ -59,18 +59,21 @@ const isState = oneOf('ready', 'delayed', 'reserved', 'buried', 'blocked', 'fail
 /** How a `done` job has ended. */
 export type JobOutcome = Guarded<typeof isOutcome>
 const isOutcome = oneOf('completed', 'failed', 'cancelled')
-/** What a buried child does to its parent: `fail` holds it back until the child is kicked, and `run` lets it run. */
+/** What a child job's failure does to its parent: `fail` blocks it until the child is kicked, `run` does not. */
 export type OnChildFailure = Guarded<typeof isOnChildFailure>
 const isOnChildFailure = oneOf('fail', 'run')
 
-/** Returns the state that is shown to clients without support for flows. They do not see done jobs at all. */
+/**
+ * Maps a state for clients that do not know flows: `blocked` and `failed` become `delayed`. Such clients are never
+ * shown done jobs.
+ */
 export const earlierState = (state: JobState): JobState => state === 'blocked' || state === 'failed' ? 'delayed' : state
 
 /** The client on whose behalf a broker sends a request. */
 export type JobCaller = Guarded<typeof isJobCaller>
 const isJobCaller = shapeOf({ principal: isText, host: isText, listener: isText })
 
-/** Identifies a call in all its attempts. protocol/jobs.ts describes the fields. */
+/** Identifies a request across its retries, so that it takes effect once. See protocol/jobs.ts for the fields. */
 export type RetryToken = Guarded<typeof hasRetryFields>
 const hasRetryFields = shapeOf({ sender: isText, sequence: isCount, ageMs: isCount, timeoutMs: isCount })
 export const isRetryToken = ({ sender, sequence, ageMs, timeoutMs }: RetryToken): boolean =>
@@ -79,22 +82,22 @@ export const isRetryToken = ({ sender, sequence, ageMs, timeoutMs }: RetryToken)
 export type NewJob = Guarded<typeof isNewJob>
 const isNewJob = shapeOf({
   tube: isTube,
-  /** A uint32. Lower values go first. */
+  /** The job's priority, a uint32. Jobs with lower values run first. */
   priority: isUint32,
   delayMs: isAmount,
   /** The time to run: how long a worker may hold the job without extending it. From 1 to {@link ttrMsMax}. */
   ttrMs: integerOf(1, ttrMsMax),
-  /** The idempotency key, up to 255 bytes, or '' for none. While the tube has a job with this key, no other is put. */
+  /** The idempotency key (up to 255 bytes), or ''. The job is not stored if the tube has one with the same key. */
   ownId: textUpTo(idempotencyKeyBytesMax),
-  /** The bytes are borrowed, so a receiver must copy them to keep them beyond the current turn. */
+  /** The job's payload. Its buffer is reused, so a receiver must copy it to keep it beyond this event loop turn. */
   body: isBytes,
   /** The fairness key, which names the tenant that the job belongs to. It is never empty. */
   key: optional(isKey),
   /** How long the job is kept with its result after it has ended. It is never 0. */
   keepMs: optional(isId),
-  /** The index of the job's parent in the same request, which is above the job's own. A child has no `ownId`. */
+  /** The index of the job's parent, which must come later in the same request. A child has no idempotency key. */
   parent: optional(isCount),
-  /** The policy of the job's flow, `fail` by default. All jobs of a flow carry the same one. */
+  /** What a failed child does to its parent, `fail` by default. All jobs of a flow must have the same value. */
   onChildFailure: optional(isOnChildFailure),
   /** How long the job may stay buried before it is cancelled. It is never 0. */
   keepFailedMs: optional(isId),
@@ -116,10 +119,10 @@ const claimedJobFields = {
   key: optional(isText),
   /** Whether a result would be stored, because the job has `keepMs` or a parent. Workers send none if not. */
   keepsResult: optional(isBoolean),
-  /** If a schedule has put the job, its name and the time of the run, as `NAME@TIME`. */
+  /** For a job created by a schedule, the schedule's name and the time of the run, as `NAME@TIME`. */
   runKey: optional(isText),
   trace: optional(isText),
-  /** The bytes are borrowed, so a receiver must copy them to keep them beyond the current turn. */
+  /** The job's payload. Its buffer is reused, so a receiver must copy it to keep it beyond this event loop turn. */
   body: isBytes
 }
 const isClaimedJob = shapeOf(claimedJobFields)
@@ -128,7 +131,7 @@ export type SearchStep = Guarded<typeof isSearchStep>
 const isSearchStep = shapeOf({
   text: isText,
   inAnyState: isBoolean,
-  /** The cursor of the previous response, or ''. */
+  /** Where the search continues: the cursor from the previous response, or '' to start from the beginning. */
   cursor: isText
 })
 
@@ -145,11 +148,11 @@ const isSeenJob = shapeOf({
    */
   remainingMs: isAmount,
   /**
-   * The total number of times that the job was reserved. Reservations that were postponed, or came before a kick out of
-   * the buried state, are counted only if that happened under this leader.
+   * The total number of times that the job was reserved. Reservations that `attempts` leaves out (postponed ones, and
+   * those before the buried job was kicked) are counted in memory only, so a change of leader loses them.
    */
   reserves: isCount,
-  /** This count and the next three start when this replica becomes the leader. */
+  /** How often the job timed out. Like the next three counts, it restarts from 0 when the leader changes. */
   timeouts: isCount,
   releases: isCount,
   buries: isCount,
@@ -160,7 +163,7 @@ const isSeenJob = shapeOf({
   stack: optional(isText),
   debounceId: optional(isText),
   keepFailedMs: optional(isCount),
-  /** The progress that the worker has reported. Like the body, it is sent only on request. The bytes are borrowed. */
+  /** The progress that the worker reported, sent only on request. Its buffer is reused, so copy it to keep it. */
   progress: optional(isBytes),
   keepMs: optional(isCount),
   /** The id of the job's parent. */
@@ -168,13 +171,13 @@ const isSeenJob = shapeOf({
   /** The number of the job's children that still exist, and of those that are not done. */
   children: optional(isCount),
   unfinishedChildren: optional(isCount),
-  /** Present for the jobs of a flow. */
+  /** What a failed child job does to its parent. Present only for the jobs of a flow. */
   onChildFailure: optional(isOnChildFailure),
-  /** Present for a done job. */
+  /** Whether the job completed, failed or was cancelled. Present only for a done job. */
   outcome: optional(isOutcome),
   /** Whether a done job's result was not stored, for lack of space or because its worker could not send it. */
   resultDropped: optional(isBoolean),
-  /** For a done job, this is its result. The bytes are borrowed. Empty if the body was not requested. */
+  /** The payload, or a done job's result. Empty unless requested. Its buffer is reused, so copy it to keep it. */
   body: isBytes
 })
 
@@ -185,16 +188,16 @@ const isJobStatus = shapeOf({
   /** `unknown` stands for a job that does not exist or that the caller may not read. Its tube is ''. */
   state: (value): value is JobState | 'unknown' => value === 'unknown' || isState(value),
   tube: isTubeOrNone,
-  /** Present for a done job. */
+  /** Whether the job completed, failed or was cancelled. Present only for a done job. */
   outcome: optional(isOutcome),
-  /** Set if the job has ended during a wait, and is not kept. */
+  /** Set if the job ended while the client was waiting for it and is not retained, so it cannot be read again. */
   isGone: optional(isBoolean),
-  /** Absent or empty if the job has no result. The bytes are borrowed. */
+  /** The job's result, absent or empty if it has none. Its buffer is reused, so copy it to keep it. */
   result: optional(isBytes),
   resultDropped: optional(isBoolean),
-  /** The bytes are borrowed, so a receiver must copy them to keep them beyond the current turn. */
+  /** The progress that the worker has reported. Its buffer is reused, so a receiver must copy it to keep it. */
   progress: optional(isBytes),
-  /** For a job in the state `failed`, this is the error of a buried descendant if the caller may read that. */
+  /** The job's last error. A `failed` job shows that of a buried descendant, if the caller may read that job. */
   lastError: optional(isText)
 })
 
@@ -204,12 +207,12 @@ const isTubeLimits = shapeOf({
   /** The maximum number of reserved jobs in the tube, and of those with the same fairness key. */
   concurrency: isCount,
   keyConcurrency: isCount,
-  /** At most `rate` jobs are reserved in `perMs`, and `burst` at once. A `burst` of 0 equals `rate`. */
+  /** At most `rate` jobs are reserved per `perMs`, and up to `burst` at once. If `burst` is 0, `rate` is used. */
   rate: isCount,
   perMs: isCount,
   burst: isCount,
   attemptsMax: isCount,
-  /** Set if no period may have more than `rate` reservations, whatever `burst` is. */
+  /** Set if no sliding window of `perMs` may have more than `rate` reservations, whatever `burst` is. */
   isStrict: optional(isBoolean)
 })
 
@@ -231,7 +234,7 @@ const isTubeCounts = shapeOf({
   done: optional(isCount),
   /** Absent if the tube has no limits. */
   limits: optional(isTubeLimits),
-  /** Why the tube's ready jobs are not handed out. Absent if one can be. */
+  /** What keeps the tube's ready jobs from being given to workers. Absent if a job can be reserved now. */
   heldBy: optional(oneOf('pause', 'concurrency', 'rate', 'keyConcurrency')),
   /** The number of fairness keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
   keys: optional(isCount),
@@ -243,17 +246,17 @@ const isTubeCounts = shapeOf({
    * front are examined.
    */
   oldestReadyMs: isAmount,
-  /** The number of claims that wait for this tube. */
+  /** The number of workers' requests that are waiting to reserve a job from this tube. */
   waiting: isCount,
-  /** The numbers of connections that use the tube and that watch it, as reported by `use-tubes`. */
+  /** How many connections put jobs into this tube (`using`) and reserve from it (`watching`); see `use-tubes`. */
   using: isCount,
   watching: isCount,
-  /** This count and the next three start when this replica becomes the leader. */
+  /** The number of jobs put into the tube. Like the next three counts, it restarts from 0 at a new leader. */
   put: isCount,
   deleted: isCount,
   timeouts: isCount,
   pauses: isCount,
-  /** The jobs that this leader has buried at the tube's limit of attempts. Older leaders omit it. */
+  /** How many jobs this leader has buried for reaching the tube's `attemptsMax`. Older leaders omit it. */
   exhausted: optional(isCount),
   /** The length of the current pause, or 0 if the tube is not paused. */
   pauseMs: isAmount,
@@ -282,10 +285,10 @@ function request<K extends keyof typeof jobReplies, R extends Right, G extends G
   return { reply, right, isRepeatable: sending === 'repeatable', fields }
 }
 
-/** The client whose rights the leader checks. It is absent if security is off, or if a broker asks for itself. */
+/** The client whose rights the leader checks. Absent if security is off, or if the request is a broker's own. */
 const caller = optional(isJobCaller)
 export type FromClient = Shape<{ caller: typeof caller }>
-/** Makes a repeated request take effect only once. Below feature level 14, only `finish-job` may have this field. */
+/** Makes a retried request take effect only once. Below feature level 14, only `finish-job` may have this field. */
 const retry = optional((value): value is RetryToken => hasRetryFields(value) && isRetryToken(value))
 export type Retried = Shape<{ retry: typeof retry }>
 
@@ -321,7 +324,7 @@ export const jobRequests = {
   /** Reserves one specific job, unless it is already reserved. In that case the response has no job. */
   'claim-job': request('jobs-claimed', 'by-leader', 'repeatable', { id: isCount, token: isId, caller }),
   /**
-   * Ends a reservation, or moves an unreserved job.
+   * Deletes a job, buries it or makes it ready (`to`), which ends its reservation if it has one.
    *
    * | token | the job must be |
    * |---|---|
@@ -342,27 +345,30 @@ export const jobRequests = {
     error: optional(isText),
     /** The stack trace of `error`, in at most 4 KiB. */
     stack: optional(textUpTo(jobBounds.stackBytesMax)),
-    /** The result of a job that is `deleted` with a token. A job that is not kept drops it. The bytes are borrowed. */
+    /**
+     * The result of a job that its worker completes (`deleted` with a token). It is dropped unless the job is retained
+     * after it ends. Its buffer is reused, so a receiver must copy it to keep it.
+     */
     result: optional(bytesUpTo(jobBounds.resultBytesMax)),
-    /** Set if the worker has a result that it cannot send. The job completes as if there had been no space for it. */
+    /** Set if the worker has a result that it cannot send. The job completes, with its result marked as dropped. */
     resultDropped: optional(isBoolean),
     /**
-     * Set on a `deleted` without a token if it comes from the worker whose reservation has ended. The job has then
-     * completed; any other delete of a flow's unreserved job cancels it.
+     * Set if a worker finished the job after losing its reservation, and so deletes it without a token. The job then
+     * counts as completed. Without this flag, deleting an unreserved job of a flow cancels it.
      */
     isLate: optional(isBoolean),
-    /** Set for beanstalkd clients. The leader then assumes `isLate` if the job's last reservation was lost. */
+    /** Set for beanstalkd clients, which cannot send `isLate`. It is assumed if the last reservation was lost. */
     mayBeLate: optional(isBoolean),
     retry,
     caller
   }),
   /** Cancels an unfinished job in any state. The rest of its flow is affected as if the job were deleted. */
   'cancel-job': request('job-cancelled', 'by-leader', 'repeatable', { id: isCount, retry, caller }),
-  /** Restarts the TTR of a reservation. */
+  /** Extends a reservation by restarting the job's time to run (TTR). */
   'extend-job': request('job-done', 'by-leader', 'repeatable', {
     id: isCount,
     token: isCount,
-    /** Replaces the job's progress, which the leader keeps in memory. The bytes are borrowed. */
+    /** Replaces the job's progress, which the leader keeps in memory. It must be copied, as its buffer is reused. */
     progress: optional(bytesUpTo(jobBounds.progressBytesMax)),
     caller
   }),
@@ -372,8 +378,8 @@ export const jobRequests = {
   'abandon-jobs': request('job-done', 'internal', 'repeatable', {
     tokens: listOf(isId, listMax),
     /**
-     * Set if the worker never got the jobs or its broker is stopping. The jobs then get their attempt back; otherwise
-     * each counts a crash.
+     * Set if the worker never got the jobs or its broker is stopping. The reservation then does not count as an
+     * attempt. Otherwise each job's crash count goes up.
      */
     postpone: optional(isBoolean),
     /** Set if the worker has received the jobs, so that it may still be running them. */
@@ -381,7 +387,7 @@ export const jobRequests = {
   }),
   /** Makes a tube's buried jobs ready, oldest first, or its delayed jobs if none is buried. */
   'kick-jobs': request('jobs-kicked', Operation.Alter, 'once', {
-    /** Whether delayed jobs are left alone. Only the leader's own broker sets it. */
+    /** If set, delayed jobs are never kicked. Only requests from the broker that leads the job queue set it. */
     buriedOnly: optional(isBoolean),
     tube: isTube,
     limit: isCount
@@ -404,7 +410,7 @@ export const jobRequests = {
     withBody: isBoolean,
     /** Selects the tube's job with this idempotency key, in any state. */
     ownId: optional(isText),
-    /** Searches the next portion of the tube's unfinished jobs for a text. `limit` is then ignored. */
+    /** Searches the tube's unfinished jobs for a text, one page per request. `limit` is then ignored. */
     search: optional(isSearchStep),
     caller
   }),
@@ -416,7 +422,7 @@ export const jobRequests = {
    */
   'list-children': request('children-listed', 'by-leader', 'repeatable', {
     parents: ids,
-    /** The children of the first parent start after this id. */
+    /** For paging: the children of the first parent are listed only if their id is greater than this one. */
     after: isCount,
     /** The maximum number of children in the response. */
     limit: isId,
@@ -426,9 +432,9 @@ export const jobRequests = {
    * Waits until jobs have *settled*: they are done, buried, failed or unknown. The leader keeps the ids under the token
    * between requests, so that a client that waits for thousands of jobs sends each id once.
    *
-   * The response, {@link JobStatuses}, has the jobs that have settled since the previous one, including added jobs that
-   * had settled before, and they leave the wait. It is sent as soon as there is one, when `waitMs` has passed, or when
-   * the next request with the token arrives. A job that is not kept and ends during the wait is reported as done.
+   * The response, {@link JobStatuses}, lists the settled jobs that were not reported yet, and the leader stops watching
+   * them. It is sent as soon as there is such a job, when `waitMs` has passed, or when the next request with the token
+   * arrives. A job that ends during the wait is reported as done even if it is not retained.
    *
    * The leader forgets a wait that has had no request in flight for {@link idleWaitMsMax}, and then rejects its token
    * with FETCH_SESSION_ID_NOT_FOUND. After any error or lost response, the client starts over with a new token.
@@ -463,16 +469,14 @@ export const jobRequests = {
 
 /** The messages to the leader that get no response. */
 export const jobNotices = {
-  /** Ends the wait of the claim with this token. Its response may still contain jobs. */
+  /** Makes the waiting `claim-jobs` request with this token return now. Its response may still contain jobs. */
   'end-claim': {
     token: isId,
-    /**
-     * The client is gone, so a claim without a response yet returns no jobs. Jobs of an earlier response stay reserved.
-     */
+    /** Set if the client is gone. An unanswered claim then gets no jobs, but jobs already sent stay reserved. */
     isAbandoned: optional(isBoolean),
     caller
   },
-  /** Makes the leader respond to the waiting request with this token and forget its ids. */
+  /** Ends the `wait-jobs` session with this token. The leader answers its open request and forgets its job ids. */
   'end-wait': { token: isId, caller },
   /**
    * Reports which tubes the connections of an edge (an actor that serves job clients) use and watch, so that an empty
@@ -503,7 +507,7 @@ export const jobReplies = {
     {
       /** The cause of the error, if its code is not specific enough. */
       errorMessage: optional(isText),
-      /** The descendants of a root whose idempotency key already existed are not stored, and have the id 0. */
+      /** The job ids. If a flow's root has a known idempotency key, its descendants are not stored and get id 0. */
       ids,
       /** The indexes of the jobs whose idempotency keys already existed. */
       known: listOf(isCount, listMax)
@@ -515,7 +519,7 @@ export const jobReplies = {
     {
       errorMessage: optional(isText),
       found: oneOf('cancelled', 'finished', 'unknown'),
-      /** '' if the job is unknown. */
+      /** The job's tube, or '' if the job is unknown. */
       tube: isTubeOrNone
     }
   ),
@@ -535,7 +539,7 @@ export const jobReplies = {
     { jobs: [] },
     {
       jobs: listOf(isSeenJob, listMax),
-      /** Where a search continues. It is absent at the end. */
+      /** The position from which the next request continues a text search. Absent when the search is complete. */
       cursor: optional(isText)
     }
   ),
@@ -554,7 +558,7 @@ export const jobReplies = {
     {
       /** The tubes, sorted by name. */
       tubes: listOf(isTubeCounts, listMax),
-      /** The number of tubes beyond the limit. */
+      /** The number of tubes that were left out because of the request's `limit`. */
       omitted: isCount
     }
   )
@@ -608,7 +612,7 @@ export type UseTubes = JobNoticeOf<'use-tubes'>
 const kinds: ReadonlySet<string> = new Set(Object.keys({ ...jobRequests, ...jobNotices }))
 export const isJobMessage = (message: Message): message is JobMessage => kinds.has(message.kind)
 
-/** The leader also serves requests about schedules. They are declared elsewhere, and are all repeatable. */
+/** Whether a request is safe to resend. Schedule requests are not in `jobRequests`, and are all safe to resend. */
 export const isRepeatable = ({ kind }: Message): boolean => jobRequests[kind as JobRequestKind]?.isRepeatable ?? true
 
 /** Returns a response to the request that has no results. */

@@ -1,4 +1,7 @@
-/** The rows of a partition of `__jobs`. Every replica replays them; the leader runs a {@link JobQueue} over them. */
+/**
+ * The jobs in a partition of `__jobs`. Every replica replays them from the log, and the leader serves them through a
+ * {@link JobQueue}.
+ */
 import type { Message } from '../../base/effect.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -22,7 +25,7 @@ export class PendingJobs extends Pending {
     })
   }
 
-  /** Undefined unless this replica is a leader that is ready. */
+  /** The job counts for the broker's metrics. Undefined unless this replica leads and has loaded its jobs. */
   get counts (): QueueCounts | undefined {
     return this.isReady ? this.#queue.counts : undefined
   }
@@ -37,7 +40,7 @@ export class PendingJobs extends Pending {
     return true
   }
 
-  /** Clients cannot append to an internal topic, so there are no delayed messages. */
+  /** Does nothing. This hook takes delayed messages from produce requests, which `__jobs` never receives. */
   take (): undefined {}
 
   override receive (message: Message, out: Outbox, now: number): boolean {
@@ -54,8 +57,8 @@ export class PendingJobs extends Pending {
         if (this.#isServing) this.#queue.received(event, out)
         break
       case 'pending-retry':
-        // Jobs whose bodies could not be copied out of old segments are still in their tubes, so they need no
-        // requeueing.
+        // Retry after a failure, such as in copying job bodies out of old log segments. The affected jobs never left
+        // their tubes, so they need not be queued again.
         this.resume(out, now)
         break
       default:
@@ -87,7 +90,7 @@ export class PendingJobs extends Pending {
     this.busy.free(row, this.out, outcome)
   }
 
-  /** The queue needs a store before the first job is put. */
+  /** Where the log replay starts. It is set even if no job was ever put, because the queue always needs a store. */
   protected override get replayFrom (): Offset {
     return super.replayFrom ?? this.replica.log.firstOffset
   }
@@ -105,7 +108,7 @@ export class PendingJobs extends Pending {
   }
 
   protected compact (out: Outbox): void {
-    // During a leadership transfer the queue is not told of changes to rows, so they must not be renumbered.
+    // Compaction renumbers the jobs' rows. Skip it during a leadership transfer, when the queue gets no updates.
     if (this.isReady && !this.#isServing) return
     const { placement } = this.#queue
     this.moveRows({ canMove: row => placement.canMove(row), moved: (from, to) => placement.moved(from, to) }, out)
@@ -122,8 +125,8 @@ export class PendingJobs extends Pending {
   }
 
   /**
-   * Whether the queue may serve requests, for which it needs ReadIndex. During a leadership transfer, the replica loses
-   * its role before this object is notified.
+   * Whether the queue may serve requests, which needs a leader for Raft's ReadIndex. The role is checked as well as
+   * `isReady`, because in a leadership transfer the replica steps down before this object is notified.
    */
   get #isServing (): boolean {
     return this.isReady && this.replica.role === 'leader'
@@ -134,7 +137,7 @@ export class PendingJobs extends Pending {
   }
 
   #handle (message: JobMessage, out: Outbox): void {
-    // Reserving and releasing jobs could fill the disk completely, and then no job could be deleted.
+    // A nearly full disk rejects reservations. Their log entries could use up the space needed to delete jobs.
     const lacksSpace = this.space.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
     if (!this.#isServing) reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     else if (lacksSpace) reject(message, ErrorCode.KAFKA_STORAGE_ERROR, out)

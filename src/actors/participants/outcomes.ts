@@ -23,7 +23,7 @@ const replyTimeoutMs = 5000
 /** A transaction is hanging once it has been open for `graceMs` longer than `transaction.max_timeout_ms`. */
 export const hangingPace = { graceMs: 60_000 } // shorter in tests
 
-/** The participant's open transactions. */
+/** The open transactions of one partition. */
 export interface OpenTransactions {
   openEpoch(producerId: number): number | undefined
   /** Returns a number that distinguishes the open transaction from others of the same producer. */
@@ -70,7 +70,7 @@ export class Outcomes {
 
   /**
    * Starts a search for the outcome of the producer's open transaction.
-   * @returns false if there is none, or if too many searches are in flight and the caller must retry later
+   * @returns false if it has no open transaction, or if too many searches are running and the caller must retry
    */
   search (producerId: number, transactions: OpenTransactions, out: Outbox): boolean {
     if (this.#searches.has(producerId)) return true

@@ -5,8 +5,8 @@
  *  something was appended -> maintenance, each second until one round after the last append
  *  every 30 s             -> retention-check; more often for a compacted topic with short-lived segments
  * ```
- * Segments that were kept for pending messages are removed in the maintenance rounds, so that they cannot pile up
- * between two retention checks.
+ * Segments that were kept only for undelivered (pending) messages are removed by the maintenance that runs each second,
+ * so that they cannot pile up between two retention checks.
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -35,7 +35,7 @@ const producerIdleMsMax = 24 * 3600 * 1000
  * timestamps are. That is longer than clients retry by default.
  */
 const retryPeriodMs = 10 * 60_000
-/** Both are shorter in simulations, which last a minute. */
+/** The intervals of retention checks and of the first producer retry period. Simulations shorten both. */
 export const retentionPace = { checkMs: 30_000, firstRetryPeriodMs: retryPeriodMs }
 
 interface MaintenanceDue extends Message {
@@ -56,7 +56,7 @@ export interface MaintenanceOptions {
   readonly compaction: Compaction
   readonly check: BatchCheck
   readonly limits: () => PartitionConfig
-  /** See {@link CompactionOptions.hasCurrentSettings}. */
+  /** Returns whether the topic's settings are known to be current, which they are not just after a start. */
   readonly hasCurrentSettings: () => boolean
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
@@ -74,18 +74,18 @@ export class Maintenance {
   readonly #pending: Pending
   readonly #compaction: Compaction
   #isScheduled = false
-  /** Whether anything was appended since the last round. */
+  /** Whether anything was appended since the last maintenance round. */
   #written = false
   #checkpointedAt = -Infinity
   #bytesSinceSnapshot: number
   /** The snapshot that waits until the batches it covers are durable and committed. */
   #snapshot: Snapshot | undefined
   #snapshotVersion: number
-  /** The log end offset at the last check. */
+  /** The log end offset when {@link watchLog} last ran, to detect that the log has grown. */
   #endSeen: Offset
   /**
-   * The log end offsets at the start of the previous and the current retry period, and the time when the current one
-   * ends.
+   * Tracks which batches are recent enough that their producers may still retry them: the log end offsets at the start
+   * of the previous and the current period of {@link retryPeriodMs}, and when the current period ends.
    */
   #recent: { readonly from: number, readonly nextFrom: number, untilMs?: number }
 
@@ -97,7 +97,7 @@ export class Maintenance {
     this.#compaction = options.compaction
     this.#snapshotVersion = options.replica.state.configurations.version
     this.#endSeen = options.replica.log.logEndOffset
-    // The log does not say when its batches arrived, so any of them may still be retried.
+    // After a start it is unknown when the log's batches arrived, so assume that producers may retry any of them.
     this.#recent = { from: 0, nextFrom: this.#endSeen }
     this.#bytesSinceSnapshot = bytesBehindSnapshot(options.replica.log)
     this.#noteSaved()
@@ -122,8 +122,8 @@ export class Maintenance {
   }
 
   /**
-   * Applies retention after the manual clock has moved. Removing a segment takes several steps: it is closed, a
-   * snapshot of its producers is saved, and only then is it deleted.
+   * Applies retention after a test has advanced the manual clock. Removing a segment takes several calls: it is closed,
+   * a snapshot of its producers is saved, and only then is it deleted.
    * @returns whether there is more to do
    */
   followDate (out: Outbox, now: number): boolean {
@@ -138,7 +138,7 @@ export class Maintenance {
   /** Counts appended bytes towards the next snapshot. */
   took (bytes: number): void {
     this.#bytesSinceSnapshot += bytes
-    // Replacing a snapshot that waits for its commit could postpone saving for as long as the load lasts.
+    // Do not replace a snapshot that still waits for its commit, or under constant load none might ever be saved.
     if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
   }
 
@@ -254,7 +254,7 @@ export class Maintenance {
     return snapshot
   }
 
-  /** Returns an offset at or below all batches that arrived in the last retry period. */
+  /** Returns the offset from which batches may be recent enough for a retry, so that their producers are kept. */
   #recentFrom (now: number): number {
     this.#recent.untilMs ??= now + retentionPace.firstRetryPeriodMs
     const { nextFrom, untilMs } = this.#recent
@@ -290,7 +290,7 @@ export class Maintenance {
       this.#pending.needsPromptRetention
   }
 
-  /** @returns false if a segment waits for a snapshot */
+  /** Deletes the segments that are no longer needed. Returns false if one must first be covered by a snapshot. */
   #removeFiles (wallMs: number, out: Outbox): boolean {
     const { log } = this.#replica
     this.#pending.releaseFiles(out, this.#compaction.isActive)

@@ -1,4 +1,4 @@
-/** The requests and replies for a partition's pending messages: delayed messages and half messages. */
+/** The requests and replies for messages that a partition has not delivered yet: delayed and half (prepared) ones. */
 import type { PendingStatus } from '../../domain/pending-status.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
@@ -36,14 +36,14 @@ export interface PendingMessage {
   readonly deliveredOffset: number
   /** This and the following fields are set only for a message that has them. */
   readonly priority?: number
-  /** The delay of a held message, which counts from its release. */
+  /** For a message that is held back until it is released, the delay between its release and its delivery. */
   readonly afterReleaseMs?: number
   /** The idempotency key of the message that this one cancels or releases when it is delivered. */
   readonly cancels?: string
   readonly releases?: string
-  /** Whether a signal names the message, and cannot be resolved until a transaction ends. */
+  /** Whether a cancel or release signal targets this message, but cannot take effect until a transaction ends. */
   readonly awaitsTransaction?: boolean
-  /** After a query `withContent`, a batch with the message as its only record, or else the reason for its absence. */
+  /** For a query `withContent`, a batch with only this message. If it is missing, `contentError` says why. */
   readonly content?: Uint8Array
   readonly contentError?: number
 }
@@ -61,7 +61,7 @@ export interface PendingReply extends Reply {
 export interface PendingList extends Request {
   readonly kind: 'pending-list'
   readonly fromMs: number
-  /** The exclusive upper bound, or -1 for none. */
+  /** The exclusive upper bound of the due times to list, or -1 for none. */
   readonly untilMs: number
   readonly afterOffset: number
   readonly limit: number
@@ -70,11 +70,11 @@ export interface PendingList extends Request {
 export interface PendingTotals {
   readonly pending: number
   readonly pendingBytes: number
-  /** This and the next two counts start when the replica becomes the leader. */
+  /** `delivered`, `cancelled` and `failed` count messages since this replica became the leader. */
   readonly delivered: number
   readonly cancelled: number
   readonly failed: number
-  /** -1 if nothing is pending. */
+  /** When the next message is due, or -1 if nothing is pending. */
   readonly nextDueMs: number
 }
 
@@ -84,7 +84,7 @@ export interface PendingListed extends Reply, PendingTotals {
   readonly messages: readonly PendingMessage[]
 }
 
-/** Lists undecided half messages in offset order. The reply is {@link HalfListed}. */
+/** Lists the half messages that await a commit or rollback, in offset order. The reply is {@link HalfListed}. */
 export interface HalfList extends Request {
   readonly kind: 'half-list'
   readonly afterOffset: number
@@ -95,15 +95,15 @@ export interface HalfList extends Request {
 export interface HalfListed extends Reply {
   readonly kind: 'half-listed'
   readonly errorCode: number
-  /** This and the next count cover the whole partition, not only the listed messages. */
+  /** `prepared` and `inDoubt` count the half messages of the whole partition, not only the listed ones. */
   readonly prepared: number
   readonly inDoubt: number
   readonly messages: readonly PendingMessage[]
 }
 
 /**
- * A long poll from a producer that knows the outcomes of its group's transactions. The reply, {@link HalfPolled}, is
- * sent when half messages are due for a check, or after a {@link HalfPollEnd}.
+ * A long poll by which a producer asks which of its group's half (prepared) messages it should commit or roll back. The
+ * reply, {@link HalfPolled}, is sent when some are due for such a check, or after a {@link HalfPollEnd}.
  */
 export interface HalfPoll extends Request {
   readonly kind: 'half-poll'

@@ -7,7 +7,7 @@ import { type ListedOffset, type ListOffset, offsetQuery } from './messages.ts'
 const isNull: Guard<null> = value => value === null
 
 export const remoteOffsetKinds: RemoteKinds = new Map([
-  // A search by time would reply with a plan for reading files, which only this broker can carry out.
+  // Only `earliest` and `latest` are allowed: a search by time needs the requester to read this broker's files.
   [
     'list-offset',
     remoteKind<ListOffset>({

@@ -4,7 +4,7 @@ import type { Timing } from '../../base/timing/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { FromClient, NewJob } from '../jobs/messages.ts'
 
-/** The content of each run. A message has no tube, and a job has no key or headers. Bytes are borrowed. */
+/** What a schedule sends on each run: a message (no tube) or a job (no key or headers). Copy bytes to keep them. */
 export interface RunTemplate {
   readonly value: Uint8Array | null
   readonly key: Uint8Array | null
@@ -15,15 +15,15 @@ export interface RunTemplate {
   readonly jobKey: string
   readonly keepMs: number
   readonly keepFailedMs?: number | undefined
-  /** A `StoredPolicy` if the job is the root of a flow. */
+  /** What happens when a child job fails, as a `StoredPolicy`. It is set if the job is the root of a flow. */
   readonly onChildFailure?: number | undefined
   readonly descendants?: readonly TemplateJob[] | undefined
 }
 
-/** A job of a scheduled flow. */
+/** One job of the flow (a tree of dependent jobs) that a schedule creates on each run. */
 export interface TemplateJob extends Omit<NewJob, 'ownId' | 'onChildFailure'> {}
 
-/** See `retryToken` in protocol/jobs.ts. */
+/** Identifies a client's call across retries, so that it takes effect once. See `retryToken` in protocol/jobs.ts. */
 export interface ScheduleRetry {
   readonly sender: string
   readonly sequence: number
@@ -34,22 +34,22 @@ export interface ScheduleRetry {
 interface ScheduleCall extends Request, FromClient {
   readonly name: string
   readonly retry?: ScheduleRetry | null
-  /** The client, which owns the schedule that it sets, and pays for the run that it triggers. */
+  /** The calling client. It becomes the owner of a schedule that it sets, and is charged for a run that it triggers. */
   readonly sender?: Owner | undefined
 }
 
 /** Creates or replaces a schedule. The reply has the schedule, and is sent after the commit. */
 export interface SetSchedule extends ScheduleCall {
   readonly kind: 'set-schedule'
-  /** As the client has sent it. The leader checks it, because it has the time zones that count. */
+  /** When the schedule runs, not yet validated. The leader validates it, as its time zone data will be used. */
   readonly timing: Timing
   readonly template: RunTemplate
 }
 
-/** The reply has the deleted schedule, or none if there was none. */
+/** Deletes a schedule. The reply has the deleted schedule, or none if it did not exist. */
 export interface DeleteSchedule extends ScheduleCall {
   readonly kind: 'delete-schedule'
-  /** It may be empty if the name is unambiguous. */
+  /** The schedule's tube. It may be empty if the name alone identifies the schedule. */
   readonly tube: string
 }
 
@@ -57,7 +57,7 @@ export interface DeleteSchedule extends ScheduleCall {
 export interface ControlSchedule extends ScheduleCall {
   readonly kind: 'control-schedule'
   readonly action: 'show' | 'pause' | 'resume' | 'trigger'
-  /** It may be empty if the name is unambiguous. */
+  /** The schedule's tube. It may be empty if the name alone identifies the schedule. */
   readonly tube: string
 }
 
@@ -77,7 +77,7 @@ export interface Tick {
   readonly utcOffsetMs: number
 }
 
-/** See protocol/schedules.ts for the fields. */
+/** A schedule as it is reported to clients. See protocol/schedules.ts for the fields. */
 export interface SeenSchedule {
   readonly name: string
   readonly tube: string

@@ -2,19 +2,19 @@
  * Counts which threads a partition's requests come from, and decides whether the partition should move. A request that
  * stays on its thread costs a fraction of one that wakes another thread.
  *
- * A connection that can move does so after far fewer requests than these windows hold. A partition therefore follows
- * only the connections that stay, and the two do not chase each other.
+ * Connections also move to their partitions' threads, but after far fewer requests. A partition therefore follows only
+ * the connections that stay, and the two do not chase each other.
  */
 import type { ThreadIndex } from '../../base/ids.ts'
 
-/** A window is evaluated after a multiple of this many requests, once it is `windowMs` old. */
+/** Requests are counted in windows. A window ends at a multiple of this many requests, once it is `windowMs` old. */
 const requestsPerCheck = 128
 const windowMs = 200
-/** Below this request rate a move would cost more than it saves. */
+/** Below this request rate, moving a partition to another thread would cost more than it saves. */
 const requestsPerSecondMin = 200
-/** The share of a window's requests that must come from a single other thread. */
+/** The share of a window's requests that must come from one other thread for the partition to move there. */
 const shareMin = 0.9
-/** The number of consecutive windows in which the same thread must reach that share. */
+/** The number of consecutive windows in which the same thread must reach `shareMin` before the partition moves. */
 const windowsMin = 2
 /** The minimum time that a partition stays on its first thread, and on a thread that it has moved to. */
 const firstStayMs = 500

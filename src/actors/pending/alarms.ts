@@ -1,7 +1,7 @@
 /**
- * Registers rows with the thread's timing wheel, which notifies the leader when they are due. The wheel holds only the
- * rows that are due soon. Later rows exist only in the store, and a periodic scan registers those that have come
- * closer.
+ * Registers pending messages (rows of the store) with the thread's timing wheel, which notifies the leader when they
+ * are due. The wheel holds only those that are due soon. A periodic scan of the store registers the later ones as their
+ * time approaches.
  *
  * ```
  *           now              next scan           until
@@ -15,16 +15,16 @@ import { RowState, type Rows } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages.ts'
 
-/** Rows that are due within this time are registered with the wheel. */
+/** Pending messages are registered with the timing wheel only once they are due within this time. */
 const aheadMs = 600_000
-/** The wheel item that triggers a scan. All other items are row numbers. */
+/** The timing wheel item that triggers a scan for messages that are due soon. All other items are row numbers. */
 const scanItem = 2 ** 32 - 1
 /** The timing wheel is cleared and refilled when its stale entries outnumber the live rows by more than this. */
 const staleMax = 65_536
-/** The timeout of one watch request to the wheel. */
+/** The timeout of the request that is kept open at the timing wheel to detect its crash. It is then sent again. */
 const watchMs = 600_000
 
-/** Whether the wheel must report a row in this state at its due time. Schedules have a timer of their own. */
+/** Whether a stored row in this state needs an entry in the timing wheel. Schedules have a timer of their own. */
 const isTimed = (state: number): boolean =>
   state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal &&
   state !== RowState.schedule
@@ -32,16 +32,16 @@ const isTimed = (state: number): boolean =>
 export class Alarms {
   readonly #wheel: ActorId
   readonly #rows: () => Rows
-  /** The wheel has all rows that are due up to this time (inclusive). */
+  /** All messages that are due up to this time (inclusive) are registered with the timing wheel. */
   #until = -Infinity
-  /** Whether the next scan is registered with the wheel. */
+  /** Whether the timing wheel has the entry that triggers the next scan for messages that are due soon. */
   #isScanScheduled = false
-  /** The rows and due times that were collected in this turn and not yet sent to the wheel. */
+  /** The row numbers and due times of the messages that {@link flush} has yet to send to the timing wheel. */
   #items: number[] = []
   #dueTimes: number[] = []
-  /** The approximate number of stale wheel entries, whose rows have ended or were rescheduled. */
+  /** The approximate number of stale timing wheel entries, whose messages have ended or were rescheduled. */
   #stale = 0
-  /** The correlation id of the watch request in flight, or 0 if there is none. */
+  /** The correlation id of the open request that detects a crash of the timing wheel, or 0 if there is none. */
   #watch = 0
 
   constructor (wheel: ActorId, rows: () => Rows) {
@@ -49,9 +49,7 @@ export class Alarms {
     this.#rows = rows
   }
 
-  /**
-   * Registers all rows again. The wheel may hold entries from an earlier term or an earlier incarnation of this actor.
-   */
+  /** Registers all messages anew, after clearing the timing wheel of entries from an earlier term or actor instance. */
   begin (out: Outbox): void {
     if (this.#watch === 0) this.watch(out)
     this.forget(out)
@@ -59,7 +57,7 @@ export class Alarms {
     this.#scheduleScan(0)
   }
 
-  /** Registers the row's current due time. */
+  /** Registers a message with the timing wheel if it is due soon, and otherwise leaves it to a later scan. */
   set (row: number): void {
     if (!isTimed(this.#rows().state(row))) return
     const due = this.#rows().due(row)
@@ -67,7 +65,7 @@ export class Alarms {
     else if (!this.#isScanScheduled) this.#scheduleNextScan()
   }
 
-  /** Counts one more wheel entry that may be stale. */
+  /** Notes that a message has ended or changed, so its timing wheel entry may be stale. Too many cause a rebuild. */
   outdated (): void {
     this.#stale++
   }
@@ -83,9 +81,9 @@ export class Alarms {
     return hasScanned
   }
 
-  /** Sends the collected rows to the wheel. */
+  /** Sends the due times that were collected since the last call to the timing wheel. */
   flush (out: Outbox): void {
-    // Cancelled rows must not fill the wheel, so clear it and register the live rows again.
+    // Entries of cancelled messages stay in the timing wheel. If there are too many, clear and refill it.
     if (this.#stale > this.#rows().count + staleMax) this.begin(out)
     if (this.#items.length === 0) return
     out.tell<WheelAdd>(this.#wheel, {
@@ -106,12 +104,12 @@ export class Alarms {
     this.#isScanScheduled = false
   }
 
-  /** Sends a request that the wheel never replies to. The request fails if the wheel crashes and loses its entries. */
+  /** Watches for a crash of the timing wheel by sending a request that it never answers, and that a crash fails. */
   watch (out: Outbox): void {
     this.#watch = out.ask<WheelWatch>(this.#wheel, { kind: 'wheel-watch' }, watchMs)
   }
 
-  /** @returns whether the failed request was the watch request, in which case the wheel is no longer watched */
+  /** Handles a failed request. Returns true if it came from {@link watch}, so that the wheel is now unwatched. */
   onUndeliverable (correlation: number): boolean {
     if (correlation !== this.#watch) return false
     this.#watch = 0
@@ -132,12 +130,12 @@ export class Alarms {
     this.#add(scanItem, dueMs)
   }
 
-  /** Registers the rows that are now due within {@link aheadMs}. */
+  /** Scans the store, and registers the messages that are now due within {@link aheadMs} with the timing wheel. */
   #scan (nowMs: number): void {
     this.#isScanScheduled = false
     const rows = this.#rows()
     const scheduledUntil = this.#until
-    // The wall clock may have been set back.
+    // Never lower `#until`, even if the wall clock was set back, or messages would be registered twice.
     const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
     let isMore = false
     for (let row = 0; row < rows.end; row++) {

@@ -8,7 +8,7 @@ import { NumberMap } from '../../base/collections/number-map.ts'
 import type { PendingStatus } from '../../domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
-/** Called once with the outcome of the row, or with undefined if the row still exists and is no longer busy. */
+/** Called once when a message or job has no write in flight any more: with how it ended, or undefined if it exists. */
 export type RowFree = (outcome: PendingStatus | undefined, out: Outbox) => void
 
 const noWaiters: RowFree[] = []
@@ -33,7 +33,7 @@ export class BusyRows {
     this.#rows.set(row, noWaiters)
   }
 
-  /** Calls `free` when the row is freed. Also marks the row busy if it is not. */
+  /** Calls `free` once the row's write in flight is applied or given up. Also marks the row busy if it is not. */
   wait (row: number, free: RowFree): void {
     const waiting = this.#rows.get(row) ?? noWaiters
     if (waiting === noWaiters) this.#rows.set(row, [free])

@@ -1,6 +1,6 @@
 /**
  * Adds the keys, values and headers of pending messages to the replies of queries. A partition reads for one reply at a
- * time, which bounds the memory. The rows are not marked as busy, so a query never holds up a delivery.
+ * time, which bounds the memory. The messages are not locked meanwhile, so a query never holds up a delivery.
  *
  * | event | the message's `contentError` |
  * |---|---|
@@ -31,7 +31,7 @@ interface Wanted {
 export interface ContentsRead extends Message, RowBodies {
   readonly kind: 'pending-contents-read'
   readonly wanted: Wanted
-  /** For each row, the index of its message and the file that held its body when the read began. */
+  /** For each body being read, its message's index in the reply, and the segment that held it when the read began. */
   readonly sources: ReadonlyArray<{ readonly index: number, readonly segment: number }>
 }
 
@@ -39,7 +39,7 @@ export class Contents {
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
   readonly #store: () => PendingStore
-  /** The first one is being read. The limit of open queries bounds the length. */
+  /** The replies that wait for message contents; the first is being read. The limit on open queries bounds them. */
   #queue: Wanted[] = []
 
   constructor (replica: PendingReplica, reads: PendingReads, store: () => PendingStore) {

@@ -1,15 +1,15 @@
 /**
  * Delivers due messages on the leader. It reads their bodies and appends them as one batch, preceded by the `deliver`
- * entry that ends their rows.
+ * entry that removes their rows from the store of pending messages.
  *
  * ```
  *  due -> picked -> bodies read -> [ deliver | messages ] appended -> committed, applied: the rows are removed
  *           ^            |                     |
  *           +--- unreadable body               +--- deposed or truncated: the next leader starts from its own rows
  * ```
- * A row is busy from the moment it is picked. Up to two deliveries are in flight, and they are appended in the order in
- * which they were picked. A held message expires by the same path, so that after an outage it does not expire before
- * the earlier message that releases it is delivered.
+ * A row is marked busy from the moment it is picked. Up to two deliveries are in flight, and they are appended in the
+ * order in which they were picked. A held message (one that waits to be released) expires through the same queue, so
+ * that after an outage it does not expire before the earlier message that releases it is delivered.
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { Message } from '../../base/effect.ts'
@@ -44,7 +44,7 @@ export const deliveryLimits = { busyRowsMax: 65_536 }
 /** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
 const waitMs = 5
 
-/** A due row with a copy of its sort keys, as the row's own may change: `rank` is priority, `subrank` due time. */
+/** A queued due message. Its sort keys are copied because they may change: `rank` is priority, `subrank` due time. */
 interface DueRow extends HeapItem {
   readonly row: number
 }
@@ -102,7 +102,7 @@ export class Deliveries {
   #hasTimer = false
   readonly #metrics: PendingMetrics
   readonly #due = new Heap<DueRow>()
-  /** Whether the timing wheel has reported only some of the due rows. The unreported ones may be due earlier. */
+  /** Whether the timing wheel has reported only some of the due messages. The unreported ones may be due earlier. */
   #isPartial = false
   #committed: number[] = []
   #open: Delivery[] = []
@@ -130,13 +130,13 @@ export class Deliveries {
     return this.#committed.length > 0
   }
 
-  /** Queues the given rows if they are due. A row number may have been reused since, or may appear twice. */
+  /** Queues the messages in these rows for delivery if they are due. A row number may be outdated or appear twice. */
   due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
     for (const row of rows) {
       const due = table.due(row)
       const state = table.state(row)
       if (!isDelayed(state) || due > nowMs) continue
-      // A held message's priority is for its delivery, and must not hasten its expiry.
+      // A message that still awaits its release is due to expire. Ignore its priority, which applies only to delivery.
       const rank = state === RowState.held ? defaultMessagePriority : priorityOf(table, row)
       this.#due.add({ row, rank, subrank: due, id: table.id(row) })
     }
@@ -147,12 +147,12 @@ export class Deliveries {
     this.#isPartial = isPartial
   }
 
-  /** Clears the queue of due rows, because the wheel will report all of them again. */
+  /** Clears the queue of due messages, because the timing wheel will report all of them again. */
   forgetDue (): void {
     this.#due.clear()
   }
 
-  /** Queues a committed half message, whose row is busy, ahead of all due rows. A failed delivery frees the row. */
+  /** Queues a committed half message ahead of all due ones. Its row must be busy, and is freed if delivery fails. */
   commit (row: number): void {
     this.#committed.push(row)
   }
@@ -197,7 +197,7 @@ export class Deliveries {
   }
 
   bodiesRead ({ delivery }: PendingBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
-    // The read belongs to an earlier term. The current leader picks these rows again.
+    // Ignore a read from an earlier term. The current leader delivers these messages itself.
     if (!this.#open.includes(delivery)) return
     delivery.isRead = true
     while (this.#open[0]?.isRead === true) this.#append(this.#open.shift()!, store, wallMs, out)
@@ -233,8 +233,8 @@ export class Deliveries {
       const due = this.#due.first
       if (due === undefined || this.#isPartial) break
       const { row, id } = due
-      // The row has ended or was rescheduled since it became due, or the wheel reported it twice. A row that a signal
-      // blocks is queued again when that is resolved, as an open transaction must not hold up other messages.
+      // Skip a message that has ended, was rescheduled, or is queued twice. Also skip one with an unresolved cancel or
+      // release signal, as that may await an open transaction. It is queued again once the signal is resolved.
       const isStale = !isDelayed(table.state(row)) || table.id(row) !== id || table.due(row) !== due.subrank ||
         rows.at(-1) === row || this.#signals.blocks(row)
       // Wait for a row that has a log entry in flight. It may still be due afterwards, for example if the entry only
@@ -282,11 +282,11 @@ export class Deliveries {
       const signal = carriedSignalOf(table, row)
       if (signal !== undefined) {
         putSignal(entries, count, signal, wallMs)
-        // The signal's id is the offset of its record. It already blocks the later rows of this delivery.
+        // Register the cancel or release signal now, under its record's offset, so it blocks targets in this batch too.
         this.#signals.add(this.#replica.log.logEndOffset + 1 + count, signal)
       }
       at = writeRecord(body, count++, this.#messages, at)
-      // A committed half message has no due time. A producer may also give a time in the past, such as 0 for "now".
+      // For the lateness metric, a half message is due now, and no message is due before it was created.
       const dueMs = table.state(row) === RowState.waiting ? Math.max(table.due(row), createdMsOf(body)) : wallMs
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
@@ -297,7 +297,6 @@ export class Deliveries {
     const batch = frameRecords(this.#messages, at, count, wallMs)
     if (this.#limits().usesAppendTime === true) setLogAppendTime(batch, wallMs)
     this.#state.remember(batch, this.#replica.append(batch, out) - count)
-    // An oversized buffer is not kept.
     if (this.#messages.length > messagesBytesMax) this.#messages = new Uint8Array(0)
   }
 
@@ -313,7 +312,7 @@ export class Deliveries {
     }
   }
 
-  /** Frees the rows and retries them a little later, so that they do not block other rows meanwhile. */
+  /** Gives up delivering these messages for now and retries a little later, so that they do not block others. */
   #release (rows: readonly number[], out: Outbox): void {
     this.failed += rows.length
     this.#metrics.undelivered(rows.length)

@@ -1,4 +1,4 @@
-/** Describes a row in responses: its current state or, once it has ended, its outcome. */
+/** Describes a pending message for a response: its current state or, once it has ended, its outcome. */
 import { SignalAction } from '../../domain/conditions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
@@ -8,7 +8,7 @@ import { type Rows, RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingMessage } from '../partition/messages.ts'
 
-/** Returns the state that clients see, or undefined for a row that they do not see as a message. */
+/** Returns a pending message's state for clients, or undefined if the row holds something else, such as a job. */
 export function statusOf (rows: Rows, row: number, state = rows.state(row)): PendingStatus | undefined {
   switch (state) {
     case RowState.waiting:
@@ -35,7 +35,7 @@ export function statusOf (rows: Rows, row: number, state = rows.state(row)): Pen
   }
 }
 
-/** @param row  a row that has a {@link statusOf} */
+/** Describes the pending message in `row` for a client. {@link statusOf} must be defined for the row. */
 export function describeRow (row: number, { rows }: PendingStore): PendingMessage {
   const { idempotencyKey, attempts, priority } = rows.rare(row)
   const state = statusOf(rows, row)!
@@ -55,7 +55,7 @@ export function describeRow (row: number, { rows }: PendingStore): PendingMessag
   }
 }
 
-/** Describes a message that has no row, with its outcome if the store still remembers it. */
+/** Describes a message that is no longer pending, with its outcome if the store still remembers it. */
 export function describeGone (offset: number, ownId: string | null, { outcomes }: PendingStore): PendingMessage {
   const state = (outcomes.of(offset) ?? PendingStatus.unknown) as PendingStatus
   return {

@@ -19,9 +19,9 @@ import type { TurnShare } from './turn-share.ts'
 
 /** The minimum free space below which a partition with pending messages rejects new ones. Simulations lower it. */
 export const spaceLimits = { floorBytesMin: 64 << 20 }
-/** The time between two measurements while space is short or the partition is being written to. */
+/** The interval for measuring free disk space while it is short or the partition is being written to. */
 const checkIntervalMs = 1000
-/** The minimum time between two measurements. A burst can fill much of a disk within {@link checkIntervalMs}. */
+/** The minimum interval for measuring free space. A burst can fill much of a disk within {@link checkIntervalMs}. */
 const checkIntervalMsMin = 5
 /** Messages are delivered or copied out of old segments only if free space was measured within this time. */
 const validMs = 2000
@@ -98,8 +98,8 @@ export class DiskSpace {
   }
 
   /**
-   * The number of bytes that the next relocation round (one pass that copies pending messages out of old segments) may
-   * write. It excludes the reserve until the previous round's segments have been deleted, or are assumed to be.
+   * The number of bytes that the next pass may write when it copies pending messages out of old segments. It may use
+   * the space reserved for copying only once the previous pass's segments are deleted, or are assumed to be.
    */
   get roundBytes (): number {
     const isBack = this.#free >= this.#round.freeBytes || this.#measuredAt - this.#round.at >= returnMs
@@ -132,7 +132,7 @@ export class DiskSpace {
   }
 
   /**
-   * Measures sooner than {@link check} if the last measurement no longer suffices. Call it before each write.
+   * Measures free space sooner than {@link check} if the last result is outdated. Call it before each write.
    * @param appendedBytes  the total bytes appended to the log so far
    * @param isWriting      whether deliveries or a relocation are waiting to write
    */

@@ -1,12 +1,12 @@
 /**
- * On the leader, asks producers to commit or roll back overdue half messages. Any producer of the group may respond,
- * and the first decision wins. {@link Queries} writes the decisions, both of producers and of operators.
+ * On the leader, asks producers to commit or roll back overdue half messages, which are stored but not yet visible. Any
+ * producer of the group may respond, and the first decision wins. {@link Queries} writes all decisions to the log.
  *
  * ```
  *  prepared, due -> a producer polls -> bodies read -> check logged, handed out    due again after `halfCheckMs`
  *                -> checked `halfChecksMax` times   -> in doubt                    waits for an operator
  * ```
- * A check counts only when the message is handed out. While no producer polls, the message waits indefinitely.
+ * A check counts toward the limit only when a producer gets it. While no producer polls, the message just waits.
  */
 import type { Message } from '../../base/effect.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -36,7 +36,7 @@ const pollsMax = 1000
 const checksMax = 100
 const checkedBytesMax = 1 << 20
 
-/** A producer group, with its waiting polls and its due messages that wait for a poll. */
+/** A producer group, with its waiting long polls and the overdue half messages that it must be asked about. */
 interface Group {
   readonly name: string
   readonly polls: HalfPoll[]
@@ -68,7 +68,7 @@ export class HalfMessages {
   readonly #replica: PendingReplica
   readonly #busy: BusyRows
   readonly #groups = new Map<string, Group>()
-  /** The due rows that wait for a check, each with its producer group. */
+  /** The rows of the overdue half messages that no producer has been asked about yet, each with its producer group. */
   readonly #due = new Map<number, Group>()
   readonly #checks = new Set<Check>()
   readonly #changes = new EntryWriter()
@@ -80,7 +80,7 @@ export class HalfMessages {
     this.#busy = busy
   }
 
-  /** @param store  undefined while the leader is not ready to write; {@link due} reports the due rows later */
+  /** Queues a producer's long poll. Until the leader is ready, `store` is undefined; {@link due} serves it later. */
   poll (poll: HalfPoll, store: PendingStore | undefined, out: Outbox): void {
     if (this.#polls >= pollsMax) return out.tell(poll.replyTo, rejection(poll, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
     this.#polls++
@@ -99,16 +99,14 @@ export class HalfMessages {
     this.#leave(group!)
   }
 
-  /**
-   * Queues the given rows for a check if they are due. A row number may have been reused since, or may appear twice.
-   */
+  /** Queues overdue half messages, so that producers are asked about them. Row numbers may be outdated or repeated. */
   due (rows: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
     const { rows: table } = store
     const { halfChecksMax } = this.#options.limits()
     const late = new Set<number>()
     const groups = new Set<Group>()
     for (const row of rows) {
-      // A busy row is skipped: its entry in flight gives it a new due time, or the wheel reports it again.
+      // Skip a message with a write in flight. If it is still undecided afterwards, the timing wheel reports it again.
       if (table.state(row) !== RowState.prepared || table.due(row) > nowMs || this.#busy.has(row)) continue
       const { attempts, idempotencyKey } = table.rare(row)
       if (attempts >= halfChecksMax) {
@@ -153,11 +151,11 @@ export class HalfMessages {
     // The client may have ended the poll during the read, so the poll gets an empty response instead of waiting again.
     if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)
     this.#append(wallMs, out)
-    // Respond before the entry is committed. If the entry is lost, the producers only get one extra check.
+    // Respond before the new check count is committed. If it is lost, the producers only get one extra check.
     this.#respond(check.poll, messages, messageBatch(bodies, wallMs), out)
   }
 
-  /** Removes a row from the rows that wait for a check, because it is decided or in doubt. */
+  /** Removes a half message from those that producers must be asked about, as it is decided or left to an operator. */
   forget (row: number): void {
     const group = this.#due.get(row)
     if (group === undefined) return
@@ -206,7 +204,7 @@ export class HalfMessages {
     let bytes = 0
     for (const row of group.due) {
       if (rows.length >= limit || bytes >= checkedBytesMax) break
-      // A decision for this row is in flight.
+      // Skip the message if its commit or rollback is already being written.
       if (this.#busy.has(row)) continue
       group.due.delete(row)
       this.#due.delete(row)
@@ -217,7 +215,7 @@ export class HalfMessages {
     return rows
   }
 
-  /** Marks rows as in doubt, because none of their checks led to a decision. */
+  /** Marks half messages as in doubt, for an operator to decide, because producers never committed or rolled back. */
   #markInDoubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
     for (const row of rows) {

@@ -1,6 +1,6 @@
 /**
- * Accepts delayed messages on the leader. The delayed records of a client's batch become a `put`, which is followed by
- * the rest of the batch.
+ * Accepts delayed messages on the leader. The delayed records of a client's batch go into a `put`, an internal batch
+ * that consumers do not see. The rest of the client's batch follows it.
  *
  * ```
  *  all delayed    [ put, with the client's producer id and offsets ]
@@ -42,7 +42,7 @@ export const unpackedBytesMax = 32 * 1024 * 1024
  */
 const writtenBytesMax = 24 * 1024 * 1024
 
-/** Cancels and releases may exceed the limit of pending messages by this many rows, because they free rows. */
+/** Cancel and release signals may exceed the limit on pending messages by this many, as they help to drain them. */
 const extraSignalsMax = 65_536
 
 export interface IntakeLimits {
@@ -50,9 +50,9 @@ export interface IntakeLimits {
   readonly delayMsMax: number
   /** The maximum number of pending messages. */
   readonly pendingRowsMax: number
-  /** The time until the first check of a half message that does not specify its own. */
+  /** The default time after which producers are first asked to commit or roll back an undecided half message. */
   readonly halfTimeoutMs: number
-  /** The codec of waiting messages. By default it is that of the producer's batch. */
+  /** The compression codec for storing delayed messages until they are due. The default is that of the producer. */
   readonly waitingCodec?: Codec | undefined
 }
 
@@ -60,7 +60,7 @@ export interface IntakeLimits {
 export interface Taken extends AppendRejection {
   /** The offset of the client's first message. */
   readonly baseOffset: Offset
-  /** The exclusive end. The batch is committed once the high watermark reaches it. */
+  /** The offset after the appended batch, which is committed once the high watermark reaches it. */
   readonly endOffset: Offset
 }
 
@@ -99,7 +99,7 @@ export class Intake {
     this.#state = state
   }
 
-  /** Delays and holds count from before a jump of the clock that the timing wheel has not accepted yet. */
+  /** Sets a wall clock jump that the timing wheel has not accepted yet. Delays then count from the time before it. */
   setClockJump (clockJump: ClockJump | undefined): void {
     this.#batch.schedule.clockJump = clockJump
   }
@@ -165,7 +165,7 @@ export class Intake {
       return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooManySignals)
     }
     if (batch.idempotencyKeys.length + batch.signals.length > 0) {
-      // The keys may be used by entries of an earlier leader that are not applied yet. The client retries.
+      // Unapplied entries of an earlier leader may use the same idempotency keys, so make the client retry.
       if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
       const rejected = (prepares ? undefined : this.#checkSignals(records, store)) ??
         this.#checkKeys(records, prepares, store)
@@ -176,8 +176,9 @@ export class Intake {
   }
 
   /**
-   * Rejects a batch that claims a key which an unresolved signal names, because it is not known yet whether the key
-   * will be free. The client retries, unless that cannot help because the signal is its own.
+   * Rejects a batch with an idempotency key that an unresolved cancel or release signal targets, as it is unknown
+   * whether the key will be free. The error is retriable, unless the signal is the client's own and waiting cannot
+   * help.
    */
   #checkSignals (records: Uint8Array, store: PendingStore | undefined): Taken | undefined {
     const { idempotencyKeys, idempotencyKeyRecords, signals } = this.#batch
@@ -188,7 +189,7 @@ export class Intake {
       const record = idempotencyKeyRecords[i]!
       const isInBatch = (firstSignals?.get(key) ?? Infinity) < record
       if (!isInBatch && !this.#signals.names(key)) continue
-      // A store that lags may still count the producer's previous transaction as open.
+      // Trust the store only if it has caught up, or it may count the producer's previous transaction as still open.
       const isOwn = isInBatch || (store !== undefined && store.end >= this.#replica.highWatermark &&
         this.#signals.isNamedBy(key, producerIdOf(records, 0)))
       return isOwn
@@ -198,7 +199,7 @@ export class Intake {
     return undefined
   }
 
-  /** Rejects a batch that claims a key which another pending message has. */
+  /** Rejects a batch with an idempotency key that another pending message already has. */
   #checkKeys (records: Uint8Array, prepares: boolean, store: PendingStore | undefined): Taken | undefined {
     const { idempotencyKeys, idempotencyKeyRecords } = this.#batch
     const seen = new Set<string>()
@@ -224,7 +225,7 @@ export class Intake {
     this.#entries.shrink()
   }
 
-  /** Forgets the batches in flight after a deposition or a truncation. Those that remain in the log are replayed. */
+  /** Forgets the unapplied batches after losing leadership or a truncation. Those still in the log are replayed. */
   stop (): void {
     this.#inFlight = []
     this.#rows = 0
@@ -267,7 +268,7 @@ export class Intake {
     return codec === Codec.none ? batch : packBodies(batch, codec, frame)
   }
 
-  /** Forgets the batches that the store has applied, because the store now counts their rows and keys. */
+  /** Stops tracking the batches that the store has applied, as it now has their messages and idempotency keys. */
   #settle (store: PendingStore | undefined): void {
     if (store === undefined) return
     let count = 0

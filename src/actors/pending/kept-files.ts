@@ -60,7 +60,7 @@ export class KeptFiles {
       this.#state.bodiesFrom = this.#waiting.from
       this.#waiting = undefined
     }
-    // Entries that are not applied yet may be needed too.
+    // Keep the segments with pending messages, and those with log entries that the store has not applied yet.
     const from = Math.min(store.rows.oldestSegment, store.settledEnd)
     if (syncedEndOffset >= store.end) {
       this.#state.bodiesFrom = from
@@ -71,7 +71,7 @@ export class KeptFiles {
     if ((oldestKeptEnd ?? Infinity) <= wantedEnd) this.#waiting = { from, end: store.end }
   }
 
-  /** Drops the waiting release, because the log may have been truncated below its end. */
+  /** Cancels a release of files that awaits an fsync, as a truncation may have removed the entries that allow it. */
   stop (): void {
     this.#waiting = undefined
   }

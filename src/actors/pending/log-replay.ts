@@ -1,7 +1,7 @@
 /**
- * Applies a partition's log to its store, as far as the log is committed and locally durable. All cases use this one
- * path: leaders and followers, starts and moves between threads, new replicas and replicas that fell behind. Appends
- * and fetches never wait for the replay.
+ * Applies a partition's log to its store of pending messages or jobs, as far as the log is committed and locally
+ * durable. Every replica uses this one path, whether it leads, follows, starts, changes threads or catches up. Appends
+ * and fetches never wait for the replay. A *rows file* is a snapshot of the store.
  *
  * ```
  *  newest rows file -> replay from its start offset -> … -> periodically write a new file, one piece per turn -> …
@@ -39,9 +39,9 @@ export const replayLimits = {
    */
   fileEveryBytes: 256 << 20,
   fileTimes: 4,
-  /** A clean stop writes a rows file if at least this many bytes would have to be replayed. */
+  /** A clean stop writes a snapshot of the store if the next start would otherwise replay at least this many bytes. */
   unsavedBytesMax: 1 << 20,
-  /** A clean stop saves stores up to this size together, so that they do not wait for each other's syncs. */
+  /** At a clean stop, stores with up to this many rows are saved concurrently, so that their fsyncs overlap. */
   smallRowsMax: 8192
 }
 const stepMs = 1
@@ -58,9 +58,9 @@ export interface PendingReadAgain extends Message {
 }
 export interface PendingRowsRead extends Message {
   readonly kind: 'pending-rows-read'
-  /** The content of the newest rows file, or a reader that has loaded part of it; undefined if there is no file. */
+  /** The bytes of the store's newest snapshot, or a reader that has loaded part of it; undefined if there is none. */
   readonly from: Uint8Array | RowsReader | undefined
-  /** The file reflects the log up to this offset (exclusive). */
+  /** The snapshot reflects the log up to this offset (exclusive). */
   readonly end: number
 }
 export interface PendingRowsStep extends Message {
@@ -76,7 +76,7 @@ export class LogReplay {
   readonly #fresh: FreshEntries
   /** The read in flight. The result of any other read is discarded. */
   #plan: ReadPlan | undefined
-  /** Whether the newest rows file is still being loaded. It may replace {@link store}. */
+  /** Whether the newest snapshot of the store is still being loaded. It may replace {@link store}. */
   #isLoading = true
   /** Whether a failed read is waiting for its retry. */
   #awaitsRetry = false
@@ -85,7 +85,7 @@ export class LogReplay {
   /** The number of log bytes appended or replayed since the last snapshot of the store (rows file) was written. */
   #bytes = 0
   #fileBytes = 0
-  /** The approximate number of rows in the newest rows file. */
+  /** The approximate number of rows (messages or jobs) in the store's newest snapshot file. */
   #fileRows = 0
   #writer: RowsWriter | undefined
   /**
@@ -119,7 +119,7 @@ export class LogReplay {
     })
   }
 
-  /** Whether the store has applied everything before `offset`, and no rows file will replace it. */
+  /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */
   hasReached (offset: number): boolean {
     return !this.#isLoading && this.store.end >= offset
   }
@@ -176,8 +176,8 @@ export class LogReplay {
   }
 
   /**
-   * See {@link Rows.compact}. Once the table is small again, a large rows file from an earlier burst is replaced, so
-   * that a start does not have to load it.
+   * Renumbers the store's rows to free memory; see {@link Rows.compact}. Once the table is small again, a large
+   * snapshot from an earlier burst is replaced, so that a start does not have to load it.
    */
   compact (mover: RowMover, out: Outbox): number {
     // Rows are not renumbered while a snapshot is being written, as the writer would miss those that move behind it.
@@ -189,7 +189,7 @@ export class LogReplay {
     return moves
   }
 
-  /** Writes a last rows file, so that the next start has little to replay. */
+  /** Writes a final snapshot of the store, so that the next start has little to replay. */
   async close (share: TurnShare): Promise<void> {
     if (this.#isLoading || this.#awaitsRetry || this.#bytes < replayLimits.unsavedBytesMax) return
     const { rows, outcomes } = this.store
@@ -209,17 +209,16 @@ export class LogReplay {
       if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { kind: 'pending-rows-read', from: reader, end })
       else this.#begin(end > this.#truncatedTo ? undefined : reader?.store)
     } catch {
-      // An unreadable rows file is ignored, because replaying the log gives the same rows.
+      // An unreadable snapshot is ignored, because replaying the log gives the same state.
       this.#begin(undefined)
     }
   }
 
-  /** @param store  the store that was loaded from the newest rows file */
+  /** Finishes loading, and adopts `store`, which was read from the newest snapshot, if it is usable. */
   #begin (store: PendingStore | undefined): void {
     this.#isLoading = false
     const { firstOffset } = this.#replica.log
-    // A snapshot that ends before the log begins is unusable, as the entries in between may have ended some of its
-    // rows.
+    // Ignore a snapshot that ends before the log begins: the missing entries may have removed some of its messages.
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
     store.watcher = this.store.watcher
     this.store = store

@@ -1,16 +1,16 @@
 /**
- * Finds a due message that is not being delivered. It inspects the rows instead of the queue of deliveries, so it also
+ * Finds a due message that is not being delivered. It scans the store instead of the queue of deliveries, so it also
  * notices a message that the timing wheel never reported, or whose body cannot be read.
  */
 import { RowState, type Rows } from '../../pending/rows.ts'
 
-/** A search visits all rows within this many calls, and at least `rowsPerCallMin` in each. */
+/** A full scan of the store is spread over at most this many calls, each visiting at least `rowsPerCallMin` rows. */
 const callsPerSearch = 30
 const rowsPerCallMin = 64
 
 export class OverdueWatch {
   #next = 0
-  /** A row that was found due. Its time counts from then, because a producer may give a due time in the past. */
+  /** The overdue message being watched. Lateness counts from its discovery, as producers may give past due times. */
   #found: { readonly row: number, readonly id: number, readonly atMs: number } | undefined
 
   /** Returns how long a due message has been seen waiting. Call it once a second. */

@@ -42,7 +42,7 @@ import type { PendingRetry } from './row-bodies.ts'
 import type { MessageRunsOptions } from './schedules/message-runs.ts'
 import { Signals } from './signals.ts'
 
-/** Resumes postponed work: the wheel was unreachable, or there were too many requests for one turn. */
+/** Resumes work that was postponed because the timing wheel was unreachable or too many requests arrived at once. */
 interface PendingAgain extends Message {
   readonly kind: 'pending-again'
 }
@@ -62,10 +62,10 @@ const nextTurnMs = 1
 
 export interface PendingSize {
   readonly messages: number
-  /** The number of half messages that wait for an operator. */
+  /** The number of half (prepared) messages that no producer has decided, so an operator must commit or roll back. */
   readonly inDoubt: number
   readonly held: number
-  /** The number of committed signals that are not resolved yet. */
+  /** The number of committed cancel and release signals that have not yet been applied to their target messages. */
   readonly signals: number
   readonly bytes: number
   /** The size of the segments that are kept only for pending messages. */
@@ -90,7 +90,7 @@ export class PendingMessages extends Pending {
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   readonly #signals: Signals
-  /** Whether responses are paused until the next turn, because there were too many requests for this one. */
+  /** Whether responses are paused until the next event loop turn, because there were too many requests for this one. */
   #isPaused = false
   #overdue: OverdueWatch | undefined
   #delivered = 0
@@ -112,7 +112,7 @@ export class PendingMessages extends Pending {
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
     this.#contents = new Contents(options.replica, options.reads, () => this.store!)
     this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, row => {
-      // The row's next check may still be registered with the wheel.
+      // The half message is being committed, so the timing wheel's entry for its next check is now stale.
       this.#alarms.outdated()
       this.#deliveries.commit(row)
     })
@@ -214,7 +214,7 @@ export class PendingMessages extends Pending {
     const nowMs = this.dateMs(now)
     const jump = this.#settings.clockJump?.(now)
     const time = { nowMs, dueAfter: (delayMs: number) => dueAfter(delayMs, nowMs, jump) }
-    // Signals go first, as they resume requests whose entries belong into this turn.
+    // Resolve cancel and release signals first, so that the requests they unblock are written in this same pass.
     if (this.#signals.isDue) this.#signals.resolve(time.dueAfter, nowMs, out)
     this.#queries.respond(this.store ?? noStore, () => this.#totals(), time, out)
     this.#deliver(out, now)
@@ -234,7 +234,7 @@ export class PendingMessages extends Pending {
 
   override async close (): Promise<void> {
     this.#deliveries.stop()
-    // The wheel outlives a partition that leaves its thread.
+    // Remove this partition's entries from the timing wheel, which belongs to the thread and keeps running.
     if (this.isReady) this.#alarms.forget(this.out)
     await super.close()
   }
@@ -264,7 +264,7 @@ export class PendingMessages extends Pending {
   }
 
   aborted (row: number): void {
-    // A leader that is not ready knows signals only if they are the first entries of its log.
+    // No `isReady` check here: a leader accepts cancel and release signals earlier if it had no pending messages yet.
     this.#signals.aborted(row)
   }
 
@@ -284,7 +284,7 @@ export class PendingMessages extends Pending {
   protected compact (out: Outbox): void {
     const hasMoved = this.moveRows({ canMove: () => true, moved: from => this.#halves.forget(from) }, out)
     if (!hasMoved || !this.isReady) return
-    // The wheel and the queue of due rows still have the old row numbers.
+    // Rows were renumbered, so rebuild the timing wheel's entries and the delivery queue, which hold the old numbers.
     this.#deliveries.forgetDue()
     this.#alarms.begin(out)
     this.#alarms.flush(out)
@@ -310,7 +310,7 @@ export class PendingMessages extends Pending {
     else this.#queries.add(request, out)
   }
 
-  /** Handles a request that ended without a reply. Returns whether it was the request that watches the wheel. */
+  /** Handles a request that got no reply. Returns whether it was the one that detects a crash of the timing wheel. */
   #onUndeliverable ({ correlation, reason }: Undeliverable, out: Outbox): boolean {
     if (!this.#alarms.onUndeliverable(correlation)) return false
     if (reason !== 'expired') out.timer<PendingAgain>(wheelRestartMs, { kind: 'pending-again' })
@@ -350,7 +350,7 @@ export class PendingMessages extends Pending {
   }
 
   get #mayRespond (): boolean {
-    // During a leadership transfer, the replica may lose its role before this object is notified.
+    // Check the role directly: in a leadership transfer, the replica may step down before this object is notified.
     return !this.#isPaused && this.replica.role === 'leader' && (this.isReady || this.replay === undefined) &&
       (this.#queries.isDue(this.store ?? noStore) || this.#signals.isDue)
   }

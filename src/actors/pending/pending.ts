@@ -1,13 +1,13 @@
 /**
- * The rows that a partition keeps until they are due: its messages (`PendingMessages`) or its jobs (`PendingJobs`).
- * This class is the partition's interface to both, and has what they share: replay, leadership, and disk space.
+ * The base class for what a partition stores until it is due, one row each: messages (`PendingMessages`) or jobs
+ * (`PendingJobs`). It is the partition's interface to both, and handles log replay, leadership and disk space.
  *
  * ```
  *  every replica   log -> LogReplay -> PendingStore -> set, ended
  *  the leader      elected -> established, log replayed -> begin -> progress ... -> deposed or log truncated -> stop
  * ```
- * A leader writes to its rows only when it is established and has replayed the log as of its election. So it never
- * repeats what an earlier leader has done.
+ * A leader changes rows only once it knows what earlier leaders have committed (is *established*) and has replayed the
+ * log up to its election. So it never repeats what an earlier leader has done.
  */
 import type { Message } from '../../base/effect.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -27,29 +27,29 @@ import type { PendingReplica } from './ports.ts'
 import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
 import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
 
-/** An empty store, for partitions that never had a row. */
+/** An empty store, for partitions that never had a pending message, job or schedule. */
 export const noStore = new PendingStore(Infinity)
 
 interface SchedulesLoaded extends Message {
   readonly kind: 'schedules-loaded' | 'load-schedules-again'
 }
-/** Loading code can fail for a passing reason, such as a lack of file descriptors. */
+/** The delay before retrying to import the scheduler's code, which can fail while file descriptors are short. */
 const loadAgainMs = 10_000
 type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
 
 /** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
 export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events' | 'featureLevel' | 'ownerRights'> {
   readonly loaded: () => typeof Schedules | undefined
-  /** Logs the reason if the code cannot be loaded. */
+  /** Imports the scheduler's code, and logs the reason if that fails. */
   readonly load: () => Promise<void>
 }
 
 export interface PendingOptions extends RelocationOptions {
-  /** The partition's state on every replica. `pendingFrom` is the offset at which the first row was put. */
+  /** The partition's state on every replica. `pendingFrom` is the offset of its first pending message or job. */
   readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
   /** Returns the wall-clock time at the monotonic time `now`, in milliseconds. */
   readonly wallMs: (now: number) => number
-  /** Returns the clock jump that the thread has not accepted yet at the time `now`. By default there is none. */
+  /** Returns a jump of the wall clock that the thread has noticed but does not trust yet. By default there is none. */
   readonly clockJump?: (now: number) => ClockJump | undefined
   readonly schedules?: ScheduleSupport
 }
@@ -61,7 +61,7 @@ export abstract class Pending implements RowsWatcher {
   protected readonly space: DiskSpace
   protected readonly relocation: Relocation
   readonly #keptFiles: KeptFiles
-  /** Undefined until the first row is put into this log. */
+  /** Applies the log to the store. Undefined until the log has its first pending message, job or schedule. */
   protected replay: LogReplay | undefined
   /** The term in which this replica leads, or 0 if it is not the leader. */
   protected term = 0
@@ -76,9 +76,9 @@ export abstract class Pending implements RowsWatcher {
   #isReset = false
   /** Whether the row table is being shrunk, and more rows may have to be renumbered. */
   #isCompacting = false
-  /** Undefined unless this replica leads, and has schedules or requests for them. */
+  /** The scheduler. Undefined unless this replica leads, and has schedules or requests for them. */
   #schedules: Schedules | undefined
-  /** Whether this replica has asked the thread to load the code of schedules. It asks only once. */
+  /** Whether this replica has asked the thread to import the scheduler's code. It asks again only after a failure. */
   #hasRequestedCode = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
@@ -97,7 +97,7 @@ export abstract class Pending implements RowsWatcher {
   abstract get isIdle (): boolean
   /** Appends a client's batch if it has delayed messages. Returns undefined if it has none. */
   abstract take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined
-  /** Called after the last request of a turn, to write the resulting entries as one batch. */
+  /** Called after the last request of an event loop turn, to write the resulting log entries as one batch. */
   abstract endTurn (out: Outbox, now: number): void
   abstract set (row: number): void
   abstract ended (row: number, id: number, outcome: PendingStatus): void
@@ -105,12 +105,12 @@ export abstract class Pending implements RowsWatcher {
   protected abstract begin (out: Outbox): void
   /** Continues any work that has become possible. Called after each event, on every replica. */
   protected abstract progress (out: Outbox, now: number): void
-  /** Calls {@link moveRows}, and updates whatever refers to rows by their numbers. */
+  /** Shrinks the store by renumbering its rows with {@link moveRows}, and updates all references to those numbers. */
   protected abstract compact (out: Outbox): void
-  /** Returns the component that stores the runs of schedules, or the options to create it. */
+  /** Returns the component that writes a job or message each time a schedule runs, or the options to create it. */
   protected abstract scheduleRuns (): SchedulesOptions['runs']
 
-  // ---- what they share
+  // ---- what messages and jobs share
 
   get store (): PendingStore | undefined {
     return this.replay?.store
@@ -122,14 +122,14 @@ export abstract class Pending implements RowsWatcher {
     return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base)
   }
 
-  /** Whether any rows have entries in flight, or are about to. */
+  /** Whether the leader is writing log entries for any pending messages, jobs or schedules, or is about to. */
   get isDelivering (): boolean {
     return this.relocation.isRunning || this.busy.count > 0 || this.#schedules?.isBehind === true
   }
   get scheduleStatus (): ScheduleStatus | undefined {
     return this.#schedules?.status
   }
-  /** See {@link KeptFiles.needsSync}. */
+  /** Whether the log should be fsynced, so that a segment file that was kept for pending messages can be deleted. */
   get needsSync (): boolean {
     return this.#keptFiles.needsSync
   }
@@ -147,11 +147,11 @@ export abstract class Pending implements RowsWatcher {
   get isShortOfSpace (): boolean {
     return this.space.isShort
   }
-  /** See {@link DiskSpace.floorBytes}. */
+  /** The free disk space below which new messages are rejected, because the pending ones need it. */
   get floorBytes (): number {
     return this.space.floorBytes
   }
-  /** Whether the partition must stay on its thread, because a move would delay the rows that become due during it. */
+  /** Whether the partition must stay on its thread, because moving it would delay messages or jobs that fall due. */
   get mustStay (): boolean {
     return this.store !== undefined && this.store.rows.count > 0
   }
@@ -201,7 +201,7 @@ export abstract class Pending implements RowsWatcher {
     return true
   }
 
-  /** Call it after anything that may have moved the high watermark, the role or the term. */
+  /** Continues the log replay and the leader's work. Call it whenever the high watermark, role or term may change. */
   advance (out: Outbox, now: number): void {
     const { replayFrom } = this
     this.out = out
@@ -239,7 +239,7 @@ export abstract class Pending implements RowsWatcher {
     this.compact(out)
   }
 
-  /** Call it periodically while the partition is being written to. */
+  /** Measures the free disk space. Call it periodically while the partition is being written to. */
   checkSpace (out: Outbox, now: number): void {
     if (this.store !== undefined) this.space.check(this.store, now, out)
   }
@@ -259,7 +259,7 @@ export abstract class Pending implements RowsWatcher {
   }
 
   async close (): Promise<void> {
-    // Release the bytes that an unfinished relocation has reserved in the thread's limit on writes in flight.
+    // Stop copying messages out of old segments, to give back that work's share of the thread's write budget.
     this.relocation.stop()
     this.#schedules?.close()
     await this.replay?.close(this.#options.share)
@@ -290,7 +290,7 @@ export abstract class Pending implements RowsWatcher {
     this.busy.clear()
   }
 
-  /** Gives some rows that are not busy lower numbers, if the table is nearly empty. Returns whether any has moved. */
+  /** Renumbers some idle rows downwards, so that a nearly empty table can shrink. Returns whether any has moved. */
   protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
     this.#isCompacting = this.replay!.compact({ canMove: row => !this.busy.has(row) && canMove(row), moved }, out) > 0
     return this.#isCompacting
@@ -301,7 +301,7 @@ export abstract class Pending implements RowsWatcher {
     return Math.floor(this.#options.wallMs(now))
   }
 
-  /** Returns the date for irreversible actions, such as a tick. A forward jump counts only once it is confirmed. */
+  /** Returns the time for irreversible actions such as running a schedule, ignoring unconfirmed forward jumps. */
   protected guardedDateMs (now: number): number {
     return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
   }
@@ -312,7 +312,7 @@ export abstract class Pending implements RowsWatcher {
     const schedules = this.#openSchedules(out)
     if (schedules === undefined) return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     if (!schedules.request(request, out) || request.kind !== 'set-schedule') return
-    // The schedule may be the first row of this log.
+    // If this log never had a pending message or schedule, its store does not exist yet. Start it from here.
     this.#options.state.pendingFrom ??= this.replica.log.logEndOffset
     this.advance(out, now)
   }
@@ -325,8 +325,8 @@ export abstract class Pending implements RowsWatcher {
   }
 
   /**
-   * Returns undefined unless this replica is an established leader and the code is loaded. Followers load it too,
-   * because an upgrade may have replaced the files by the time they lead.
+   * Returns the scheduler, or undefined unless this replica is an established leader and has imported the code.
+   * Followers import it too, because an upgrade may have replaced the files by the time they lead.
    */
   #openSchedules (out: Outbox): Schedules | undefined {
     const { replica, busy, space } = this

@@ -7,8 +7,8 @@
  *                       -> cancel, change   one entry per row, one batch per turn -> applied: respond
  *                       -> commit           deliver at once -> applied: respond
  * ```
- * A request about a message first waits for the signals that name it and were committed before the request. If an open
- * transaction holds those up, a query says so, and a change fails with the retriable CONCURRENT_TRANSACTIONS.
+ * A request about a message first waits for the cancel or release signals that target it and were committed earlier. If
+ * an open transaction delays those, a query says so, and a change gets the retriable CONCURRENT_TRANSACTIONS.
  */
 import {
   rejection,
@@ -41,7 +41,7 @@ import type { Signals } from './signals.ts'
 
 const queriesMax = 1000
 export const listedMax = 1000
-/** The maximum number of rows that requests examine in one event loop turn. The turn's last request may exceed it. */
+/** The most pending messages that requests examine in one event loop turn. The turn's last request may exceed it. */
 const rowsPerTurnMax = 16_384
 
 /** The states in which each action changes a message. In any other, the response describes the message unchanged. */
@@ -54,7 +54,7 @@ const statesOf: Readonly<Record<PendingCommand['action'], readonly number[]>> = 
   'roll-back': [RowState.prepared, RowState.inDoubt]
 }
 
-/** The time of a turn. */
+/** The wall-clock time that all requests of one event loop turn share. */
 export interface TurnTime {
   readonly nowMs: number
   /** Returns the time at which a delay that begins now ends. */
@@ -75,15 +75,15 @@ export class Queries {
   readonly #deliver: (row: number) => void
   readonly #signals: Signals
   readonly #contents: Contents
-  /** The time of the last turn that served requests. */
+  /** The time at the last call of {@link respond}. Requests that resume after a wait use it too. */
   #time!: TurnTime
   readonly #waiting: ReadIndexQueue<PendingRequest>
-  /** The started requests. Some of their messages wait for an entry in flight, their own or another operation's. */
+  /** The requests that have started, but still wait for a log entry about one of their messages to be applied. */
   readonly #open = new Set<Open>()
   readonly #ends = new EntryWriter()
   readonly #changes = new EntryWriter()
 
-  /** @param deliver  delivers the message of a busy row, regardless of its due time */
+  /** @param deliver delivers the message in a row that the caller has marked busy, regardless of its due time */
   constructor (
     replica: PendingReplica,
     busy: BusyRows,
@@ -107,7 +107,7 @@ export class Queries {
 
   /** Queues a request that reached the leader. */
   add (request: PendingRequest, out: Outbox): void {
-    // The leader does not know yet what earlier leaders have committed.
+    // Reject the request while this new leader does not know yet what earlier leaders have committed.
     if (!this.#replica.established) {
       return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     }
@@ -124,8 +124,8 @@ export class Queries {
   }
 
   /**
-   * Serves the requests that are ready. Call it once per turn, so that their entries share a batch. A list request
-   * scans all rows, so later requests may have to wait for the next turn.
+   * Serves the requests that are ready. Call it once per event loop turn, so that their log entries share a batch. A
+   * list request scans the whole store, so later requests may have to wait for the next turn.
    */
   respond (store: PendingStore, totals: () => PendingTotals, time: TurnTime, out: Outbox): void {
     const { nowMs } = this.#time = time
@@ -163,7 +163,7 @@ export class Queries {
     if (request.messages.length === 0) this.#settle(open, out)
   }
 
-  /** @param signalsEnd  the signals below this offset take effect before the request */
+  /** Handles one message of a request, after the cancel and release signals below offset `signalsEnd` take effect. */
   #one (open: Open, index: number, signalsEnd: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
     const { offset, ownId } = messages[index]!
@@ -172,7 +172,7 @@ export class Queries {
     const isGone = statusOf(rows, row) === undefined
     const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : describeRow(row, store)
     const key = isHalf(rows, row) ? '' : ownId ?? (isGone ? '' : rows.rare(row).idempotencyKey)
-    // A replacement that is named by its offset may be newer than the request.
+    // Wait for earlier signals for this key. If the message itself replaces another one, wait for later ones too.
     if (this.#signals.names(key, rows.state(row) === RowState.signal ? Infinity : signalsEnd)) {
       if (this.#signals.awaitsTransaction(key)) {
         const errorCode = action === 'query' ? ErrorCode.NONE : ErrorCode.CONCURRENT_TRANSACTIONS
@@ -181,13 +181,13 @@ export class Queries {
       return this.#signals.wait(key, out => this.#one(open, index, signalsEnd, store, out))
     }
     if (isGone || action === 'query') return this.#respondOne(open, index, describe(), out)
-    // The row has an entry in flight, whose outcome decides what the request can still do.
+    // Another change to this message is in flight. Wait for it, as it decides what this request can still do.
     if (this.#busy.has(row)) {
       const id = rows.id(row)
       return this.#busy.wait(row, (outcome, out) => {
         if (!this.#open.has(open)) return
         if (outcome === undefined) this.#one(open, index, signalsEnd, store, out)
-        // The key now belongs to the replacement.
+        // The message was replaced, so apply the request to the new message with the same idempotency key.
         else if (outcome === PendingStatus.replaced && ownId !== null) this.#one(open, index, store.end, store, out)
         else this.#respondOne(open, index, describeGone(id, ownId, store), out)
       })
@@ -196,7 +196,7 @@ export class Queries {
     else this.#respondOne(open, index, describe(), out)
   }
 
-  /** Applies the request's action to a row that is not busy, and responds when its entry is applied. */
+  /** Applies the request's action to a message with no other change in flight, and responds once that is applied. */
   #change (open: Open, index: number, row: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
     const { ownId, dueMs = 0 } = messages[index]!
@@ -287,7 +287,7 @@ export class Queries {
 
 const isHalf = (rows: Rows, row: number): boolean => statesOf.commit.includes(rows.state(row))
 
-/** A delayed message and a half message may have the same key, in which case the action says which is meant. */
+/** Finds a row by idempotency key. If a delayed and a half message share the key, the action says which is meant. */
 function findByKey (rows: Rows, key: string, action: PendingCommand['action']): number {
   const [message, half] = [rows.findByKey(key), rows.findHalf(key)]
   return message === -1 || (half !== -1 && (action === 'commit' || action === 'roll-back')) ? half : message

@@ -1,23 +1,23 @@
-/** Gives the store access to the log's files. The owner of the thread's segment reader creates it. */
+/** Lets the store of pending messages read the log's files. The owner of the thread's segment reader creates it. */
 import type { ReadPlan } from '../../log/reading/read-plan.ts'
 import type { Piece, SegmentReader } from '../../log/reading/segment-reader.ts'
 
 export interface PendingReads {
   /**
-   * Reads whole batches from the plan's offset. The first batch is read even if it exceeds `bytesMax`.
+   * Reads whole batches, starting at `plan.offset`. The first batch is read even if it exceeds `bytesMax`.
    * @param done  called once with bytes that it owns (undefined if the read failed) and their position in the segment
    *   file
    */
   batches(plan: ReadPlan, bytesMax: number, done: (batches: Uint8Array | undefined, position: number) => void): void
-  /** Reads pieces of the plan's file into one buffer, back to back, and calls `done` once. Unreadable bytes are 0. */
+  /** Reads byte ranges of one segment file into one buffer, back to back. Calls `done` once; unreadable bytes are 0. */
   pieces(plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void
   /** Closes the log's files, each when its last read ends. A removed file keeps its disk space while it is open. */
   closeFiles(): void
 }
 
 /**
- * Reads the log in `directory`. Batches are copied, because the receiving actor may be gone before it can release a
- * lease.
+ * Reads the log in `directory`. Batches are copied, because the receiving actor may stop before it can return the
+ * reader's pooled buffer.
  */
 export function readsOf (reader: SegmentReader, directory: string): PendingReads {
   return {

@@ -1,12 +1,12 @@
 /**
- * Chooses the kept segments whose pending messages are relocated next. Segments are deleted oldest first, so the choice
- * is always a run of the oldest ones: the run whose dead bytes exceed its live bytes by the most.
+ * Chooses the old segments whose pending messages are copied (relocated) to the log's end, so that the files can go.
+ * Files are deleted oldest first, so it picks the oldest N whose dead bytes exceed their live bytes by the most.
  *
  * ```
  *  kept files  [ m . . . . . ] [ . . m . . . ] [ m m m . m m ]           m: pending; the rest is dead
  *              +--------- relocated ---------+     stays
  * ```
- * At least one byte has died for each relocated byte, so relocation alone never makes the log grow.
+ * At least one byte is freed for each byte that is copied, so relocation alone never makes the log grow.
  */
 import { type Rows, RowState } from '../../pending/rows.ts'
 import type { PendingLog } from './ports.ts'
@@ -18,8 +18,8 @@ import type { DiskSpace } from './disk-space.ts'
  */
 export const slackLimits = { bytesMax: 32 << 20, segmentsMax: 4 } // lower in simulations
 /**
- * Each segment counts as at least `1 / slackFilesMax` of the slack, however small it is. A few pending messages can
- * therefore keep only about this many small files from being deleted.
+ * For the space that deleting it gains, even a tiny segment counts as `1 / slackFilesMax` of the required gain (the
+ * slack). A few pending messages can therefore keep only about this many small files from being deleted.
  */
 const slackFilesMax = 4
 /** When disk space is short, old segments are emptied even if that frees only one byte per this many copied bytes. */
@@ -29,8 +29,8 @@ export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundB
 
 /**
  * @param entryBytes  the size of a relocated message's entry, without its body
- * @param isCompacted  whether the log is compacted, which it can be only up to the oldest body
- * @returns the exclusive end of each file in the run; empty if no run is worth relocating or space is insufficient
+ * @param isCompacted whether the log is compacted; compaction stops at the oldest pending message
+ * @returns the end offset of each segment to empty; none if that gains too little or disk space is insufficient
  */
 export function planRelocation (
   log: PendingLog,
@@ -44,9 +44,9 @@ export function planRelocation (
   const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
-  // A schedule never ends, so it would hold back compaction for ever once its topic's policy has changed.
+  // In a compacted topic, move schedules out of all closed segments. They never end, and would block compaction.
   const movableEnd = isCompacted && rows.countIn(RowState.schedule) > 0 ? segments.at(-1)!.base : logStartOffset
-  // The files that are about to be deleted may free enough space.
+  // If the oldest file has no pending messages, wait for its deletion, which may free enough space.
   if (space.isShort && oldestSegment !== segments[0]!.base) return []
   const ends: number[] = []
   let [liveBytes, gain, bestGain, bestCount] = [0, 0, slack, 0]
@@ -62,7 +62,7 @@ export function planRelocation (
     liveBytes += bytes
     gain += Math.max(size, slack / slackFilesMax) - liveWeight * bytes
     if (gain > bestGain) [bestGain, bestCount] = [gain, ends.length]
-    // No file is deleted before the whole run is relocated. Until then, its messages are on the disk twice.
+    // Limit the copies to the free space: no file is deleted until the messages of all chosen files are copied.
     if (liveBytes <= space.roundBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
   }
   return ends.slice(0, Math.min(bestCount, affordableCount))

@@ -32,25 +32,25 @@ const batchBytesMax = 1 << 20
 const batchRowsMax = 8192
 /** The maximum number of segment files that one batch reads from. All of them are open during the read. */
 const batchFilesMax = 32
-/** Each pack that a batch reads from is decompressed whole, however few of its messages are left. */
+/** The most packs (bodies compressed together) that one batch reads from, since each must be decompressed whole. */
 const batchPacksMax = 2 * batchBytesMax / packContentBytesMax
-/** The maximum number of rows that one step examines. */
+/** The maximum number of stored rows that one step scans for messages to copy, before it yields to other work. */
 const stepRows = 65_536
 const pauseMs = 1
 /** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
 const waitMs = 5
-/** The size of the entry for a message or job with short names. */
+/** The typical size of the log entry for a copied message or job, without its body and with short names. */
 const typicalEntryBytes = 56
 
 interface Round {
-  /** The round relocates the messages of all segments below this offset. */
+  /** This pass copies the pending messages out of all segments below this offset. */
   readonly end: number
   /** The first row number that the round has not examined yet. */
   next: number
 }
 interface Batch extends RowBodies {
   bytes: number
-  /** The codec of any of the bodies that are compressed. */
+  /** The codec for the new batch: that of one of the bodies which were stored compressed, or none. */
   readonly codec: Codec
 }
 
@@ -81,9 +81,9 @@ export class Relocation {
   readonly #entries: EntryWriter
   #round: Round | undefined
   #reading: Batch | undefined
-  /** The end offset of the last appended batch. No new round starts until the store has reached it. */
+  /** The end offset of the last batch of copied messages. No new pass starts until the store has applied it. */
   #appendedEnd = 0
-  /** The oldest segment of the previous round. */
+  /** The base offset of the oldest segment with pending messages when the previous copying pass began. */
   #oldest = -1
   /**
    * The estimated size of a message's log entry without its body: the largest average of any batch so far. With too low
@@ -125,7 +125,7 @@ export class Relocation {
     } else if (message.relocated === this.#reading) this.#append(message.relocated, store, dateMs, out)
   }
 
-  /** Releases the buffer of an earlier round. */
+  /** Releases the write buffer that an earlier copying pass has left. */
   shrink (): void {
     this.#entries.shrink()
   }
@@ -168,7 +168,7 @@ export class Relocation {
       if (packed !== undefined) packs.add(`${segment}/${position}`)
       codec = packed?.codec ?? codec
       bytes += table.bodyBytes(row) + this.#entryBytes
-      // The first estimate knows nothing of stack traces, which would make the batch too large to replicate.
+      // Count a job's stack trace too. `#entryBytes` may omit it, and the batch could become too large to replicate.
       bytes += table.optional.text(row, 'stack').length
     }
     if (rows.length === 0) return this.#resume(store, pauseMs, out)
@@ -203,7 +203,7 @@ export class Relocation {
     this.window.appended(bytes)
     this.#resume(store, pauseMs, out)
     if (left.length === 0) return
-    // These rows were not relocated, and may have become due while they were busy.
+    // These messages were not copied. Unlock and requeue them, because they may have become due meanwhile.
     for (const row of left) this.#busy.free(row, out)
     retryLater(left, this.#replica, out)
     if (this.#replica.canAppend) reportUnread(left, table, this.#replica, out)

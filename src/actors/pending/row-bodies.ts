@@ -1,4 +1,4 @@
-/** Reads the bodies of rows out of the log's files, with as few reads as possible. */
+/** Reads the bodies of pending messages or jobs out of the log's files, with as few reads as possible. */
 import type { Effect, Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
 import { isBody } from '../../pending/body.ts'
@@ -12,9 +12,7 @@ import type { PendingReads } from './reads.ts'
 
 /** Two bodies that are at most this many bytes apart in a file are fetched with one read. */
 const gapBytesMax = 8192
-/**
- * Limits the total of all gaps in one read. Gaps use memory too, and could be a hundred times larger than the bodies.
- */
+/** Limits the unwanted bytes that are read between bodies. They use memory too, and could be 100 times the bodies. */
 const gapsBytesMax = 1 << 20
 const pieceBytesMax = 1 << 20
 const retryMs = 1000
@@ -26,12 +24,12 @@ export interface PendingRetry extends Message {
   readonly term: number
 }
 
-/** Schedules a retry for rows whose bodies could not be read, or whose entries could not be appended. */
+/** Schedules a retry for pending messages whose bodies could not be read, or whose entries could not be appended. */
 export function retryLater (rows: readonly number[], { term }: PendingReplica, out: Outbox): void {
   out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term })
 }
 
-/** Reports bodies that could not be read. A row that a leader has used since its last report counts as new damage. */
+/** Reports unreadable bodies. A repeat counts as new damage only if the due time or attempt count has changed. */
 export function reportUnread (rows: readonly number[], table: Rows, replica: PendingReplica, out: Outbox): void {
   for (const row of rows.slice(0, reportedRowsMax)) {
     const offset = table.jobs === undefined && isDelayed(table.state(row)) ? table.id(row) : table.segment(row)
@@ -57,7 +55,7 @@ interface Part extends BodyPlace {
   /** The body's index among the wanted ones, and where its range begins in the bytes that were read. */
   readonly index: number
   start: number
-  /** If it is defined, the range is the whole pack that holds the body. */
+  /** Set if the body was compressed together with others. The range then covers that whole block (a pack). */
   readonly packed: Packed | undefined
 }
 interface Packed extends PackShare {
@@ -65,11 +63,11 @@ interface Packed extends PackShare {
 }
 
 export interface BodiesRead extends Effect {
-  /** The number of bytes between the bodies, or in their packs, that are read too, and so take memory. */
+  /** The extra bytes that are read and so take memory: the gaps between the bodies, and their compressed blocks. */
   readonly gapsBytes: number
 }
 
-/** Fills in the bodies, and then posts `finished`. */
+/** Returns an effect that reads the bodies of `wanted.rows` into `wanted.bodies`, and then posts `finished`. */
 export function readBodies (
   wanted: RowBodies,
   store: PendingStore,
@@ -109,14 +107,14 @@ function takeBodies (read: Uint8Array, parts: readonly Part[], { bodies }: RowBo
     if (packed !== undefined) {
       if (start !== packStart) unpacked = bodiesOf(body, packed)
       packStart = start
-      // The body is copied, so that it does not keep its whole pack in memory.
+      // Copy the body, so that it does not keep the whole decompressed block in memory.
       body = unpacked[packed.index] && Buffer.from(unpacked[packed.index]!)
     }
     if (body !== undefined && isBody(body)) bodies[index] = body
   }
 }
 
-/** A lack of memory is handled like a failed read: the rows stay as they are, and are read again later. */
+/** Decompresses a block of bodies. A failure, even for lack of memory, returns none, so they are read again later. */
 function bodiesOf (pack: Uint8Array, { codec, bodyBytes }: Packed): Uint8Array[] {
   try {
     return unpack(pack, codec, bodyBytes)
@@ -125,7 +123,7 @@ function bodiesOf (pack: Uint8Array, { codec, bodyBytes }: Packed): Uint8Array[]
   }
 }
 
-/** Returns the range that must be read for a row's body. */
+/** Returns the byte range of a segment file that must be read to get the body of the message or job in `row`. */
 export function placeToRead (table: Rows, row: number, index = 0): Part {
   const { segment, position, bytes } = table.place(row)
   const column = table.optional.has(row) ? table.optional.number(row, 'pack') : 0
@@ -146,7 +144,7 @@ function piecesOf (rows: readonly number[], { rows: table }: PendingStore): { fi
     if (file?.segment !== segment) files.push(file = { segment, pieces: [], parts: [], bytes: 0 })
     const last = file.pieces.at(-1)
     const gap = last === undefined ? Infinity : position - last.position - last.bytes
-    // A negative gap means the same pack or body as before, which ends the last piece.
+    // A negative gap means the same body or compressed block as before, which the last range already covers.
     if (gap >= 0) {
       if (gap <= Math.min(gapBytesMax, gapsBytesMax - gapsBytes) && last!.bytes + gap + bytes <= pieceBytesMax) {
         gapsBytes += gap

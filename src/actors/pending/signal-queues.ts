@@ -1,6 +1,6 @@
 /**
- * The unresolved signals in a leader's log, by the idempotency key that they name. A signal is known from its append
- * on, which is before the store has a row for it.
+ * Indexes the signals (cancels, releases and replacements of pending messages) that the leader has yet to carry out, by
+ * the idempotency key of their target. A signal is indexed once it is appended, before it reaches the store.
  */
 import { SignalAction } from '../../domain/conditions.ts'
 import type { Signal } from '../../pending/conditions.ts'
@@ -9,15 +9,15 @@ import type { Outbox } from '../../runtime/actor.ts'
 
 export class SignalQueue {
   readonly target: string
-  /** The actions by the ids of their rows, in offset order. */
+  /** The action of each signal (cancel, release or replace), by the signal's id and in offset order. */
   readonly actions = new Map<number, SignalAction>()
-  /** The number of cancels and replacements. */
+  /** How many of `actions` are cancels or replacements, both of which remove the target message. */
   endings = 0
-  /** Whether the queue waits for a busy row, and is examined again when that row is freed. */
+  /** Whether these signals wait for another operation on a row of the store, and are retried when it ends. */
   isWaiting = false
-  /** Whether the key's owner was due and has been passed over, so that it must be queued again. */
+  /** Whether these signals kept a due message from being delivered, so that it must be queued again afterwards. */
   hasBlocked = false
-  /** The requests that are retried when the queue has been examined. */
+  /** Callbacks that retry waiting requests the next time that the leader tries to carry out these signals. */
   waiters: Array<(out: Outbox) => void> = []
 
   constructor (target: string) {
@@ -29,7 +29,7 @@ export class SignalQueue {
     return this.actions.keys().next().value ?? Infinity
   }
 
-  /** Whether the signals keep the key's owner, which is in this state, from being delivered or from expiring. */
+  /** Whether these signals keep their target message, which is in `state`, from being delivered or expiring. */
   blocks (state: number): boolean {
     return state === RowState.held ? this.actions.size > 0 : state === RowState.waiting && this.endings > 0
   }
@@ -38,7 +38,7 @@ export class SignalQueue {
 export class SignalQueues {
   readonly #byTarget = new Map<string, SignalQueue>()
   readonly #byId = new Map<number, SignalQueue>()
-  /** The queues in which something has changed since they were examined. */
+  /** The queues that have changed since the leader last tried to carry out their signals. */
   readonly changed = new Set<SignalQueue>()
 
   get isEmpty (): boolean {
@@ -49,7 +49,6 @@ export class SignalQueues {
     return this.#byTarget.get(target)
   }
 
-  /** Returns the queue that has the signal with this id. */
   holding (id: number): SignalQueue | undefined {
     return this.#byId.get(id)
   }
@@ -73,7 +72,6 @@ export class SignalQueues {
     this.changed.add(queue)
   }
 
-  /** Forgets a queue that is empty. */
   drop (queue: SignalQueue): void {
     if (this.#byTarget.get(queue.target) === queue) this.#byTarget.delete(queue.target)
   }

@@ -1,6 +1,6 @@
 /**
- * Applies the signals of one idempotency key in offset order, and writes the result. Each row gets one entry, however
- * many signals act on it.
+ * Applies the signals (cancel, release, replace) for one idempotency key in offset order, and writes one log entry per
+ * affected row, however many signals act on it. In this example, message A has the key at first:
  *
  * ```
  *  owner A    replace B    replace C    release      ->   end A, end B, end the release, change C
@@ -23,18 +23,18 @@ export interface StepParts {
 
 export class SignalStep {
   readonly #parts: StepParts
-  /** The row that owns the key after the signals so far, or -1. The next two fields are the columns that it gets. */
+  /** The row of the message that has the idempotency key so far, or -1. `#state` and `#due` are its new values. */
   #owner = -1
   #state = 0
   #due = 0
 
-  /** @param owner  the row that owns the key, or -1; it must not be busy */
+  /** @param owner the row of the message with the idempotency key, or -1; no other operation may be using it */
   constructor (parts: StepParts, owner: number) {
     this.#parts = parts
     if (owner !== -1) this.#own(owner, parts.rows.state(owner))
   }
 
-  /** Applies the signal in a row that is not busy. Returns whether it found a message to act on. */
+  /** Applies the signal stored in `row`, which must not be in use. Returns whether it found a message to act on. */
   apply (row: number, action: SignalAction): boolean {
     const { rows, dueAfter } = this.#parts
     const owner = this.#owner
@@ -55,7 +55,7 @@ export class SignalStep {
     return true
   }
 
-  /** Writes the entry of the key's last owner, if that has changed. */
+  /** Writes a log entry for the message that has the idempotency key after all signals, if its state has changed. */
   finish (): void {
     const { rows, entries, busy } = this.#parts
     if (this.#owner === -1 || this.#state === rows.state(this.#owner)) return

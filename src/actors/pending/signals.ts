@@ -1,14 +1,15 @@
 /**
- * Resolves cancels, releases and replacements on the leader. Each is first stored as a `signal` row, because a client's
- * batch cannot wait for a busy row or a transaction. The leader then ends the signals of a key and changes their target
- * in one step, so that a new leader finds both done or neither.
+ * Carries out signals on the leader: records that cancel, release or replace the pending message with a given
+ * idempotency key. Each is first stored as a row, because a client's batch cannot wait for a locked row or a
+ * transaction. One atomic write (a step) then removes a key's signals and changes their target, so a new leader finds
+ * both or neither.
  *
  * ```
  *  appended ---------> applied, committed ---------> step appended ---------> applied
  *  |<------------------ the target is neither delivered nor expired ------------------>|
  * ```
- * The signals of a key are resolved in offset order. A row of an open transaction holds up those behind it, and so does
- * a busy row. Consumers therefore get what a sequential reading of the committed log gives.
+ * The signals for a key are carried out in offset order. A row that is locked or in an open transaction delays the
+ * later signals. Consumers therefore get the same result as from a sequential reading of the committed log.
  */
 import type { SignalAction } from '../../domain/conditions.ts'
 import { type Signal, signalOf } from '../../pending/conditions.ts'
@@ -22,11 +23,11 @@ import type { PendingReplica } from './ports.ts'
 import { type SignalQueue, SignalQueues } from './signal-queues.ts'
 import { SignalStep, type StepParts } from './signal-step.ts'
 
-/** The most signals and keys that one turn handles, which takes a few milliseconds. Tests lower it. */
+/** The most signals and keys handled per event loop turn, which takes a few milliseconds. Tests lower it. */
 export const signalLimits = { turnMax: 4096 }
 
 export interface SignalMetrics {
-  /** Records a resolved signal, and whether a pending message had the key that it names. */
+  /** Counts a processed cancel, release or replacement, and whether a pending message had its idempotency key. */
   signalled(action: SignalAction, hasTarget: boolean): void
 }
 
@@ -34,9 +35,9 @@ export interface SignalsOptions {
   readonly replica: PendingReplica
   readonly metrics: SignalMetrics
   readonly busy: BusyRows
-  /** The store, which exists whenever a signal has a row. */
+  /** Returns the store of pending messages. It is created lazily, but exists once a signal has been applied. */
   readonly store: () => PendingStore
-  /** Queues a message again that a signal had blocked. */
+  /** Queues a due message for delivery again, after an unprocessed signal for it had delayed the delivery. */
   readonly unblocked: (row: number) => void
 }
 
@@ -55,7 +56,7 @@ export class Signals {
     return this.#queues !== undefined && this.#queues.changed.size > 0 && this.#options.replica.canAppend
   }
 
-  /** Finds the signals that earlier leaders have left. */
+  /** Loads the cancels, releases and replacements that earlier leaders have stored but not carried out. */
   begin (): void {
     const store = this.#options.store()
     const { rows } = store
@@ -66,7 +67,7 @@ export class Signals {
       if ((state === RowState.open ? store.stateAtCommit(row) : state) === RowState.signal) found.push(row)
     }
     for (const row of found.sort((a, b) => rows.id(a) - rows.id(b))) {
-      // The first signals of a log are appended before it has a store.
+      // This leader may know the signal already, if it appended the signal before the store was created.
       if (this.#queues?.holding(rows.id(row)) === undefined) this.add(rows.id(row), signalOf(rows, row))
       this.changed(row)
     }
@@ -77,14 +78,14 @@ export class Signals {
     ;(this.#queues ??= new SignalQueues()).add(id, signal)
   }
 
-  /** Whether an unresolved signal below the offset `end` names this key. */
+  /** Whether a cancel, release or replacement below the offset `end` is outstanding for this idempotency key. */
   names (key: string, end = Infinity): boolean {
     return this.#queues !== undefined && (this.#queues.of(key)?.firstId ?? Infinity) < end
   }
 
   /**
-   * Whether a signal keeps a due message from being delivered, or from expiring. If the message outlasts the signal, it
-   * is reported as {@link SignalsOptions.unblocked}.
+   * Whether an outstanding cancel, release or replacement keeps a due message from being delivered or from expiring. If
+   * the message still exists afterwards, it is passed to {@link SignalsOptions.unblocked}.
    */
   blocks (row: number): boolean {
     if (this.#queues === undefined) return false
@@ -96,14 +97,14 @@ export class Signals {
   }
 
   /**
-   * Repeats {@link blocks} for a picked row, because a signal may have been appended while its body was read. It is a
-   * method of its own so that the simulator can disable this second check.
+   * Repeats {@link blocks} just before a message is delivered, because a signal such as a cancel may have arrived while
+   * its body was read. It is a separate method so that the simulator can disable this second check.
    */
   blocksAppend (row: number): boolean {
     return this.blocks(row)
   }
 
-  /** Whether the signals that name this key cannot be resolved until a transaction ends. */
+  /** Whether the signals for this idempotency key cannot be carried out until an open transaction ends. */
   awaitsTransaction (key: string): boolean {
     const queue = this.#queues?.of(key)
     if (queue === undefined || queue.actions.size === 0) return false
@@ -111,7 +112,7 @@ export class Signals {
     return this.#isOpen(rows.findByKey(key)) || this.#isOpen(rows.find(queue.firstId))
   }
 
-  /** Whether the key's owner or one of its signals is in this producer's open transaction. */
+  /** Whether the producer's open transaction contains the message with this idempotency key, or a signal for it. */
   isNamedBy (key: string, producerId: number): boolean {
     const store = this.#options.store()
     const { rows } = store
@@ -119,19 +120,19 @@ export class Signals {
     return store.openRowsOf(producerId).some(row => row === owner || queue?.actions.has(rows.id(row)) === true)
   }
 
-  /** Calls `retry` when the signals that name this key have been examined again. There must be some. */
+  /** Calls `retry` at the next attempt to carry out the signals for this idempotency key, which must have some. */
   wait (key: string, retry: (out: Outbox) => void): void {
     this.#queues!.of(key)!.waiters.push(retry)
   }
 
-  /** Called when a row was added or changed. */
+  /** Called when a row of the store was added or changed. Marks the signals that concern it for another attempt. */
   changed (row: number): void {
     const queues = this.#queues
     if (queues === undefined) return
     const { rows } = this.#options.store()
     const queue = queues.holding(rows.id(row)) ?? queues.of(rows.rare(row).idempotencyKey)
     if (queue !== undefined) queues.changed.add(queue)
-    // A replacement is resolved when it has become a message.
+    // A replace signal is complete once its own row has turned into the new pending message.
     if (isDelayed(rows.state(row))) queues.remove(rows.id(row))
   }
 
@@ -147,7 +148,7 @@ export class Signals {
   }
 
   /**
-   * Resolves the signals that nothing holds up, and appends the result as one step. Call it if {@link isDue}.
+   * Carries out all signals that are not blocked, and appends the result in one batch. Call it if {@link isDue}.
    * @param dueAfter  returns the time at which a delay that begins now ends
    */
   resolve (dueAfter: StepParts['dueAfter'], timestampMs: number, out: Outbox): void {
@@ -158,7 +159,7 @@ export class Signals {
     for (const queue of queues.changed) {
       if (left <= 0) break
       queues.changed.delete(queue)
-      // Waiting requests go first, or a key that is replaced without pause would starve them.
+      // Retry the waiting requests first, or a constant stream of replacements for this key would starve them.
       for (const retry of queue.waiters.splice(0)) retry(out)
       left -= Math.max(1, this.#resolveQueue(queue, parts, left))
     }
@@ -166,22 +167,22 @@ export class Signals {
     if (queues.isEmpty) this.#queues = undefined
   }
 
-  /** It is public only so that the simulator can split the step, which its invariants must notice. */
+  /** Appends the entries atomically. Public so that the simulator can split the write to test its own checks. */
   appendStep (entries: EntryWriter, timestampMs: number, out: Outbox): void {
     this.#options.replica.append(entries.frame(0, { type: entries.type, offsets: 1, timestampMs }), out)
   }
 
-  /** Releases the buffer of earlier steps. */
+  /** Frees the buffer in which log entries are encoded. */
   shrink (): void {
     this.#entries = undefined
   }
 
-  /** Forgets all signals after a deposition or a truncation. The next leader finds those that remain in the log. */
+  /** Forgets all signals after a loss of leadership or a truncation. The next leader reloads them from the log. */
   stop (): void {
     this.#queues = undefined
   }
 
-  /** Returns the number of signals that it has resolved, at most `limit`. */
+  /** Carries out up to `limit` signals for one idempotency key, and returns how many. */
   #resolveQueue (queue: SignalQueue, parts: StepParts, limit: number): number {
     const { rows } = parts
     const { metrics, unblocked } = this.#options
@@ -209,7 +210,7 @@ export class Signals {
     return this.#options.store().rows.state(row) === RowState.open
   }
 
-  /** Whether a step may change this row now. If not, the queue is examined again when that has changed. */
+  /** Whether the row may be changed now. If it is locked or in an open transaction, `queue` is retried afterwards. */
   #isFree (row: number, queue: SignalQueue): boolean {
     const { busy } = this.#options
     if (row === -1 || !busy.has(row)) return !this.#isOpen(row)

@@ -3,36 +3,36 @@
  * due at once, clients of other topics get their responses in between.
  */
 
-/** The budget while deliveries have the broker to themselves: 5 to 10 ms of work, in batches that cost least. */
+/** The delivery budget per event loop turn while clients are idle: 5 to 10 ms of work, the cheapest batch size. */
 const workMax = 1 << 20
 /**
- * The budget while clients send requests. A message needs several turns to get from its producer to its consumer, and
- * waits for the deliveries of each. The smaller batches take about a quarter more CPU time per message.
+ * The smaller budget while clients send requests. An ordinary message takes several event loop turns to reach its
+ * consumer, and each turn's deliveries delay it. The smaller batches take about a quarter more CPU time per message.
  */
 const yieldingWorkMax = 1 << 18
-/** How long deliveries yield after a request. It covers the turns that the request needs, and the client's next one. */
+/** How long the smaller budget applies after a request: long enough to serve it and the client's next request. */
 const yieldMs = 100
 /** The fixed cost of a message, expressed in bytes. */
 const messageWork = 1024
 /** The additional cost of a message whose body needs its own read from the file. */
 const readWork = 2048
 /**
- * What a request to this thread, and each byte produced to it, adds to the budget. A busy thread has few and long
- * turns, so with a fixed budget its clients could store messages faster than it delivers them.
+ * How much the delivery budget grows per request to this thread, and per byte produced. A busy thread has few, long
+ * event loop turns, so with a fixed budget its clients could store messages faster than it delivers them.
  */
 const requestWork = 4096
 const requestByteWork = 4
 
-/** Counters that only grow. */
+/** Cumulative counters of client traffic, from which the delivery budget is computed. */
 export interface ClientLoad {
-  /** The requests that deliveries yield to, on all threads. */
+  /** The number of client requests, on all threads, that take priority over the delivery of delayed messages. */
   readonly brokerRequests: number
   readonly threadRequests: number
   readonly threadBytes: number
 }
 
 /**
- * Returns a function that gives the budget of a turn.
+ * Returns a function that computes an event loop turn's delivery budget, which is lower while clients are active.
  * @param now  returns the monotonic time in milliseconds
  */
 export function yieldingBudget (measure: () => ClientLoad, now: () => number): () => number {
@@ -80,8 +80,8 @@ export class TurnShare {
   }
 
   /**
-   * Runs a task that computes for long and then waits for the disk, after those of other partitions. Together in one
-   * turn, they would look like a hung thread.
+   * Runs a task that computes for a long time and then waits for the disk, after such tasks of other partitions have
+   * finished. If they all ran in one event loop turn, the thread would appear to hang.
    */
   async oneAtATime (task: () => Promise<void>): Promise<void> {
     await (this.#lastTask = this.#lastTask.then(task, task))

@@ -1,6 +1,6 @@
 /**
- * Limits the memory for the writes that the leader initiates itself: deliveries and relocations. Their bytes count from
- * when their rows are picked until they are durable, for all partitions of a thread together.
+ * Limits the memory for the leader's own writes, which deliver pending messages or copy them out of old segments. Bytes
+ * count from when the messages are chosen until they are durable, for all partitions of a thread together.
  */
 import type { PendingLog } from './ports.ts'
 import type { TurnShare } from './turn-share.ts'

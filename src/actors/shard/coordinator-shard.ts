@@ -30,7 +30,7 @@ import { expectsReply, type PartitionConfigured, type PartitionRequest, rejectio
  * leader, so no state of an earlier coordinator carries over.
  */
 export interface Coordinating {
-  /** Called once and first, when the replica has become leader and the table is up to date. */
+  /** Called once, before any other method, when the replica has become leader and its state is up to date. */
   led(out: Outbox, now: number): void
   /**
    * Called last, when the replica has lost leadership. The state machine host has already notified the requests that
@@ -41,17 +41,17 @@ export interface Coordinating {
   /** @returns whether the reply was to one of this coordinator's own requests */
   onReply?(reply: Reply, out: Outbox, now: number): boolean
   /**
-   * Called at the end of a turn if the coordinator has requested it, and possibly at other turn ends. See
-   * {@link Outbox.turnEnd}.
+   * Called at the end of an event loop turn if the coordinator has requested it, and possibly at the end of other
+   * turns. See {@link Outbox.turnEnd}.
    */
   turnEnd?(out: Outbox): void
   /** Called after anything that may have committed entries. */
   settle(out: Outbox, now: number): void
-  /** See {@link Actor.followDate}. */
+  /** Does the work that is due after a manual clock was advanced. See {@link Actor.followDate}. */
   followDate?(out: Outbox, now: number): boolean
 }
 
-/** The kinds of replies that may be meant for the replica itself. */
+/** The kinds of replies that may be meant for the Raft replica rather than for the coordinator. */
 const replicaReplies: ReadonlySet<string> = new Set<(VoteRead | VoteSaved | Undeliverable)['kind']>([
   'vote-read',
   'vote-saved',
@@ -73,8 +73,8 @@ export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Ent
   /** The opened entries of the log, from which the replica's state was built. */
   readonly entries: LogEntries<Entry, Machine>
   /**
-   * @param inheritedAtMs  the monotonic time when the last entry of an earlier coordinator arrived here. That
-   *   coordinator may have served the retry of a request that is still delayed on an older connection.
+   * @param inheritedAtMs the monotonic time when an earlier coordinator's last entry arrived here. A request on a
+   *   connection older than this may be a delayed one, whose retry that coordinator has already served.
    */
   readonly coordinate: (host: StateMachineHost<Entry, Machine>, inheritedAtMs: number) => Coordinator
   /**
@@ -168,8 +168,8 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   }
 
   /**
-   * Does nothing, because the state machine host notifies the waiting requests itself, before it applies any later
-   * commit.
+   * Does nothing. When leadership is lost, the state machine host itself notifies the requests that wait for a commit,
+   * before it applies any later entry.
    */
   deposed (): void {}
 

@@ -21,7 +21,7 @@ export class GuardedDate {
    * The monotonic time of the last reading before an unconfirmed forward jump, or undefined if there is no such jump.
    */
   #aheadSince: number | undefined
-  /** The date just before the last step back, and the monotonic time of that step. */
+  /** The date just before the clock last jumped backwards, and the monotonic time of that jump. */
   #left = { dateMs: 0, at: -Infinity }
 
   /** @param isTrusted  whether every jump is intentional, as with a manual clock */
@@ -32,8 +32,8 @@ export class GuardedDate {
   }
 
   /**
-   * Returns the guarded date. Call it about every second, because the minute of confirmation counts from the last call
-   * before the jump.
+   * Returns the wall-clock time, ignoring a big forward jump until it has lasted a minute. Call it about every second,
+   * because that minute counts from the last call before the jump.
    * @param now  monotonic milliseconds
    * @returns whole milliseconds since 1970
    */

@@ -47,7 +47,7 @@ export interface WheelDue extends Message {
   readonly isPartial: boolean
 }
 
-/** An unconfirmed forward jump of the clock, during which the wheel uses an earlier date. */
+/** A forward jump of the wall clock that the timing wheel ignores for now, in case the clock is corrected. */
 export interface ClockJump {
   /** The wheel's date, in milliseconds since 1970. */
   readonly dateMs: number

@@ -9,19 +9,19 @@ import { TimingWheel } from '../../runtime/timing-wheel.ts'
 import type { WheelAdd, WheelDue, WheelRequest } from './messages.ts'
 
 /**
- * The maximum number of entries delivered, moved or scanned in one turn. With the owners' work on the due ones, that
- * takes one or two milliseconds, after which other actors get to run.
+ * The maximum number of entries delivered, moved or scanned in one event loop turn. Including the receivers' work on
+ * the due entries, that takes one or two milliseconds, after which other actors get to run.
  */
 const entriesMax = 2000
 /**
- * The wheel releases unused memory only while it holds at most this many entries. Shrinking cannot be spread over
- * several turns, and at this size it takes up to 20 ms. So it waits while entries are due in every millisecond, as in a
+ * The wheel releases unused memory only while it holds at most this many entries, because shrinking blocks the event
+ * loop, for up to 20 ms at this size. Such a long pause is put off while entries are due in every millisecond, as in a
  * burst that is about to empty the wheel anyway.
  */
 const shrinkEntriesMax = 100_000
 /** The longest sleep, however late the next entry is due, because the clock may be changed meanwhile. */
 const checkIntervalMsMax = 1000
-/** The number of distinct owners that the wheel can represent. */
+/** The maximum number of actors that can have items in the wheel. */
 const ownersMax = 65_536
 
 interface Tick extends Message {
@@ -48,9 +48,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   /** The numbers of the owners whose cancelled entries the current sweep removes. */
   #sweeping: number[] = []
   #sweepFrom = 0
-  /**
-   * The items due in this turn, by owner. An owner stays in the map until it has been told that nothing more is due.
-   */
+  /** The due items to send, by actor. An actor stays in the map until it has been told that nothing more is due. */
   readonly #due = new Map<ActorId, number[]>()
   #timer: TimerId | undefined
   /** The time for which the timer is set. It is monotonic, because the date may jump. */
@@ -91,7 +89,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     for (let i = 0; i < items.length; i++) this.#wheel.insert(number, items[i]!, dueTimes[i]!)
   }
 
-  /** Removes an owner. A sweep removes its entries incrementally, and until then they are skipped. */
+  /** Cancels all items of an actor. They are removed from the wheel gradually, and skipped if due before that. */
   #forget (owner: ActorId): void {
     const number = this.#numbers.get(owner)
     if (number === undefined) return

@@ -1,6 +1,6 @@
 /**
- * The binary encoding, in the rings between threads, of the messages that every transaction needs: a join and a marker
- * for each participant, and the request to end it. The other transaction messages are rare, so they use MessagePack.
+ * The binary encoding, for the ring buffers between threads, of the messages that every transaction needs: to add a
+ * partition, to end the transaction, and to write markers. The other messages are rare, so they use MessagePack.
  */
 import {
   codec,

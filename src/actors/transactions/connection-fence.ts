@@ -1,7 +1,7 @@
 /**
- * Recognizes requests that the network has delayed. A producer of the older protocol keeps its epoch, so a delayed
- * request looks like one of its next transaction. Clients retry over a new connection, so only the age of its
- * connection gives such a request away.
+ * Recognizes requests that the network has delayed. In Kafka's older protocol, a producer keeps its epoch across
+ * transactions, so a delayed request seems to belong to the next transaction. Clients retry over a new connection, so
+ * the only sign of a delayed request is that it arrives on an older one.
  *
  * An older connection need not be abandoned, though. Flink passes transactional ids around a pool of producers, commits
  * through another producer than the one that wrote, and then commits again through the writer. A request on an older
@@ -13,25 +13,25 @@ import type { TransactionRow } from './transaction-table.ts'
 export type ProducerRequest = InitProducer | JoinTransaction | EndTransaction
 
 interface Seen {
-  /** The newest connection that has been used with the present epoch, as the time when it was opened. */
+  /** The opening time of the newest connection that the producer has used in its present epoch. */
   connection: number
   /** Whether it is certain that no request to end a transaction has been served in the present epoch. */
   isFirstTransaction: boolean
 }
 
 export class ConnectionFence {
-  /** Has at most one entry for each row of the table, by transactional id. */
+  /** The producers' newest connections, by transactional id. Only ids in the transaction table have an entry. */
   readonly #seen = new Map<string, Seen>()
   readonly #inheritedAtMs: number
 
-  /** @param inheritedAtMs  connections from before this time count as older ones until their producer is heard from */
+  /** @param inheritedAtMs until a producer is heard from, its connections from before this time count as outdated */
   constructor (inheritedAtMs: number) {
     this.#inheritedAtMs = inheritedAtMs
   }
 
   /** Returns whether the request may be served, and if so, notes its connection. */
   admit (request: ProducerRequest, { id, phase }: TransactionRow): boolean {
-    // Partitions ask without a connection.
+    // The request comes from a partition, not over a client connection. Partitions detect delayed batches themselves.
     if (request.connection === 0) return true
     const seen = this.#seen.get(id) ?? { connection: this.#inheritedAtMs, isFirstTransaction: false }
     this.#seen.set(id, seen)
@@ -43,7 +43,7 @@ export class ConnectionFence {
 
   /** Notes that the request has led to a new epoch, which fences the requests of all connections seen so far. */
   beginEpoch ({ transactionalId, connection }: ProducerRequest): void {
-    // An operator's abort has no connection, and says nothing about those of the producer.
+    // An abort by an operator carries connection 0, which must not replace the producer's newest connection.
     if (connection !== 0) this.#seen.set(transactionalId, { connection, isFirstTransaction: true })
   }
 

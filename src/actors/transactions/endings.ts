@@ -37,7 +37,7 @@ export const endingLimits: EndingLimits = {
 }
 
 const replyTimeoutMs = 10_000
-/** The extra time allowed for the round trip to the leader. */
+/** The time added to `replyTimeoutMs` for the round trip to the partition's leader. */
 const graceMs = 1000
 const retryBackOff = { firstMs: 50, msMax: 1000 }
 
@@ -47,7 +47,7 @@ export interface EndingsOptions {
   readonly deadlines: Deadlines<Outbox>
   /** The term in which the coordinator leads. */
   readonly term: number
-  /** Called when every participant of the id's newest transaction has its marker. */
+  /** Called when every partition in this transactional id's newest transaction has its commit or abort marker. */
   readonly ended: (id: string, now: number) => void
   readonly limits: EndingLimits
 }
@@ -108,8 +108,8 @@ export class Endings {
   }
 
   /**
-   * Sends requests to the ready participants. Call it at the end of a turn, so that the turn's markers for one
-   * participant share a request.
+   * Sends the queued markers. Call it at the end of an event loop turn, so that all markers queued for one partition in
+   * that turn share a request.
    */
   send (out: Outbox): void {
     const { requestsMax, participantRequestsMax, retriesMax } = this.#options.limits

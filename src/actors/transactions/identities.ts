@@ -11,8 +11,8 @@
  * | … with an epoch bump, by timeout, or as its producer initializes | epoch + 1 | epoch + 1 | the present one |
  * | … as a new instance initializes | epoch + 1 | epoch + 1, given to no client | none |
  *
- * Markers may need one epoch more than clients get. When the epochs for clients are exhausted, a new producer id is
- * needed.
+ * A marker may carry its producer's epoch plus one, so clients never get the highest possible epoch. A producer that
+ * runs out of epochs needs a new producer id.
  */
 import type { EndCause, Identity } from './transaction-entry.ts'
 
@@ -45,8 +45,8 @@ export interface Owners {
  */
 export type Requester = 'new' | 'present' | 'previous'
 /**
- * `older` means that another producer has taken over. `unknown` means that the identity never owned the transactional
- * id, or did so too long ago.
+ * How a request's producer id and epoch relate to a transactional id. `older` means that another producer has taken
+ * over. `unknown` means that they never owned the transactional id, or did so too long ago.
  */
 export type Ownership = Requester | 'older' | 'unknown'
 

@@ -23,7 +23,7 @@ const evictableAfterMs = 15 * 60_000
  * reserved for the partition lists of transactions, so that unused ids cannot keep transactions from beginning.
  */
 const idsShare = 0.75
-/** The maximum number of entries written in one turn. The rest follow within a second. */
+/** The maximum number of log entries written in one event loop turn. The rest follow within a second. */
 const entriesMax = 1000
 
 export interface MaintenanceOptions {
@@ -53,7 +53,6 @@ export class Maintenance {
     this.#options = options
   }
 
-  /** Whether removals of ids are in flight. */
   get isRemoving (): boolean {
     return this.#leaving > 0
   }

@@ -40,7 +40,7 @@ export interface InitProducer extends FromProducer {
   readonly kind: 'init-producer'
   /** How long the producer's transactions may stay open. */
   readonly timeoutMs: number
-  /** Whether the client is known to use its connection still. An idle id is then initialized even on an older one. */
+  /** Whether the client is known to still use this connection. If so, its age matters only during a transaction. */
   readonly isConnectionLive?: boolean
 }
 export interface ProducerReady extends Reply, Identity {
@@ -49,8 +49,8 @@ export interface ProducerReady extends Reply, Identity {
 }
 
 /**
- * Adds partitions to the transaction, or verifies them. The reply, {@link TransactionJoined}, is sent when all of them
- * are participants, or when it is known which are not.
+ * Adds partitions to the transaction, or only verifies that they are in it. The reply, {@link TransactionJoined}, is
+ * sent when all of them are in the transaction, or when it is known which are not.
  */
 export interface JoinTransaction extends FromProducer {
   readonly kind: 'join-transaction'
@@ -63,9 +63,9 @@ export interface JoinTransaction extends FromProducer {
 export interface TransactionJoined extends Reply {
   readonly kind: 'transaction-joined'
   readonly errorCode: number
-  /** The transaction's number. */
+  /** The transaction's sequence number within its transactional id. */
   readonly number: number
-  /** The partitions that are not participants and were not added. This is not an error. */
+  /** The requested partitions that are not in the transaction and were not added to it. This is not an error. */
   readonly missing: Participants
 }
 
@@ -96,7 +96,7 @@ export interface OutcomeKnown extends Reply {
   readonly errorCode: number
   /** `unknown` means that this coordinator has no such producer. */
   readonly outcome: 'unknown' | 'open' | 'committed' | 'aborted'
-  /** The transaction's number, or 0 if it is unknown. */
+  /** The transaction's sequence number within its transactional id, or 0 if the outcome is `unknown`. */
   readonly number: number
   /** The epoch of the transaction's markers, if it has ended. */
   readonly markerEpoch: number
@@ -137,8 +137,8 @@ export interface TransactionsListed extends Reply {
 }
 
 /**
- * Sent to the leader of a participant. The reply is {@link MarkersWritten}. Duplicate and late requests are harmless,
- * because a marker is written only once per transaction number.
+ * Asks a partition's leader to write commit or abort markers. The reply is {@link MarkersWritten}. Duplicate and late
+ * requests are harmless, because a marker is written only once per transaction number.
  */
 export interface WriteMarkers extends Request {
   readonly kind: 'write-markers'

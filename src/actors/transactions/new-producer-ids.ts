@@ -12,7 +12,7 @@ const replyTimeoutMs = 5000
 export class NewProducerIds {
   readonly #controller: ActorId
   readonly #ids: number[] = []
-  /** The correlations of the requests in flight. */
+  /** The correlation ids of the requests to the controller that have no reply yet. */
   readonly #inFlight = new Set<number>()
   /** The transactional ids that wait for a producer id, oldest first. */
   readonly #waiting = new Set<string>()

@@ -8,16 +8,16 @@ export interface TransactionConfig {
   readonly expirationMs: number
   readonly idsMax: number
   readonly idLengthMax: number
-  /** The maximum number of participants in one transaction. */
+  /** The maximum number of partitions in one transaction. */
   readonly participantsMax: number
-  /** The maximum size of all ids and their participants; see `TransactionTable.bytes`. */
+  /** The maximum estimated memory for all transactional ids and their partition lists; see `TransactionTable.bytes`. */
   readonly bytesMax: number
   /**
    * The maximum number of requests that wait for earlier requests of the same transactional id, or for the markers of
    * its last transaction.
    */
   readonly waitingMax: number
-  /** The highest epoch that a client gets. */
+  /** The highest producer epoch that a client gets. After it, the client needs a new producer id. */
   readonly epochMax: number
 }
 

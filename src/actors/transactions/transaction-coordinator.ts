@@ -6,9 +6,9 @@
  *      │                                                          └──▶ Endings: markers to all participants
  *      └── waits while another step of its id is in flight, or while the last transaction still lacks markers
  * ```
- * A reply that needs no log entry waits until a majority has confirmed the leadership, because a stale rejection would
- * be fatal for the producer. A positive reply to a participant does not wait, as the participant detects a stale one by
- * the transaction's number.
+ * A reply that needs no log entry waits until a majority has confirmed the leadership, because a rejection from a
+ * deposed coordinator would be fatal for the producer. A positive reply to a partition does not wait, as the partition
+ * can tell from the transaction's number whether the reply is stale.
  *
  * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
  */
@@ -47,8 +47,8 @@ import { Maintenance } from './maintenance.ts'
  */
 const waitMs = 2000
 /**
- * The longest wait that a `join-transaction` request may ask for. A partition may send one while it holds back a
- * produced batch.
+ * The longest wait that a request to add partitions to a transaction may ask for. A partition may send such a request,
+ * and delay a produced batch until the reply arrives.
  */
 const joinWaitMsMax = 4000
 /** The delay before a timed-out transaction is checked again, if its transactional id has an operation in flight. */
@@ -91,7 +91,7 @@ interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
   readonly request: Request
   /** The time until which the request may wait. */
   readonly dueMs: number
-  /** Set while the request waits. */
+  /** The timeout that rejects the request if it waits too long. It is set when the request is queued. */
   deadline?: Deadline<Outbox>
 }
 
@@ -126,7 +126,7 @@ export class TransactionCoordinator {
   readonly #timeouts = new Map<string, { number: number, readonly deadline: Deadline<Outbox> }>()
   readonly #fence: ConnectionFence
   #endedCounts = { committed: 0, aborted: 0 }
-  /** The number of joining partitions, across all ids, whose entries are not yet applied to the table. */
+  /** How many partitions are being added to transactions, by log entries that are not applied to the table yet. */
   #joiningCount = 0
   /** The wall-clock time for which `followDate` last proposed the removal of all expired ids. */
   #followedMs = -1
@@ -240,12 +240,12 @@ export class TransactionCoordinator {
     return counts
   }
 
-  /** Sends the markers that were queued during this turn. */
+  /** Sends the commit and abort markers that were queued during this event loop turn. */
   turnEnd (out: Outbox): void {
     this.#endings.send(out)
   }
 
-  /** See {@link Actor.followDate}. */
+  /** Removes expired transactional ids after a manual clock was advanced. See {@link Actor.followDate}. */
   followDate (out: Outbox, now: number): boolean {
     const wallMs = this.#options.wallMs(now)
     if (this.#maintenance.isRemoving || wallMs === this.#followedMs) return this.#maintenance.isRemoving
@@ -264,7 +264,7 @@ export class TransactionCoordinator {
     this.#deadlines.arm(out, now)
   }
 
-  // ---- One step per id at a time
+  // ---- Queueing, so that each transactional id has one operation in flight at a time
 
   #arrive (request: ProducerRequest, out: Outbox, now: number): void {
     const problem = this.#problemOf(request)
@@ -425,7 +425,7 @@ export class TransactionCoordinator {
     )
   }
 
-  /** @returns undefined if no producer id is available; the id's held request is released once there is one */
+  /** Returns a new producer id, or undefined if none is available. The waiting request resumes when one arrives. */
   #newIdentity (id: string, out: Outbox): Identity | undefined {
     const producerId = this.#producerIds.take(id, out)
     return producerId === undefined ? undefined : { producerId, epoch: 0 }
@@ -499,7 +499,8 @@ export class TransactionCoordinator {
         : !isCommit
       if (!raisesEpoch && isRepeated) return this.#tellConfirmed(request, identified(request, row.identity!), out)
       if (!raisesEpoch || isCommit) return this.#rejectConfirmed(request, ErrorCode.INVALID_TXN_STATE, out)
-      // No partition has joined, so the abort only bumps the epoch.
+      // This aborts a transaction without partitions, which only bumps the epoch. Earlier markers must be written
+      // first.
       if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
     const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
@@ -558,7 +559,7 @@ export class TransactionCoordinator {
     )
   }
 
-  /** Called when all participants have their marker. */
+  /** Called when every partition of the transaction has its commit or abort marker. */
   #ended (id: string, now: number): void {
     this.#maintenance.ended(id, this.#table.rows.get(id)!.number, now)
     this.#release(id)

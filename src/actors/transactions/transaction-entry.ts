@@ -35,8 +35,8 @@ export interface ProducerInitialized extends Identity {
 }
 
 /**
- * Adds participants. A number above the last one begins a new transaction, and implies that the last one has ended in
- * all participants. The same number extends the open transaction.
+ * Adds partitions to a transaction. A `number` above the id's last one begins a new transaction, and implies that the
+ * previous one has ended in all its partitions. The same `number` extends the open transaction.
  */
 export interface PartitionsJoined {
   readonly kind: 'joined'
@@ -72,14 +72,14 @@ export interface TransactionEnding {
    * new producer id.
    */
   readonly next: Identity | null
-  /** As in {@link ProducerInitialized}. */
+  /** The producer id and epoch before `next`, kept to recognize retries. Null if all earlier ones are fenced. */
   readonly previous: Identity | null
   readonly at: number
 }
 
 /**
- * Records that all participants have their marker. The next `joined` or `producer` entry implies the same, so this one
- * is written only if neither follows.
+ * Records that every partition of the transaction has its marker. The id's next `joined` or `producer` entry implies
+ * the same, so this entry is written only if neither follows.
  */
 export interface TransactionEnded {
   readonly kind: 'ended'

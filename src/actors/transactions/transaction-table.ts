@@ -19,13 +19,10 @@ import type {
   TransactionEntry
 } from './transaction-entry.ts'
 
-/** In `none`, the present identity has not begun a transaction. In `ending`, participants may lack their marker. */
+/** In `none`, the current producer has not begun a transaction. In `ending`, partitions may still lack their marker. */
 type Phase = 'none' | 'open' | 'ending' | 'ended'
 
-/**
- * The estimated size in bytes of a row, excluding its transactional id and participants. The next constant is that of
- * one participant.
- */
+/** The estimated bytes per transactional id, without its name and partitions, and (below) per partition. */
 const rowBytes = 400
 export const participantBytes = 20
 
@@ -38,13 +35,13 @@ export interface TransactionRow extends Owners {
   /** The number of the id's newest transaction, or 0 if there has been none. */
   readonly number: number
   readonly phase: Phase
-  /** The identity that wrote in the transaction. */
+  /** The producer id and epoch that wrote the newest transaction's records. */
   readonly writer: Identity | null
   readonly startedAt: number
   /** This and the next field apply only to a transaction that is ending or has ended. */
   readonly isCommit: boolean
   readonly markerEpoch: number
-  /** Empty once the transaction has ended. */
+  /** The partitions that the transaction writes to. The set is empty once the transaction has ended. */
   readonly participants: ParticipantSet
 }
 

@@ -3,9 +3,9 @@ import { placesInOrder } from './index-heap.ts'
 
 export interface HeapItem {
   readonly id: number
-  /** The rank may change only while the item is not in a heap. */
+  /** The primary sort key, lowest first. It may change only while the item is not in a heap. */
   rank: number
-  /** Either all items of a heap have a subrank, or none has. */
+  /** Breaks ties between equal ranks. Either all items of a heap have a subrank, or none has. */
   readonly subrank?: number
   /** The heap keeps the item's position here. An item without this field can be removed only while it is the first. */
   place?: number

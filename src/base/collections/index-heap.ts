@@ -1,4 +1,4 @@
-/** A binary heap of indexes into the owner's columns. It uses typed arrays, so an entry allocates no object. */
+/** A binary heap of indexes into the caller's arrays. It uses typed arrays, so an entry allocates no object. */
 
 /** The position of each index in its heap. Heaps can share one table if an index is in at most one of them. */
 export class Places {
@@ -20,7 +20,7 @@ export function copied<T extends Uint8Array | Uint32Array | Float64Array> (from:
 export type IndexOrder = (a: number, b: number) => boolean
 
 const sizeMin = 8
-/** A heap that is never used allocates nothing. */
+/** All heaps start with this shared empty array, so a heap that is never used allocates nothing. */
 const noIndexes = new Uint32Array(0)
 
 export class IndexHeap {
@@ -68,7 +68,7 @@ export class IndexHeap {
     this.#up(index, this.#count++)
   }
 
-  /** Removes an index, which must be in this heap. Its columns may have changed since it was added. */
+  /** Removes an index, which must be in this heap. Its sort key may have changed since it was added. */
   remove (index: number): void {
     const last = this.#indexes[--this.#count]!
     const { length } = this.#indexes
@@ -79,7 +79,7 @@ export class IndexHeap {
     else this.#down(last, place)
   }
 
-  /** Renumbers an entry after the owner has moved its columns to another index. */
+  /** Replaces index `from` with `to` in the heap, after the caller has moved that entry's data to `to`. */
   replace (from: number, to: number): void {
     this.#put(to, this.#places!.of[from]!)
   }

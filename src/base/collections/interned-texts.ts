@@ -5,7 +5,7 @@ interface Interned {
   uses: number
 }
 
-/** Stores each text once, under a small number above 0, while it has uses. Numbers are reused, the last freed first. */
+/** A reference-counted pool that gives each distinct string a small number above 0. Freed numbers are reused (LIFO). */
 export class InternedTexts {
   readonly #byText = new Map<string, Interned>()
   #byNumber: Array<Interned | undefined> = [undefined]
@@ -21,12 +21,12 @@ export class InternedTexts {
     return this.#bytes
   }
 
-  /** Returns '' for the number 0. */
+  /** Returns the string with this number, or '' for the number 0. */
   text (number: number): string {
     return this.#byNumber[number]?.text ?? ''
   }
 
-  /** Counts a use of the text, and returns its number: 0 for ''. */
+  /** Adds a reference to the string, and returns the string's number. The empty string is always 0. */
   add (text: string): number {
     if (text === '') return 0
     let interned = this.#byText.get(text)
@@ -39,7 +39,7 @@ export class InternedTexts {
     return interned.number
   }
 
-  /** Ends one use. */
+  /** Releases one reference to the string with this number, and frees the string if that was the last. */
   remove (number: number): void {
     const interned = this.#byNumber[number]
     if (interned === undefined || --interned.uses > 0) return

@@ -1,9 +1,9 @@
 const pageBits = 7
 const pageSize = 1 << pageBits
 
-/** An array of numbers that are 0 unless set. It has memory only for the pages that hold another value. */
+/** A sparse array of numbers that default to 0. It allocates only the pages that contain a non-zero value. */
 export class PagedNumbers {
-  /** The element after a page's values counts those that are not 0. */
+  /** Each page has one extra element at its end, which counts the page's non-zero values. */
   #pages: Array<Float64Array | undefined> = []
   #pageCount = 0
 

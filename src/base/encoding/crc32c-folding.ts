@@ -17,12 +17,15 @@ import { brIf, type Code, compile, i32, local, loop, v128 } from './wasm.ts'
 export type Checksum = (bytes: Uint8Array, previous: number) => number
 
 const exponents = [0, 14, 39, 54, 144, 209]
-/** A power of two. Larger groups leave a longer remainder, and with smaller ones a load must wait for a store. */
+/**
+ * How many bytes each unit of `exponents` stands for; a power of two. A larger value leaves a longer remainder to
+ * checksum, and with a smaller one, the CPU's loads must wait for the stores just before them.
+ */
 const groupBytes = 4
 const remainderBytes = exponents.at(-1)! * groupBytes
 const vectorBytes = 16
 const stepBytes = 4 * vectorBytes
-/** A chunk fits into the processor's first cache. */
+/** The input is processed in chunks that fit into the processor's L1 cache. */
 const chunkBytes = 16 * 1024
 const chunkAt = wholeSteps(2 * remainderBytes + stepBytes)
 const quotientAt = chunkAt - remainderBytes
@@ -31,7 +34,10 @@ function wholeSteps (bytes: number): number {
   return (bytes + stepBytes - 1) & -stepBytes
 }
 
-/** The loop `(at, end, step)`, which XORs the lower terms into the highest. `at` is the address of the lowest term. */
+/**
+ * Builds the WebAssembly loop that divides the polynomial: from address `at` to `end`, it XORs the bytes at the
+ * divisor's five lower exponents into the bytes at its highest exponent.
+ */
 function division (): Code {
   const [at, end, step] = [0, 1, 2]
   const sum = (offset: number): Code =>
@@ -44,7 +50,7 @@ function division (): Code {
 }
 
 /**
- * Returns a CRC-32C for inputs of at least four bytes, which leaves only the remainder to `checksum`.
+ * Returns a CRC-32C function that shortens its input (at least four bytes) and passes the result to `checksum`.
  * @throws as {@link compile} does
  */
 export function foldingCrc32c (checksum: Checksum): Checksum {
@@ -63,7 +69,8 @@ export function foldingCrc32c (checksum: Checksum): Checksum {
       if (at === 0) view.setInt32(chunkAt, view.getInt32(chunkAt, true) ^ ~previous, true)
       divide(quotientAt, quotientAt + wholeSteps(count), stepBytes)
     }
-    // The last bytes are the remainder, and should not have been XORed into each other. Going backwards undoes that.
+    // The loop also ran over the last bytes, which are the remainder and must not be divided. Running it backwards over
+    // only those bytes undoes their XORs with each other.
     const remainderAt = quotientAt + count
     const zerosAt = remainderAt - remainderBytes
     memory.fill(0, zerosAt, remainderAt)

@@ -6,11 +6,11 @@ import { type Checksum, foldingCrc32c } from './crc32c-folding.ts'
 /** The polynomial with its bits reversed. */
 const polynomial = 0x82f63b78
 
-/** Below this size, folding costs more than it saves. */
+/** Inputs of at least this size are first shortened with SIMD XORs (folded). For smaller ones that does not pay. */
 const foldedBytesMin = 6 * 1024
 
 const checksum = nativeCrc32c() ?? portableCrc32c()
-/** Compiled on first use, because many threads never see a long input. */
+/** The WebAssembly checksum for long inputs. It is compiled on first use, because many threads never need it. */
 let longChecksum: Checksum | undefined
 
 /**

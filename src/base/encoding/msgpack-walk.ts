@@ -4,7 +4,7 @@
  */
 
 const depthMax = 32
-/** The formats from 0xc4 on: the size of the length field, the fixed bytes after it, and the unit of the length. */
+/** For each MessagePack type byte from 0xc4 on: the length field's size, further fixed bytes, and the length's unit. */
 const formats: ReadonlyArray<
   readonly [lengthBytes: number, moreBytes: number, counts: 'bytes' | 'elements' | 'pairs']
 > = [

@@ -38,7 +38,7 @@ export const brIf = (depth: number, condition: Code): Code => [condition, 0x0d, 
 
 export interface WasmFunction {
   readonly run: (...parameters: number[]) => void
-  /** One page of 64 KiB. */
+  /** The function's WebAssembly memory, which is one page of 64 KiB. */
   readonly memory: Uint8Array
 }
 

@@ -11,7 +11,7 @@ import { systemClock } from '../clock.ts'
 
 export interface LogFileOptions {
   readonly path: string
-  /** A soft limit: the size is checked once a second. */
+  /** The size at which the file is rotated. It can be exceeded, because the size is checked only once a second. */
   readonly maxBytes: number
   readonly maxBackups: number
   /** The age at which a rotated file is deleted; 0 means never. */
@@ -35,7 +35,7 @@ export function prepareLogFile (path: string): void {
   }
 }
 
-/** Creates one level at a time, because Node's `recursive` option loops for ever below /proc. */
+/** Creates a folder and its parents one by one, because Node's `recursive` option loops for ever below /proc. */
 function makeFolder (path: string): void {
   if (existsSync(path)) return
   if (dirname(path) !== path) makeFolder(dirname(path))

@@ -12,7 +12,7 @@ const attemptsMax = 20
 const retryMs = 50
 const stderr = 2
 const newline = 10
-/** Replaces the descriptor after `close`, because the system may reuse its number for another file. */
+/** The value of the file descriptor after `close`, because the system may reuse the real number for another file. */
 const closed = -1
 const writeLater = promisify(write)
 
@@ -22,7 +22,7 @@ process.on('exit', () => {
 })
 
 export interface LogWriterOptions {
-  /** The size of the buffer. */
+  /** The maximum number of buffered characters. Lines that do not fit are dropped. */
   readonly charsMax?: number
   /** Called with the number of lines that were dropped. */
   readonly onDropped?: (count: number) => void
@@ -66,7 +66,7 @@ export class LogWriter {
     }
   }
 
-  /** Switches to the file that the path refers to now. */
+  /** Opens the path again and closes the old file. This is needed after the log file has been rotated. */
   async reopen (): Promise<void> {
     const before = this.#file
     this.#file = openSync(this.#path!, 'a')
@@ -83,7 +83,7 @@ export class LogWriter {
   }
 
   async #writeAll (): Promise<void> {
-    // Waiting for one microtask lets the lines of the same moment go out in one write, or in a `flush`.
+    // Wait one microtask, so that lines logged right after this one join the same write, or a synchronous `flush`.
     await undefined
     while (this.#lines.length > 0) await this.#writePart(this.#take())
     this.#writing = undefined

@@ -13,7 +13,7 @@ import { type LogLevel, SharedLevel } from './shared-level.ts'
 export type { LogLevel }
 type Fields = Readonly<Record<string, unknown>>
 
-/** A line below the level costs next to nothing; build costly fields only under {@link Logger.isLevelEnabled}. */
+/** A call below the log level is almost free. Check {@link Logger.isLevelEnabled} before building costly fields. */
 export interface Logger {
   trace(fields: Fields, message: string): void
   debug(fields: Fields, message: string): void
@@ -29,7 +29,7 @@ export interface Logger {
 /** The options are plain data, because the main thread passes them to each worker, which opens its own logger. */
 export interface LoggerOptions {
   readonly level: LogLevel
-  /** The memory of a {@link SharedLevel}, which then replaces `level`. */
+  /** The memory of a log level that all threads share ({@link SharedLevel}). If given, it overrides `level`. */
   readonly sharedLevel?: SharedArrayBuffer
   /** The log file, or undefined for stderr. */
   readonly file: LogFileOptions | undefined
@@ -47,7 +47,7 @@ export interface LogOutput {
 /** Drops every line. */
 export const silentLogger: Logger = pino({ level: 'silent' })
 
-/** The broker's settings that concern its log lines. An empty path is not set. */
+/** The broker's logging settings. An empty `logDir` or `loggingFile` means that the setting is not set. */
 interface LoggingSettings {
   readonly logDir: string
   readonly loggingFile: string
@@ -116,7 +116,7 @@ export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = t
   }
 }
 
-/** Returns a logger that adopts the shared level before each line. */
+/** Wraps a logger so that it reads the log level from shared memory before each line, as any thread may change it. */
 function following (logger: PinoLogger, shared: SharedLevel): Logger {
   const current = (): PinoLogger => {
     const level = shared.get()

@@ -17,9 +17,9 @@ export interface Metric {
   /** The Prometheus name without the prefix `ringmq_`. */
   readonly name: string
   readonly help: string
-  /** The metric's first word in a row. The index of a label value or bucket is added to it. */
+  /** Where the metric starts in a thread's array of values. The index of a label value or bucket is added to it. */
   readonly slot: number
-  /** The number of words in a row. A histogram has one per bound, one for larger values, and one for the sum. */
+  /** How many values the metric has. A histogram has one per bound, one for larger values, and one for the sum. */
   readonly width: number
   readonly label: { readonly name: string, readonly values: readonly string[] } | undefined
   /** The inclusive upper bounds of a histogram's buckets, ascending. */
@@ -72,9 +72,9 @@ const counters = (
   options: Options = {}
 ): Metric => declare('counter', name, help, values.length, { ...options, label: { name: label, values } })
 
-/** The first key of APIs that Kafka does not have. */
+/** The lowest API key of RingMQ's own APIs, which extend the Kafka protocol. */
 export const ownApiKey = 10000
-/** Kafka's keys 0–95 and our own 10000–10063 have a word each; {@link apiIndex} finds it. */
+/** The API keys that have a request counter: Kafka's 0–95 and RingMQ's own 10000–10063. See {@link apiIndex}. */
 const apiKeys = [
   ...Array.from({ length: 96 }, (_, key) => String(key)),
   ...Array.from({ length: 64 }, (_, index) => String(ownApiKey + index))
@@ -122,10 +122,10 @@ export const peerRejectionReasons = [
  */
 export const peerDropReasons = ['unsent', 'closed', 'lost', 'no-group', 'no-peer', 'too-large'] as const
 
-/** The beanstalkd commands are counted by their indexes. net/beanstalk/commands.ts has their names. */
+/** Label values for the beanstalkd command counters. Each is a command's index in net/beanstalk/commands.ts. */
 const jobCommands = Array.from({ length: 32 }, (_, index) => String(index))
 
-/** `unavailable` means that the broker could not decide, and closed the connection without an error. */
+/** The results of a login. `unavailable`: the broker could not check it, and disconnected without sending an error. */
 export const loginOutcomes = ['accepted', 'rejected', 'unavailable'] as const
 
 const latencySeconds = [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2]
@@ -404,12 +404,12 @@ export const metrics = {
   })
 } as const satisfies Record<string, Metric>
 
-/** All metrics in the order of their words. */
+/** All metrics, in the order in which their values are laid out in shared memory. */
 export const metricList: readonly Metric[] = declared
 
 /**
- * Each row starts on its own cache line, to avoid false sharing. The alignment is 128 bytes, because prefetchers load
- * lines in pairs.
+ * Each thread's values start on their own cache line, to avoid false sharing. The alignment is 128 bytes, because
+ * prefetchers load cache lines in pairs.
  */
 const wordsPerRow = Math.ceil(nextSlot / 16) * 16
 
@@ -455,7 +455,7 @@ export class MetricRow {
     return sum
   }
 
-  /** Zeroes the gauges and keeps the counters. A thread calls this when it takes over the row of a dead thread. */
+  /** Zeroes the gauges and keeps the counters. A thread calls this when it takes over the metrics of a dead thread. */
   resetGauges (): void {
     for (const metric of metricList) {
       if (metric.kind === 'gauge') this.#words.fill(0, metric.slot, metric.slot + metric.width)
@@ -463,7 +463,7 @@ export class MetricRow {
   }
 }
 
-/** Returns all rows, for the metrics page and for tests. */
+/** Returns the metrics of each thread, for the metrics page and for tests. */
 export function metricRows (shared: SharedArrayBuffer): readonly MetricRow[] {
   const count = shared.byteLength / (wordsPerRow * Float64Array.BYTES_PER_ELEMENT)
   return Array.from({ length: count }, (_, row) => new MetricRow(shared, row))

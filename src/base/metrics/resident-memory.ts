@@ -7,7 +7,7 @@ export function residentBytes (): number {
   try {
     last = process.memoryUsage.rss()
   } catch {
-    // No descriptor is free.
+    // No file descriptor is free, so the previous value is returned.
   }
   return last
 }

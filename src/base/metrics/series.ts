@@ -7,7 +7,10 @@ export type SeriesScope = 'broker' | 'thread' | 'topic' | 'group' | 'tube'
 
 export interface SeriesKind {
   readonly unit: 'count' | 'count/s' | 'bytes' | 'bytes/s' | 'seconds' | 'ratio'
-  /** How the values of several brokers combine. A coarse sample is a mean, or with `max` the peak, except for rates. */
+  /**
+   * How the values of several brokers are combined. It also decides how samples are merged into a longer interval: a
+   * `max` series that is not a rate keeps the peak, and all others take the mean.
+   */
   readonly merge: 'sum' | 'max'
   readonly help: string
 }
@@ -67,11 +70,11 @@ export const scopeOf = (name: SeriesName): SeriesScope => name.slice(0, name.ind
 export const historyRanges = ['now', 'hour', 'day'] as const
 export type HistoryRange = (typeof historyRanges)[number]
 
-/** A gauge of /metrics whose values come from a sample. Its name lacks the prefix `ringmq_`. */
+/** A gauge on the /metrics page whose values come from periodic sampling. Its name lacks the prefix `ringmq_`. */
 export interface Gauge {
   readonly name: string
   readonly help: string
   readonly label: string
-  /** The values by the value of the label, which is empty if the gauge has no label. */
+  /** Pairs of a label value and the gauge's value. The label value is empty if the gauge has no label. */
   readonly values: ReadonlyArray<readonly [string, number]>
 }

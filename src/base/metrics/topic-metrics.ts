@@ -57,7 +57,7 @@ export function createTopicMetrics (threads: number, topicsMax: number): SharedA
 /** The values of one topic on one thread. */
 export class TopicCounts {
   readonly #words: Float64Array
-  /** The first word of the topic's slot. */
+  /** The index in the shared array at which this topic's id and values begin. */
   at: number
 
   constructor (words: Float64Array, at: number) {
@@ -74,12 +74,12 @@ export class TopicCounts {
   }
 }
 
-/** The slots of one thread. Only that thread may use them. */
+/** One thread's part of the per-topic metrics in shared memory. Only that thread may use it. */
 export class TopicMetrics {
   readonly #words: Float64Array
   readonly #topics = new Map<TopicId, TopicCounts>()
   readonly #free: number[] = []
-  /** The slot shared by all topics that have none of their own. It is written but never read. */
+  /** The index of a dummy slot, which takes the updates of topics that have no slot of their own. It is never read. */
   readonly #rest: number
 
   constructor (shared: SharedArrayBuffer, thread: number, threads: number) {
@@ -87,7 +87,7 @@ export class TopicMetrics {
     this.#words = new Float64Array(shared, thread * bytes, bytes / Float64Array.BYTES_PER_ELEMENT)
     this.#rest = this.#words.length - slotWords
     for (let at = this.#rest - slotWords; at >= 0; at -= slotWords) {
-      // A thread that replaces a dead one keeps its counts.
+      // Slots may be in use already: a thread that replaces a dead one continues that thread's counts.
       const topicId = idAt(this.#words, at)
       if (topicId === undefined) this.#free.push(at)
       else this.#topics.set(topicId, new TopicCounts(this.#words, at))
@@ -127,7 +127,7 @@ export function sumTopicMetrics (shared: SharedArrayBuffer, threads: number): Ma
   return sums
 }
 
-/** Adds the values of one thread to such sums. */
+/** Adds the metrics of one thread to `sums`, which holds the totals by topic. */
 export function addTopicMetrics (
   sums: Map<TopicId, number[]>,
   shared: SharedArrayBuffer,

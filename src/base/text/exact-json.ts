@@ -7,7 +7,7 @@ const json = JSON as unknown as {
   isRawJSON(value: unknown): value is { rawJSON: string }
 }
 
-/** A double holds 15 digits exactly, and exponents up to 308. */
+/** Matches numbers that parsing might round. A double holds 15 digits exactly, and exponents up to 308. */
 const mayRound = /[\d.]{16}|[eE][+-]?\d{3}/
 
 /**
@@ -23,5 +23,5 @@ export function parseExactly (text: string): unknown {
   )
 }
 
-/** Returns the digits of a number that {@link parseExactly} has kept, and undefined for any other value. */
+/** Returns the source text of a number that {@link parseExactly} saved from rounding, or undefined for other values. */
 export const digitsOf = (value: unknown): string | undefined => json.isRawJSON(value) ? value.rawJSON : undefined

@@ -33,14 +33,14 @@ export class JsonText {
 export type JsonPath = ReadonlyArray<string | number>
 
 /**
- * Parses JSON as {@link parseExactly} does, but the fields that `isKept` chooses become {@link JsonText}.
+ * Parses JSON without rounding numbers. The fields that `isKept` selects stay unparsed, as {@link JsonText}.
  * @throws SyntaxError, or RangeError if the text is nested too deeply
  */
 export function parseKeeping (source: string, isKept: (path: JsonPath) => boolean): unknown {
   const root = parseExactly(source)
   const path: Array<string | number> = []
   const holders: unknown[] = []
-  // The value is missing within a field that a later one with the same key has replaced.
+  // Returns the parsed value at `path`. It may be undefined if a later duplicate key has overwritten its parent.
   const current = (): unknown => path.length === 0 ? root : fieldOf(holders.at(-1), path.at(-1)!)
   for (let at = 0, stringStart = 0; at < source.length; at++) {
     const character = source[at]

@@ -6,7 +6,7 @@
 import type * as Re2 from 're2js'
 import { loadPackage } from '../load-package.ts'
 
-/** This bounds the time to compile, in which counted repeats can multiply the size of a pattern by up to 1,000. */
+/** The longest pattern that a client may send. It bounds compile time, as `x{1000}` expands a pattern 1,000 times. */
 const clientLengthMax = 200
 const instructionsMax = 1000
 const stepsPerSlice = 200_000
@@ -41,7 +41,7 @@ export class Pattern {
 
   /**
    * Returns undefined unless the whole text matches. Otherwise it replaces every match, as Java's `replaceAll` does.
-   * @param parts  the replacement, as texts and numbers of groups
+   * @param parts the replacement, as a list of literal strings and numbers of capture groups
    */
   rewrite (text: string, parts: ReadonlyArray<string | number>): string | undefined {
     if (!this.#compiled.matcher(text).matches()) return undefined
@@ -53,7 +53,7 @@ export class Pattern {
     return result + text.slice(end)
   }
 
-  /** Returns the items whose whole text matches. It yields between two items after each slice of work. */
+  /** Returns the items whose whole text matches. It yields regularly, so that the caller can let other work run. */
   *filter<Item> (items: Iterable<Item>, textOf: (item: Item) => string): Generator<void, Item[]> {
     const matching: Item[] = []
     let steps = 0

@@ -1,8 +1,8 @@
 /** Keeps passwords out of error messages and logs. */
 
 /**
- * The patterns do not parse a URL, because the text is often shown precisely because it is not a valid URL. A password
- * may contain any character, including `@`, `/` and `#`, so it extends to the last `@`.
+ * Patterns that find passwords. A URL parser would not do, because the text is often shown precisely because it is not
+ * a valid URL. A password may contain any character, including `@`, `/` and `#`, so it extends to the last `@`.
  */
 const secrets: readonly RegExp[] = [
   // scheme://user:password@host. If the password looks like a port, the match ends at the next space, so that the rest

@@ -1,6 +1,6 @@
 /**
- * Finds the ticks of a cron expression in a time zone. This is the only module that uses croner, and only for the
- * calendar: the zone is applied here, so that a caller can supply its own.
+ * Finds the times (ticks) at which a cron expression fires in a time zone. Only this module uses the croner package,
+ * and only for the calendar: the time zone is applied here, so that a caller can supply its own zone rules.
  *
  * ```
  *                   clocks go forward, 02:00 -> 03:00     clocks go back, 03:00 -> 02:00
@@ -13,9 +13,9 @@ import { loadPackage } from '../load-package.ts'
 import type { Zone } from './zones.ts'
 
 const dayMs = 86_400_000
-/** A search takes a few steps, unless each of its matches falls into a skipped hour. */
+/** Bounds the search for the next run, which takes a few steps unless daylight saving time skips every match. */
 const stepsMax = 100
-/** A parsed expression takes 55 KB, so schedules share a few and parse the others again. */
+/** The size of the cache of parsed cron expressions. It is small, because each one takes 55 KB. */
 const parsedMax = 32
 const parsed = new Map<string, Croner.Cron>()
 /** The hours, minutes and seconds that each parsed expression matches. */
@@ -33,17 +33,17 @@ const nicknames: ReadonlyMap<string, string> = new Map([
   ['@hourly', '0 * * * *']
 ])
 
-/** The fields from last to first, without the two that may be `?`. */
+/** The names of the cron fields that cannot be `?`, from last to first. The gaps are the weekday and the day. */
 const definiteFields = [undefined, 'month', undefined, 'hour', 'minute', 'second']
 
-/** Cron knows weekdays and months only by their first three letters. */
+/** Matches full names of weekdays and months, which must be cut to the three letters that cron understands. */
 const longNames = new RegExp(
   '\\b(?:(?:MON|TUES|WEDNES|THURS|FRI|SATUR|SUN)DAY|' +
     'JANUARY|FEBRUARY|MARCH|APRIL|JUNE|JULY|AUGUST|SEPTEMBER|OCTOBER|NOVEMBER|DECEMBER)\\b',
   'g'
 )
 
-/** Returns one spelling for expressions that differ only in spaces, case, abbreviations or a nickname. */
+/** Normalizes the spaces, case, day and month names, and nicknames such as `@daily` in a cron expression. */
 export function normalCron (text: string): string {
   const cron = text.trim().replace(/\s+/g, ' ')
   return nicknames.get(cron.toLowerCase()) ?? cron.toUpperCase().replace(longNames, name => name.slice(0, 3))
@@ -57,9 +57,10 @@ export function cronProblem (cron: string): string | undefined {
   if (fields.length < 5 || fields.length > 6) {
     return `it needs five fields (minute, hour, day, month, weekday), or six with seconds first, not ${fields.length}`
   }
-  // croner would take it for a date.
+  // The croner package would read any text with a colon as a date rather than as a cron expression.
   if (cron.includes(':')) return 'hours and minutes are separate fields, so 09:30 is written 30 9 * * *'
-  // Some schedulers put a year last. Read with seconds first, their daily expressions would run every hour.
+  // A misplaced `?` suggests another scheduler's syntax, whose sixth field is the year. Six fields begin with seconds
+  // here, so a daily expression in that syntax would run every hour.
   const misplaced = fields.toReversed().map((field, index) => field.includes('?') && definiteFields[index]).find(
     Boolean
   )
@@ -72,12 +73,12 @@ export function cronProblem (cron: string): string | undefined {
   }
 }
 
-/** Whether the expression runs in every hour, so that a change of the UTC offset by whole hours moves no tick. */
+/** Whether the expression matches every hour, so that a change of the UTC offset by whole hours moves no run. */
 export const isHourly = (cron: string): boolean => cron.split(' ').at(-4) === '*'
 
 const isFixedTime = (cron: string): boolean => !/[*/?]/.test(cron.split(' ').slice(0, -3).join(''))
 
-/** Returns the first tick after `afterMs`, or Infinity if there is none. Offsets change at most once in a day. */
+/** Returns the first run time after `afterMs`, or Infinity. It assumes at most one change of the UTC offset a day. */
 export function nextCronTick (cron: string, zone: Zone, afterMs: number): number {
   const calendar = parse(cron)
   const isFixed = isFixedTime(cron)
@@ -95,7 +96,7 @@ export function nextCronTick (cron: string, zone: Zone, afterMs: number): number
       fromMs = changeMs - 1
       offsetMs = laterOffsetMs
     } else if (untilMs < tickMs) {
-      // Nothing matches before that local time, so only the offsets near it matter.
+      // The next match is over a day away. Skip close to it, because earlier UTC offset changes cannot affect it.
       fromMs = Math.max(untilMs, tickMs - 2 * dayMs)
       offsetMs = zone(fromMs)
     } else if (isFixed && isRepeated(zone, tickMs, offsetMs)) fromMs = tickMs
@@ -105,12 +106,12 @@ export function nextCronTick (cron: string, zone: Zone, afterMs: number): number
 }
 
 /**
- * Finds the last tick of a tick's local day by arithmetic, up to `untilMs` and before any change of the UTC offset.
- * @returns that tick, and how many ticks it is after the given one
+ * Skips from the run time `tickMs` to the last one of that local day, but not past `untilMs` or a UTC offset change.
+ * @returns that last run time, and how many runs it comes after `tickMs`
  */
 export function lastTickOfDay (cron: string, zone: Zone, tickMs: number, untilMs: number): [ms: number, count: number] {
   const offsetMs = zone(tickMs)
-  // A tick at the end of a skipped hour need not match the expression.
+  // A run that daylight saving time moved to the clock change may not match the expression, so do not count from it.
   if (zone(tickMs - 1) !== offsetMs) return [tickMs, 0]
   const midnightMs = tickMs - (tickMs + offsetMs) % dayMs
   let endMs = Math.min(untilMs, midnightMs + dayMs - 1)
@@ -145,7 +146,7 @@ function timeFieldsOf (cron: string): TimeFields {
   return timeFields.get(calendar)!
 }
 
-/** Returns the first whole second at which the zone has the offset that it has at `untilMs`. */
+/** Finds by binary search the second at which the zone changes to the UTC offset that it has at `untilMs`. */
 function changeBetween (zone: Zone, fromMs: number, untilMs: number): number {
   const offsetMs = zone(untilMs)
   let before = Math.floor(fromMs / 1000)
@@ -158,7 +159,7 @@ function changeBetween (zone: Zone, fromMs: number, untilMs: number): number {
   return after * 1000
 }
 
-/** Whether the clocks have shown the same time before, and were then put back. */
+/** Whether the local time at `atMs` occurs for the second time, because the clocks have been put back. */
 function isRepeated (zone: Zone, atMs: number, offsetMs: number): boolean {
   const earlierOffsetMs = zone(atMs - dayMs)
   return earlierOffsetMs > offsetMs && zone(atMs + offsetMs - earlierOffsetMs) === earlierOffsetMs

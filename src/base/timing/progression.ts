@@ -1,9 +1,9 @@
 /**
- * The rules by which a schedule changes, for brokers and for the job library's storages. Each function returns the new
- * state, which the caller stores atomically with the run.
+ * The rules by which a schedule advances, for brokers and the job library's storages. A *tick* is a time at which it is
+ * due. Each function returns the new state, which the caller stores atomically with the job or message (the run).
  *
- * With `overlap: 'skip'`, the ticks that are due when an outage ends are a *backlog*. They run one after the other,
- * and after the last run if that has outlasted the outage:
+ * With `overlap: 'skip'`, the ticks that are overdue when an outage ends are a *backlog*. They run one after the other.
+ * If a run from before the outage is still unfinished, they wait for it:
  *
  * ```
  *                        backlogMs                       freshMs
@@ -14,7 +14,7 @@
 import { countedTicksMax, isAhead, isDue, type Position, skewMsMax, type Timetable } from './timetable.ts'
 import { hasSameTicks } from './timing.ts'
 
-/** The part of a schedule that changes by itself. In its numbers, 0 means none. */
+/** The state of a schedule that changes as it runs. In the numeric fields, 0 means none. */
 export interface Progression {
   readonly position: Position
   /** The id of the job, or the offset of the message, that the schedule has stored last. */
@@ -22,36 +22,36 @@ export interface Progression {
   readonly lastTickMs: number
   readonly droppedTicks: number
   readonly isPaused: boolean
-  /** The end of the outage. The window counts from here, so a tick does not become missed while it waits its turn. */
+  /** When the outage ended. Overdue runs are judged as of this time, so they do not expire waiting for each other. */
   readonly backlogMs: number
-  /** The first tick after the backlog that is not known to have fallen due during a run. */
+  /** Where the schedule resumes after catching up: the first due time not known to overlap a catch-up run. */
   readonly freshMs: number
 }
 
 /** One change of a schedule, which may include a run. */
 export interface Plan {
-  /** The tick that runs; undefined if none does. */
+  /** The scheduled time of the run to start, or undefined if this change starts none. */
   readonly tickMs: number | undefined
-  /** The ticks that are dropped because they are too late. */
+  /** The number of scheduled runs that are skipped because they are too late. */
   readonly missedTicks: number
-  /** The state afterwards, apart from the run, which {@link afterRun} adds. */
+  /** The schedule's new state, except for the id and time of the started run, which {@link afterRun} adds. */
   readonly next: Progression
 }
 
 export const noBacklog = { backlogMs: 0, freshMs: 0 } as const
-/** A tick that is less late than this has only met a slow sweep or commit. */
+/** A run that is late by less than this is put down to slow polling or a slow commit, not to an outage. */
 export const outageMsMin = 3000
 
-/** What the caller knows beside the schedule's state. */
+/** The facts, other than a schedule's own state, that decide whether it runs. */
 export interface Situation {
   readonly nowMs: number
-  /** Whether the last run is pending. A buried or failed one is not, or it would stop the schedule. */
+  /** Whether the previous run is unfinished. A buried or failed job does not count, or it would block the schedule. */
   readonly isRunning: boolean
-  /** Since when the caller has been able to tick, without a restart, a failure or a full storage. */
+  /** Since when the caller has been able to run schedules, without a restart, a failure or a full storage. */
   readonly ableFromMs: number
 }
 
-/** Plans the next step. Returns undefined if nothing is due, or if the next tick waits its turn. */
+/** Plans a schedule's next change. Returns undefined if no run is due, or if it must wait for the previous run. */
 export function planStep (table: Timetable, before: Progression, situation: Situation): Plan | undefined {
   const [{ position, freshMs }, { nowMs, isRunning }] = [before, situation]
   if (before.isPaused || !isDue(position, nowMs)) return undefined
@@ -62,7 +62,7 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
   const endsOutage = (overlaps || hasBacklog) &&
     fellInOutage(table, hasBacklog ? { ...position, dueMs: freshMs } : position, situation)
   if (overlaps && endsOutage) {
-    // The late ticks are dropped now, so that they are reported even if the run never ends.
+    // Drop the runs that are too late right away, so that they are reported even if the current run never ends.
     const { tickMs, next, droppedTicks } = table.step(position, nowMs)
     const rest = dropUntil(table, before, (tickMs ?? next.dueMs) - 1)
     return {
@@ -88,16 +88,16 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
 }
 
 /**
- * A frozen process cannot tell its outage from a jump of the clock, such as a test makes to reach the next tick. Either
- * counts as an outage only if it has passed several ticks.
+ * Whether a run fell due during an outage. A freeze of the process looks the same as a jump of the clock, such as a
+ * test makes to reach the next run. So either counts as an outage only if the following run is overdue too.
  */
 const fellInOutage = (table: Timetable, tick: Position, { nowMs, ableFromMs }: Situation): boolean =>
   tick.dueMs <= ableFromMs || (tick.dueMs + outageMsMin <= nowMs && table.next(tick).dueMs <= nowMs)
 
 /**
- * Plans a run outside the timing. Its time is that of no tick and no other run, so that it takes no idempotency key
- * from them.
- * @param notBeforeMs  a later time for the next attempt, if the key is taken nevertheless
+ * Plans a manually triggered run. A run's idempotency key is derived from its time, so this run gets a time that
+ * differs from those of all scheduled and earlier runs.
+ * @param notBeforeMs the earliest time to use, for a retry after the idempotency key turned out to exist anyway
  */
 export function planTrigger (
   table: Timetable,
@@ -107,20 +107,20 @@ export function planTrigger (
   const { dueMs, utcOffsetMs } = before.position
   let tickMs = Math.max(nowMs, notBeforeMs, before.lastTickMs > nowMs + skewMsMax ? 0 : before.lastTickMs + 1)
   while (tickMs === dueMs || table.after(tickMs - 1, utcOffsetMs).dueMs === tickMs) tickMs++
-  // An overdue tick has not fallen due during this run, so it waits for it.
+  // A run that was overdue before this manual run is not skipped as overlapping. It waits for the manual run to end.
   const isBehind = !isRunning && !before.isPaused && before.backlogMs < dueMs && dueMs <= nowMs
   const backlog = isBehind && { backlogMs: nowMs, freshMs: table.after(nowMs, utcOffsetMs).dueMs }
   return { tickMs, missedTicks: 0, next: { ...before, ...backlog } }
 }
 
-/** @param run  the id of the plan's run; undefined if it has none, or if its idempotency key was taken */
+/** @param run the new job's id or message's offset; undefined if none was planned, or its idempotency key exists */
 export function afterRun ({ tickMs, next }: Plan, run: number | undefined): Progression {
   if (tickMs === undefined) return next
   if (run === undefined) return { ...next, droppedTicks: next.droppedTicks + 1 }
   return { ...next, lastRun: run, lastTickMs: tickMs }
 }
 
-/** Sets a schedule. If its timing changes while ticks are overdue, they merge into the newest, which stays due. */
+/** Returns the state of a created or updated schedule. If its timing changes, only the newest overdue run is kept. */
 export function afterSet (
   table: Timetable,
   nowMs: number,
@@ -143,25 +143,25 @@ export function afterSet (
   }
 }
 
-/** Pauses or resumes a schedule. The ticks that are overdue when a pause begins count as dropped. */
+/** Pauses or resumes a schedule. The runs that are overdue when a pause begins count as dropped. */
 export function afterPause (table: Timetable, before: Progression, nowMs: number, isPaused: boolean): Progression {
   if (isPaused === before.isPaused) return before
   if (isPaused) return { ...dropUntil(table, before, nowMs), isPaused }
   return { ...before, position: upcoming(table, before, nowMs), isPaused }
 }
 
-/** Returns the next tick. For a paused schedule, it is the one that would run if the schedule were resumed now. */
+/** Returns the time of the next run. A paused schedule is treated as if it were resumed now. */
 export const upcoming = (table: Timetable, { position, isPaused }: Progression, nowMs: number): Position =>
   isPaused && isDue(position, nowMs) ? table.after(nowMs, position.utcOffsetMs) : position
 
-/** Drops and counts the ticks up to `untilMs` (inclusive), and ends the backlog. */
+/** Skips the runs due up to `untilMs` (inclusive), counts them as dropped, and ends any catch-up after an outage. */
 export function dropUntil (table: Timetable, before: Progression, untilMs: number): Progression {
   if (before.position.dueMs > untilMs) return { ...before, ...noBacklog }
   const { last, count } = table.lastUntil(before.position, untilMs)
   return { ...before, position: table.next(last), droppedTicks: before.droppedTicks + count, ...noBacklog }
 }
 
-/** Returns what a clock that was set back does to a schedule, or undefined if the clock is not behind it. */
+/** Returns a warning if the clock was set back since the schedule last advanced, or undefined otherwise. */
 export function clockProblem (position: Position, nowMs: number): string | undefined {
   if (position.sinceMs <= nowMs + skewMsMax) return undefined
   const effect = isAhead(position, nowMs)

@@ -1,6 +1,6 @@
 /**
- * Decides which ticks of a schedule run. It has no state and no clock: the caller stores a {@link Position} atomically
- * with each run, so that a tick runs once whichever process takes the next step.
+ * Decides which of a schedule's due times (ticks) lead to a run. It has no state and no clock: the caller stores the
+ * next {@link Position} atomically with each run, so that a tick runs once, whichever process continues.
  *
  * ```
  *            due                     now - window            now
@@ -13,42 +13,42 @@ import { isHourly, lastTickOfDay, nextCronTick } from './cron.ts'
 import { hasSameTicks, type Timing } from './timing.ts'
 import { systemZones, utc, type Zone, type ZoneTable } from './zones.ts'
 
-/** A schedule's next tick, and how it was computed. Times are in milliseconds since 1970. */
+/** When a schedule is next due, and how that was computed. Times are in milliseconds since 1970. */
 export interface Position {
-  /** The next tick. */
+  /** The time of the next run. */
   readonly dueMs: number
-  /** The zone's UTC offset at that tick, according to the process that computed it. */
+  /** The time zone's UTC offset at `dueMs`, according to the process that computed it. */
   readonly utcOffsetMs: number
-  /** The moment after which that tick was searched. For a tick of a former timing, it is the moment of the change. */
+  /** Where the search for `dueMs` began. If `dueMs` is left over from an earlier timing, when the timing changed. */
   readonly sinceMs: number
 }
 
 /** The next change of a schedule that is due. */
 export interface Step {
-  /** The tick that runs, unless the overlap policy drops it; undefined if none runs. */
+  /** The scheduled time of the run to start, unless the overlap policy drops it; undefined if there is none. */
   readonly tickMs: number | undefined
-  /** The missed ticks that do not run. For a cron expression, one step counts at most {@link countedTicksMax}. */
+  /** How many missed runs are skipped. For a cron expression, the count stops at {@link countedTicksMax}. */
   readonly droppedTicks: number
   readonly next: Position
 }
 
-/** A position that is further ahead of the clock than this was computed by a wrong clock. */
+/** If a schedule last advanced at a time that is more than this in the future, the clock was wrong at that time. */
 export const aheadMsMax = 3 * 3_600_000
-/** A position that is further ahead than this causes a warning, because its schedule is silent meanwhile. */
+/** A clock that was set back by more than this causes a warning, because schedules do not run until it catches up. */
 export const skewMsMax = 5000
 export const countedTicksMax = 1000
-/** The due time of a schedule without a next tick: the end of the year 9999. */
+/** The due time of a schedule that never runs again: the end of the year 9999. */
 const neverMs = Date.UTC(9999, 11, 31)
 
-/** Whether the position would silence its schedule until the clock has caught up with an earlier jump. */
+/** Whether the next run was computed by a clock that was hours ahead, so that the schedule would stall until then. */
 export const isAhead = ({ sinceMs }: Pick<Position, 'sinceMs'>, nowMs: number): boolean => sinceMs > nowMs + aheadMsMax
 
-/** Whether {@link Timetable.step} has something to do. */
+/** Whether the next run is due, or must be computed again because it comes from a clock that was far ahead. */
 export const isDue = (position: Position, nowMs: number): boolean => position.dueMs <= nowMs || isAhead(position, nowMs)
 
 export class Timetable {
   readonly timing: Timing
-  /** Undefined if the zone table lacks the zone. The stored offset is then used. */
+  /** Undefined if this process does not know the time zone. The schedule's stored UTC offset is then used. */
   readonly #zone: Zone | undefined
 
   /** @param timing  a timing that `timingProblem` has accepted, possibly in another process */
@@ -62,8 +62,8 @@ export class Timetable {
   }
 
   /**
-   * Returns the position of a schedule that is set now. An unchanged timing keeps its position, or a deployment just
-   * after a tick would drop or double that run.
+   * Returns the first due time of a schedule that is created or replaced now. If the timing is unchanged, the stored
+   * due time is kept, or a deployment just after a due time would drop or repeat that run.
    * @param previous  the schedule that is replaced
    */
   start (nowMs: number, previous?: { readonly timing: Timing, readonly position: Position }): Position {
@@ -71,7 +71,7 @@ export class Timetable {
     return this.after(Math.max(nowMs, previous?.position.sinceMs ?? 0), 0)
   }
 
-  /** Takes one step from a position that {@link isDue}. The next position may be due as well. */
+  /** Decides which run of a due schedule starts now, and computes the next due time, which may be past as well. */
   step (position: Position, nowMs: number): Step {
     if (isAhead(position, nowMs)) {
       return { tickMs: undefined, droppedTicks: 0, next: this.after(nowMs, position.utcOffsetMs) }
@@ -83,15 +83,15 @@ export class Timetable {
     return { tickMs: runs ? last.dueMs : undefined, droppedTicks: runs ? count - 1 : count, next: this.next(last) }
   }
 
-  /** Returns the position that follows this one. */
+  /** Returns the schedule's next due time after the given one. */
   next (position: Position): Position {
     return this.after(Math.max(position.dueMs + this.zoneLagMs(position), position.sinceMs), position.utcOffsetMs)
   }
 
   /**
-   * Returns how much later this process would have placed the stored tick. If another zone table has stored 09:00 as
-   * 16:00Z and this one has it at 17:00Z, the search must start after 17:00Z, or the tick would run twice.
-   * The method is public only so that the simulator can disable it.
+   * Returns how much later the stored due time would be by this process's time zone rules. If a process with other
+   * rules has stored 09:00 as 16:00Z and this one has it at 17:00Z, the search for the next run must start after
+   * 17:00Z, or 09:00 would run twice. The method is public only so that the simulator can disable it.
    */
   zoneLagMs ({ dueMs, utcOffsetMs }: Position): number {
     const { cron } = this.timing
@@ -99,12 +99,12 @@ export class Timetable {
     return Math.max(0, utcOffsetMs - this.#zone(dueMs))
   }
 
-  /** Returns the zone's UTC offset at a moment, or the position's if the zone table lacks the zone. */
+  /** Returns the UTC offset at `atMs`, or the one stored in `position` if this process does not know the zone. */
   utcOffsetAt (atMs: number, position: Position): number {
     return this.#zone?.(atMs) ?? position.utcOffsetMs
   }
 
-  /** Returns the first tick after a moment. @param storedOffsetMs  stands in for a zone that the table lacks */
+  /** Returns the first due time after `sinceMs`. `storedOffsetMs` is the UTC offset to use if the zone is unknown. */
   after (sinceMs: number, storedOffsetMs: number): Position {
     const { cron, everyMs, offsetMs } = this.timing
     const zone = this.#zone ?? (() => storedOffsetMs)
@@ -114,7 +114,7 @@ export class Timetable {
     return { dueMs, utcOffsetMs: zone(dueMs), sinceMs }
   }
 
-  /** Finds the last tick from `first` up to `untilMs` (inclusive), and counts the ticks. */
+  /** Finds the last due time from `first` up to `untilMs` (inclusive), and counts the due times in that range. */
   lastUntil (first: Position, untilMs: number): { last: Position, count: number } {
     const { cron, everyMs } = this.timing
     const zone = this.#zone ?? (() => first.utcOffsetMs)
@@ -130,7 +130,7 @@ export class Timetable {
       last = { ...next, dueMs }
       count += 1 + further
     }
-    // Bisect the rest. There is no tick after `endMs`, up to `untilMs`.
+    // There are too many runs to count, so find the last one by bisection. None lies between `endMs` and `untilMs`.
     for (let endMs = untilMs; this.next(last).dueMs <= endMs;) {
       const middleMs = Math.floor((last.dueMs + endMs) / 2)
       const next = this.after(middleMs, last.utcOffsetMs)

@@ -7,7 +7,7 @@ export const overlapPolicies = ['allow', 'skip'] as const
 
 /** Either `cron` and `timeZone` are set, or `everyMs` and `offsetMs`. The other two are empty or 0. */
 export interface Timing {
-  /** The cron expression, in upper case and with single spaces. A nickname is replaced by its fields. */
+  /** The cron expression, in upper case and with single spaces. A nickname such as `@daily` is expanded. */
   readonly cron: string
   readonly timeZone: string
   /** The schedule runs at the multiples of this interval since 1970, plus `offsetMs`. */
@@ -23,34 +23,34 @@ export interface Timing {
 
 export const defaultWindowMs = 60_000
 const scheduleNameBytesMax = 200
-/** The limit for a partition, and for a queue of jobs. */
+/** The maximum number of schedules in one partition, or in one job queue. */
 export const schedulesMax = 10_000
 const intervalMsMin = 1000
 const intervalMsMax = 3650 * 86_400_000
 const cronLengthMax = 500
 const zoneLengthMax = 100
-/** Limits the runs that a schedule releases at once after an outage. */
+/** The most runs that may fit into a schedule's `windowMs`, because they would all start at once after an outage. */
 const windowTicksMax = 1000
-/** Ticks are counted from a fixed day, so that a timing is valid on every day or on none. */
+/** Validation counts a schedule's runs from this fixed date, so that its result does not depend on today's date. */
 const countFromMs = Date.UTC(2024, 0, 1) - 1
 
-/** Returns the text that stores a timing. It is ASCII if the timing is valid, and under 800 bytes. */
+/** Serializes a timing for storage. The text is ASCII if the timing is valid, and under 800 bytes. */
 export function ruleOf ({ cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap }: Timing): string {
   return [cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap].join('|')
 }
 
-/** Reads the text of {@link ruleOf}. */
+/** Parses a timing that {@link ruleOf} has serialized. */
 export function timingOfRule (rule: string): Timing {
   const [cron = '', timeZone = '', everyMs, offsetMs, windowMs, missed, overlap] = rule.split('|')
   const numbers = { everyMs: Number(everyMs), offsetMs: Number(offsetMs), windowMs: Number(windowMs) }
   return { cron, timeZone, ...numbers, missed, overlap } as Timing
 }
 
-/** Whether two timings have the same ticks. Their policies may differ. */
+/** Whether two timings are due at the same times. Their policies for late and overlapping runs may differ. */
 export const hasSameTicks = (a: Timing, b: Timing): boolean =>
   a.cron === b.cron && a.timeZone === b.timeZone && a.everyMs === b.everyMs && a.offsetMs === b.offsetMs
 
-/** Returns the idempotency key of the job that a tick puts. */
+/** Returns the idempotency key of the job that the named schedule creates for its run at `tickMs`. */
 export const runKey = (name: string, tickMs: number): string => `${name}@${tickMs}`
 
 /** The run of a schedule that has put a job. */
@@ -61,18 +61,18 @@ export interface JobTick {
   readonly tickMs: number
 }
 
-/** Reads the text of {@link runKey}. */
+/** Extracts the schedule's name and the run's time from an idempotency key that {@link runKey} has made. */
 export function tickOfRunKey (key: string): JobTick {
   const at = key.lastIndexOf('@')
   return { name: key.slice(0, at), tickMs: Number(key.slice(at + 1)) }
 }
 
-/** Says that a name alone does not identify a schedule. */
+/** Returns the error message for a schedule name that exists in several tubes, when the caller has named none. */
 export const ambiguityText = (name: string, [first, second]: readonly string[]): string =>
   `both ${JSON.stringify(first)} and ${JSON.stringify(second)} have a schedule ${JSON.stringify(name)}: ` +
   'choose one with the option topic, or with --tube on the command line'
 
-/** Warns of a new schedule whose name is in use elsewhere, in case the program has meant to move that one. */
+/** Returns the warning for a new schedule whose name exists in another topic, in case the user meant to move it. */
 export const namesakeText = (name: string, topic: string, other: string): string =>
   `the schedule ${JSON.stringify(name)} of ${JSON.stringify(topic)} is new, and the one of ${JSON.stringify(other)} ` +
   'keeps running: delete that one if you meant to move it'
@@ -83,7 +83,7 @@ export function scheduleNameProblem (name: string): string | undefined {
   return isValid ? undefined : `the name of a schedule needs 1 to ${scheduleNameBytesMax} bytes of text`
 }
 
-/** Returns why a schedule cannot have this timing, or undefined if it can. Only a cron expression loads croner. */
+/** Returns why the timing is invalid, or undefined if it is valid. The cron library is loaded only if needed. */
 export function timingProblem (timing: Timing, zones: ZoneTable = systemZones): string | undefined {
   const { cron, everyMs, windowMs, missed, overlap } = timing
   if (!missedPolicies.includes(missed)) return 'missed must be once or skip'

@@ -1,4 +1,4 @@
-/** Time zones, as functions from a moment to its UTC offset. Brokers may have different versions of the zone table. */
+/** Time zones, as functions from a moment to its UTC offset. Brokers may have different time zone databases. */
 import { suggestion } from '../text/nearest.ts'
 
 /** Returns how many milliseconds the zone's clocks are ahead of UTC at a moment. */
@@ -9,11 +9,11 @@ export type ZoneTable = (name: string) => Zone | undefined
 
 export const utc: Zone = () => 0
 
-/** There are about 600 names, but fixed offsets such as `+05:30` are zones too. */
+/** Bounds the cache of time zones. There are only about 600 names, but offsets such as `+05:30` are zones too. */
 const cachedMax = 1000
 const cached = new Map<string, Zone | undefined>()
 
-/** The zones of this Node.js. UTC does not use `Intl`, whose data takes several MB once it is loaded. */
+/** Looks up a time zone in Node's own database. UTC bypasses `Intl`, whose data takes several MB once loaded. */
 export const systemZones: ZoneTable = name => {
   if (name === 'UTC') return utc
   if (!cached.has(name)) {
@@ -40,7 +40,7 @@ function loadZone (timeZone: string): Zone | undefined {
 /** Returns why a schedule cannot use this zone, or undefined if it can. */
 export function zoneProblem (name: string, zones: ZoneTable): string | undefined {
   const remedy = 'use a name such as Europe/Berlin, or UTC'
-  // `Intl` accepts some abbreviations, and takes BST for Bangladesh.
+  // Reject three-letter abbreviations. `Intl` accepts some, but reads BST as Bangladesh, not British Summer Time.
   if (/^(?!UTC|GMT)[a-z]{3}$/i.test(name)) return `the time zone ${name} is ambiguous: ${remedy}`
   if (zones(name) !== undefined) return undefined
   const hint = suggestion(name, Intl.supportedValuesOf('timeZone'))

@@ -1,6 +1,6 @@
 /**
- * Decides when the partitions of one thread move to another. Two rules pull in opposite directions: a partition follows
- * its clients, which saves CPU, and an overloaded thread gives partitions away, which uses more cores.
+ * Decides when the partitions of one thread move to another. Two rules compete: a partition moves to the thread of its
+ * clients' connections, which saves CPU, and an overloaded thread gives partitions away, which uses more cores.
  *
  * ```
  *  follows its clients -- its thread is overloaded, and a core is free ---> given away
@@ -17,8 +17,8 @@ import { movesAtOnceMax, planShedding, targetLoadMax } from './shedding.ts'
 /** Only a thread that is less busy than this is given partitions. */
 const takerLoadMax = 0.5
 /**
- * Halving a load takes several steps, so a partition may be passed on at once a few times. If it still overloads its
- * threads, its cost is probably misjudged, and it stays four times as long each time.
+ * How often a partition may move off overloaded threads without a pause, since spreading a load takes several moves.
+ * After that its cost is probably misjudged, so it must wait before each move, four times as long each time.
  */
 const promptMovesMax = 3
 const firstStayMs = 15_000
@@ -28,10 +28,10 @@ export type MoveReason = 'clients' | 'load'
 
 export interface MovablePartition {
   readonly id: ActorId
-  /** The name in the log. */
+  /** The partition's name in log messages. */
   readonly name: string
   canMove(): boolean
-  /** Returns the work since the last call. */
+  /** Returns an estimate of the work that the partition has done since the last call. */
   takeWork(): number
   /** Resolves when the move has ended, also if it has failed. */
   move(to: number, reason: MoveReason): Promise<void>
@@ -51,9 +51,9 @@ interface Resident {
   readonly stayUntil: number
   work: number
   mayLeave: boolean
-  /** The thread to which it has asked to follow its clients since the last sample. */
+  /** The thread of the partition's clients, if the partition has asked to move there since the last load sample. */
   wanted: number | undefined
-  /** The number of consecutive samples in which it has asked, and both threads were calm. */
+  /** For how many load samples in a row the partition has asked to move while both threads had little load. */
   calmSamples: number
 }
 
@@ -69,7 +69,7 @@ export class Balancer {
     options.board.publish(options.thread, 0, options.now())
   }
 
-  /** @param isNew  whether the partition has not run before, so that its id may have been another's */
+  /** @param isNew whether the partition starts for the first time. Ids are reused, so its move count is reset. */
   add (partition: MovablePartition, isNew: boolean): void {
     const { board, now } = this.#options
     if (isNew) board.setTimesGiven(partition.id, 0)
@@ -89,7 +89,7 @@ export class Balancer {
     this.#residents.delete(id)
   }
 
-  /** Called for as long as a partition's clients are on another thread. */
+  /** Asks to move a partition to its clients' thread `to`. It is called repeatedly while they are apart. */
   follow (id: ActorId, to: number): void {
     const { board, now } = this.#options
     const resident = this.#residents.get(id)
@@ -98,11 +98,11 @@ export class Balancer {
     else if (board.loadOf(to, now()) <= targetLoadMax) resident.partition.move(to, 'clients')
   }
 
-  /** Call it once a second. @param shouldShed  whether the thread is overloaded while a core is free */
+  /** Samples the load and moves partitions, once a second. `shouldShed`: this thread is overloaded, a core is free. */
   measure (utilization: number, shouldShed: boolean): void {
     const { board, thread } = this.#options
     const now = this.#options.now()
-    // One quiet second does not make a thread idle.
+    // Use the higher of the last two samples, so that one quiet second does not make the thread look idle.
     const load = Math.max(utilization, this.#lastUtilization)
     this.#lastUtilization = utilization
     board.publish(thread, load, now)
@@ -141,7 +141,7 @@ export class Balancer {
     this.#carryOut(new Map(moves.slice(0, movesAtOnceMax)), claimed, 'clients')
   }
 
-  /** Makes the moves, and then releases this thread and the claimed ones. */
+  /** Moves the partitions, and then unlocks this thread and the `claimed` target threads for other balancers. */
   #carryOut (plan: Plan, claimed: readonly number[], reason: MoveReason): void {
     const { board, thread } = this.#options
     const moved = Promise.all(Array.from(plan, async ([{ partition }, to]) => {

@@ -1,19 +1,19 @@
 /** Chooses the partitions that an overloaded thread gives away, and the thread that gets each. */
 
-/** No partition moves to a thread that is busier than this, or that would be with it. */
+/** No partition moves to a thread whose utilization is above this, or would be after the move. */
 export const targetLoadMax = 0.8
-/** A move must leave its target less busy than its source was, by this much. */
+/** After a move, the target thread must be less busy than the source thread was before, by at least this much. */
 const gainMin = 0.05
-/** A partition is busy if it has this share of its thread's work, or this share of the busiest partition's. */
+/** A partition is worth moving if it does 2% of its thread's work, or 25% of the busiest partition's work. */
 const threadShareMin = 0.02
 const busiestShareMin = 0.25
-/** Less work in a second, such as the polls of idle consumers, cannot be what overloads a thread. */
+/** A partition with less work per second, such as polls of idle consumers, cannot overload a thread, so it stays. */
 const workMin = 20
-/** Each move syncs a log and writes a checkpoint. */
+/** Limits how many partitions move at once, because each move syncs a log and writes a checkpoint. */
 export const movesAtOnceMax = 32
 
 export interface Candidate {
-  /** The work of the last second; see `Traffic.takeWork`. */
+  /** An estimate of the partition's work in the last second; see `Traffic.takeWork`. */
   readonly work: number
   readonly mayLeave: boolean
 }

@@ -6,7 +6,7 @@ const namesMax = 10
 export class LostLeaders {
   readonly #logger: Logger
   #lost: string[] = []
-  /** The count that was last logged. */
+  /** The number of leaderless partitions that was last logged. */
   #leaderless = 0
   #wereAllLed = true
 
@@ -31,8 +31,8 @@ export class LostLeaders {
   }
 
   /**
-   * Logs how many partitions of this broker have no leader, if that has changed. The first warning takes two calls in a
-   * row, because a single one may fall into the election of a new partition.
+   * Logs how many partitions of this broker have no leader, if that has changed. It warns only once two calls in a row
+   * have found some, because a new partition is briefly leaderless during its first election.
    */
   writeLeaderless (count: number): void {
     const wereAllLed = this.#wereAllLed

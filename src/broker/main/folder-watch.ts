@@ -1,4 +1,3 @@
-/** Watches the data folder of a running broker. */
 import type { Logger } from '../../base/logging/logger.ts'
 import type { DataDirectory } from '../../disk/data-directory.ts'
 

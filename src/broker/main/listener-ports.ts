@@ -18,7 +18,7 @@ export interface ReservedListener {
   readonly threadPorts: readonly number[]
   /** Whether the broker runs without this listener if another program takes its port. */
   readonly isOptional: boolean
-  /** Whether only one thread may listen, because another broker may be about to use the port. */
+  /** Whether one thread listens, without `SO_REUSEPORT`, because another broker may be about to use the port. */
   readonly isExclusive?: boolean
 }
 
@@ -26,7 +26,7 @@ export interface ReserveOptions {
   readonly threads: number
   /** Whether the broker may start without `jobs_port`. */
   readonly mayMissJobs: boolean
-  /** Collects the holds and claims on ports, because seconds may pass before the threads listen on them. */
+  /** Collects the handles that keep the ports reserved, because seconds may pass before the threads listen. */
   readonly heldPorts: DisposableStack
   readonly logger: Logger
 }
@@ -59,9 +59,9 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
       if (bind.port !== 0 && owners.get(bind.port) !== ownerName(listener)) {
         throw Object.assign(new Error(`${owners.get(bind.port)} has it`), { code: 'EADDRINUSE', port: bind.port })
       }
-      // Brokers on one machine get their own Kafka ports, but often keep the default port for jobs. The claim comes
-      // first, so that a broker that has just given it up is already listening when the port is checked. With two
-      // threads, only one listens anyway.
+      // Brokers on one machine often keep the same default jobs port, so only the one with a lock may use
+      // `SO_REUSEPORT`. The lock is taken before the port is checked, so that a broker that has just released the lock
+      // is found listening. With two threads, only one listens anyway.
       const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 2 &&
         heldPorts.use(await claimSharing(bind.port)) === undefined
       const port = await reserve(bind.port)
@@ -101,7 +101,7 @@ async function reserveOne (host: string, wanted: number, owners: Owners): Promis
   }
 }
 
-/** Names the entry of `listeners` in an error. The command line explains the errors of the two default listeners. */
+/** Adds the listener's name to a bind error. Errors of the two default listeners are left for the CLI to explain. */
 function explained (error: NodeJS.ErrnoException, { name, bind: { host } }: ListenerConfig, port: number): Error {
   if (name === defaultListenerName || name === defaultJobsListenerName) return error
   const reason = error.code === 'EADDRINUSE' ? 'another program listens there' : error.message

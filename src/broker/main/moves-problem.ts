@@ -1,4 +1,3 @@
-/** Decides whether connections move between threads. */
 import type { BrokerConfig } from '../../config/config.ts'
 import { ffiProblem } from '../../linux/ffi.ts'
 

@@ -15,7 +15,7 @@ import { reportingDisk } from '../../disk/reporting-disk.ts'
 
 export interface OpenDirectoryOptions {
   readonly config: Pick<BrokerConfig, 'dataDir' | 'securityMode'>
-  /** Whether the operator has confirmed a lower mode than that of the last run. */
+  /** Whether the operator has confirmed a lower security mode than that of the last run. */
   readonly lowerSecurity: boolean
   /** The size of libuv's thread pool. */
   readonly poolSize: number
@@ -29,7 +29,7 @@ const recordText = 'This broker has run with security.mode on. A start with a lo
 export async function openDirectory (options: OpenDirectoryOptions): Promise<DataDirectory> {
   const { config: { dataDir, securityMode }, poolSize, threads, logger } = options
   const isPrivate = securityMode !== 'off'
-  // A failure to open the folder ends the start with an error line of its own.
+  // Disk errors are logged only once the folder is open. An earlier one aborts the start, which reports it anyway.
   let isOpen = false
   const disk = reportingDisk(new RealDisk(diskQuotas(poolSize, threads), undefined, { isPrivate }), {
     error: (...line) => isOpen && logger.error(...line)
@@ -47,7 +47,7 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Dat
     isOpen = true
     return directory
   } catch (error) {
-    // No log has been opened, so the last run's stop is as clean as it was.
+    // No log has been opened, so keep the folder's record of whether the last run stopped cleanly.
     await directory.close(directory.cleanStop)
     throw error
   }

@@ -19,7 +19,7 @@ import type { ReservedListener } from './listener-ports.ts'
 
 type Placed = [name: string, spec: ReactorSpec, thread?: number]
 
-/** The order of placement must give the actors the ids that actor-specs.ts computes. */
+/** Starts the permanent actors. Ids are assigned in order, so the order must match the ids in actor-specs.ts. */
 export async function placeActors (
   placer: Placer,
   config: BrokerConfig,
@@ -31,8 +31,8 @@ export async function placeActors (
   const place = async ([name, spec, thread = 0]: Placed): Promise<void> => {
     await placer.place(name, spec as ActorSpec, thread as ThreadIndex)
   }
-  // The controller reads its vote as soon as it runs, so `votes` goes first. Listeners wait for the metadata
-  // themselves.
+  // The actor that stores Raft votes starts first, because the controller reads its vote as soon as it runs. The rest
+  // can start together, since listeners wait for the metadata themselves.
   await place([votesName, { type: 'votes' }])
   const others: Placed[] = [
     [controllerName, { type: 'controller' }],

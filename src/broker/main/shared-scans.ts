@@ -1,7 +1,7 @@
 /**
- * The scans that the main thread runs for all reactors, because they would cost too much if each ran its own. A reactor
- * would keep a second thread for its scrub. And after a crash it would read every journal, because the logs of one
- * journal reopen on any thread.
+ * File scans that the main thread runs on behalf of all reactor threads. Otherwise each reactor would need a helper
+ * thread to check its segments for damage. After a crash, each would also read every journal, because the logs that
+ * shared a journal may reopen on any thread.
  */
 import { join } from 'node:path'
 import { RealDisk } from '../../disk/disk.ts'
@@ -27,7 +27,7 @@ export class SharedScans {
 
   async run (scan: SharedScan): Promise<TicketGroups | ScanResult> {
     if (scan.kind === 'find-groups') return await this.#journals.find(scan.ticket)
-    // The import is repeated each time, so that a failure for lack of file descriptors is not kept.
+    // The import's promise is not cached, so that an import that failed for lack of file descriptors is retried.
     const { Offload } = await import('../../runtime/threads/offload.ts')
     return await (this.#pool ??= new Offload({ threadsMax: this.#threadsMax, queueMax })).run(
       new URL(`./scan-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url),

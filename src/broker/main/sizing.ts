@@ -10,12 +10,12 @@ import { threadsMax } from '../../runtime/actors/placement.ts'
 import { usualHeapBytes } from '../reactor/thread-budgets.ts'
 
 const mib = 2 ** 20
-/** The memory that the defaults allow for each thread, and once more for the rest of the process. */
+/** The default thread count assumes this much memory per thread, and the same again for the rest of the process. */
 const allowanceBytes = 128 * mib
 /** What the process and each of its threads need under load, without caches and state. */
 const processBytes = 112 * mib
 const threadBytes = 48 * mib
-/** The least cache with which a thread that carries the whole load keeps its speed. */
+/** The smallest cache sizes per thread at which one thread can carry the broker's whole load without slowing down. */
 const threadWriteCacheBytes = 4 * mib
 const threadReadCacheBytes = 16 * mib
 const cleanerBytesMin = 32 * mib
@@ -34,7 +34,7 @@ export interface Machine {
 }
 
 export interface Sizing {
-  /** The configuration with its defaults fitted. */
+  /** The configuration, with the settings that the user has left out adapted to this machine. */
   readonly config: BrokerConfig
   readonly defaults: BrokerConfig
   readonly threads: number
@@ -46,10 +46,10 @@ export interface Sizing {
   readonly warning: string | undefined
 }
 
-/** @param limitBytes  without a limit this is 0, or a number near 2^63 or 2^64 */
+/** @param limitBytes the process's memory limit; if there is none, Node reports 0 or a number near 2^63 or 2^64 */
 export function thisMachine (limitBytes = process.constrainedMemory()): Machine {
   const cores = availableParallelism()
-  // The total is 0 where the system hides it.
+  // `totalmem` returns 0 if the system hides the machine's memory size. Treat that as unlimited.
   const totalBytes = totalmem() || Number.MAX_SAFE_INTEGER
   if (limitBytes === 0 || limitBytes > totalBytes) return { cores, memoryBytes: totalBytes, limit: 'none' }
   return { cores, memoryBytes: limitBytes, limit: isSoftMemoryLimit(limitBytes) ? 'soft' : 'hard' }
@@ -64,7 +64,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     ...wanted,
     ...Object.fromEntries(Object.entries(fitted).filter(([name]) => !isGiven(name as SettingName)))
   }
-  // The limit is not divided, because one thread may hold nearly all state, such as the job queue's.
+  // Each thread's heap may grow to the whole limit, because one thread, such as the job queue's, may hold most state.
   const heapBytes = limit === 'hard' ? Math.min(usualHeapBytes, memoryBytes) : usualHeapBytes
   return {
     config,

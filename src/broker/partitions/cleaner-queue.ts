@@ -1,7 +1,7 @@
 /**
- * Runs the compaction rounds of one reactor thread, one at a time and in arrival order. A round also needs one of the
- * broker's few slots, which bounds the memory of all key maps. It runs on a thread of its own, so that
- * recovery scans never queue behind it.
+ * Runs the compaction rounds of one reactor thread, one at a time and in arrival order. Only a few rounds may run in
+ * the whole broker at once, which bounds the memory of their key maps. A round runs on a helper thread of its own, so
+ * that recovery scans never queue behind it.
  */
 import { Cleaning, type CleaningLimits } from '../../log/compaction/cleaning.ts'
 import type { Cleaner, CleanerTurn, StopFlag } from '../../log/compaction/round.ts'
@@ -11,13 +11,13 @@ import type { ErrorLine } from './cleaner-job.ts'
 import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 const pollMs = 50
-/** The thread holds the key map between the steps of a round, so it must outlast a slow swap. */
+/** The helper thread keeps compaction's key map while segments are swapped, so its idle timeout must be long. */
 const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
 
 export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' | 'bytesPerSecond'> {
   readonly ports: Pick<ReactorPorts, 'disk' | 'diskIsShared' | 'clock' | 'random' | 'sleep' | 'log'>
   readonly slots: SharedSlots
-  /** Whether only their owner may read the files that another thread writes for a round. */
+  /** Whether the files that the compaction thread writes are readable only by their owner. */
   readonly isPrivate?: boolean
 }
 
@@ -28,7 +28,7 @@ interface Waiting {
 
 export class CleanerQueue {
   readonly #options: CleanerQueueOptions
-  /** Each log has at most one round here. */
+  /** The compaction rounds that wait to run, at most one for each log. */
   #waiting: Waiting[] = []
   #isPolling = false
   #isBusy = false
@@ -49,7 +49,7 @@ export class CleanerQueue {
     await this.#pool?.close()
   }
 
-  /** Polls while rounds wait, because neither a stop nor another thread's release of a slot sends a signal. */
+  /** Polls while compactions wait, because there is no event when one is cancelled or another thread frees a slot. */
   async #poll (): Promise<void> {
     this.#isPolling = true
     for (this.#admit(); this.#waiting.length > 0; this.#admit()) await this.#options.ports.sleep(pollMs)
@@ -69,7 +69,7 @@ export class CleanerQueue {
       map: request => steps.map(request),
       copy: inputs => steps.copy(inputs),
       end: async () => {
-        // If the thread has died, its key map is gone too.
+        // A failure can be ignored: if the helper thread has died, the memory of its key map is already freed.
         await steps.end().catch(() => {})
         this.#release()
       }
@@ -89,7 +89,7 @@ export class CleanerQueue {
   #offloaded (limits: CleaningLimits): CleanerTurn {
     const url = new URL(`./cleaner-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
     const run = async <Result>(step: string, data?: unknown): Promise<Result> => {
-      // The import is repeated each time, so that a failure for lack of file descriptors is not kept.
+      // The import's promise is not cached, so that an import that failed for lack of file descriptors is retried.
       const { Offload } = await import('../../runtime/threads/offload.ts')
       return await (this.#pool ??= new Offload(offloadLimits)).run(url, step, data)
     }

@@ -24,7 +24,7 @@ export function countRound (row: MetricRow, outcome: RoundOutcome, wallMs: numbe
   if (outcome.state !== 'done') return row.add(metrics.compactionFailedRounds)
   row.add(metrics.compactionRounds)
   row.add(metrics.compactionSeconds, outcome.tookMs / 1000)
-  // A gap can be larger than the batch that it replaces, and a counter must not fall.
+  // A log can grow, as the placeholder for a removed batch may be larger than the batch. A counter must not fall.
   row.add(metrics.compactionRemovedBytes, Math.max(0, outcome.bytesBefore - outcome.bytesAfter))
   row.set(metrics.compactionLastRound, wallMs / 1000)
 }

@@ -24,8 +24,8 @@ export type Shard =
   CoordinatorShard<TransactionEntry, TransactionTable, TransactionCoordinator>
 
 /**
- * @param holds  see `heldBy`
- * @returns undefined for an ordinary partition
+ * @param holds the kind of data in an internal topic, such as groups or transactions; see `heldBy`
+ * @returns the empty state into which a coordinator's log is replayed, or undefined for an ordinary partition
  */
 export function coordinatedEntries (holds: string | undefined): CoordinatedEntries | undefined {
   switch (holds) {

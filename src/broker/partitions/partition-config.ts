@@ -9,7 +9,7 @@ import { Codec } from '../../record/compression.ts'
 
 type TopicConfig = Readonly<Record<string, string>>
 
-/** The same minimum as for `log.index_interval_bytes`. */
+/** The lower bound of a topic's `index.interval.bytes`, the same as for the broker's `log.index_interval_bytes`. */
 const indexIntervalBytesMin = 64
 /**
  * The segments of the job queue are small: only closed segments are removed, and jobs need two segments of free space.
@@ -88,7 +88,7 @@ export function compactionConfig (config: BrokerConfig, topic: TopicConfig): Com
 
 export function partitionConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig {
   const usesAppendTime = topic['message.timestamp.type'] === 'LogAppendTime'
-  // The producer's timestamps are not limited where the leader's time replaces them.
+  // With LogAppendTime the leader overwrites the producer's timestamps, so their limits do not apply.
   const timestampLimit = (name: string): number =>
     usesAppendTime ? Number.MAX_SAFE_INTEGER : number(config, topic, name)
   return {

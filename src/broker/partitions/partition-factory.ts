@@ -51,15 +51,16 @@ import type { Scans } from './scans.ts'
 import { type Service, StallWatch } from '../reactor/stall-watch.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
 
-/**
- * A partition rejects appends above this many unflushed bytes, from any sender. It is the credit of several threads.
- */
+/** A partition rejects all appends above this many unflushed bytes: several times what one thread may send it. */
 const pendingBytesMax = 64 * 1024 * 1024
-/** The limit for this thread's batches that wait for their transaction coordinators. */
+/** The most bytes of produced batches, per thread, that may wait for a reply from their transaction coordinator. */
 const joinBytesMax = 4 * 1024 * 1024
 export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), process.constrainedMemory())) // lower in simulations
 
-/** Ticks are missed just after a start, before a counter's first sample, so a gauge shows them for this long. */
+/**
+ * How long a gauge shows that schedules have missed runs. Runs are typically missed just after a start, before the
+ * first scrape, so a counter would show no increase.
+ */
 const missedTicksShownMs = 15 * 60_000
 
 export interface PartitionFactoryOptions extends RetentionReportOptions {
@@ -81,26 +82,26 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly zones?: ZoneTable | undefined
   /** The cluster's feature level; 0 until this thread knows it. */
   readonly featureLevel: () => number
-  /** Both are undefined if security is off. */
+  /** The ACL checks for tubes, and (below) for the owners of schedules. Both are undefined if security is off. */
   readonly tubeRights: TubeRights | undefined
   readonly ownerRights: ((topic: string) => OwnerRights) | undefined
 }
 
 export class PartitionFactory {
-  /** The date by which pending messages are due on this thread. */
+  /** The wall clock, guarded against forward jumps, that decides when this thread's pending messages are due. */
   readonly date: GuardedDate
   readonly #options: PartitionFactoryOptions
   readonly #open = new Map<Replica, { readonly topic: string, readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
   readonly #shards = new Set<Shard>()
-  /** Loaded with the first shard. */
+  /** The code of the group and transaction coordinators, which is loaded when their first partition opens. */
   #coordinators!: typeof Coordinators
-  /** Loaded when a partition first needs it. */
+  /** The class that runs schedules. Its code is loaded when a partition first needs it. */
   #Schedules: typeof Schedules | undefined
-  /** The monotonic time at which a schedule last missed ticks. */
+  /** The monotonic time at which a schedule last skipped runs because they were too late. */
   #missedAt = 0
   readonly #stalls: StallWatch
-  /** Limits the share of each turn that deliveries of pending messages take. */
+  /** Limits how much of each event loop turn is spent on delivering pending messages. */
   readonly #share: TurnShare
   readonly #joinCapacity: JoinCapacity
   /** The number of running partitions. */
@@ -182,7 +183,7 @@ export class PartitionFactory {
     measureCompaction(row, this.#open.values().map(({ actor }) => actor))
   }
 
-  /** See `ScheduleStatus.ownerWarnings`. */
+  /** Yields a warning for each schedule on this thread that has no owner or is suspended. */
   *scheduleWarnings (): Generator<string> {
     for (const { topic, actor } of this.#open.values()) {
       if (actor instanceof Partition) yield* actor.scheduleStatus?.ownerWarnings(topic) ?? []
@@ -221,7 +222,7 @@ export class PartitionFactory {
     return this.#count
   }
 
-  /** The number of members in the groups that this thread's shards coordinate. */
+  /** The number of members in the consumer groups that this thread coordinates. */
   get groupMembers (): number {
     return this.#shards.values().reduce((count, shard) => count + this.#coordinators.membersOf(shard), 0)
   }
@@ -247,14 +248,14 @@ export class PartitionFactory {
   async #make (id: ActorId, spec: PartitionSpec, fresh: boolean): Promise<Actor> {
     const { balancer, context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
     const { topicId, topic, partition } = spec
-    // A manual date falls behind the real one, with which clients stamp their messages.
+    // Clients stamp messages with the real time, which runs ahead of a manual clock, so allow future timestamps.
     const defaults = clock instanceof ManualClock && { 'message.timestamp.after.max.ms': `${Number.MAX_SAFE_INTEGER}` }
     const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
       partitionConfig(context.init.config, { ...defaults, ...settings })
     const config = configOf(spec.config)
     const Jobs = heldBy(spec) === jobsTopic.holds ? await this.#options.pendingJobs() : undefined
-    // A replica added later replays the group's history from the start. It passes obsolete configurations, which may
-    // include it from an earlier membership. The amnesia note keeps it from voting or leading under those.
+    // A replica added later replays the Raft log from the start, including obsolete configurations that may list it
+    // from an earlier membership. Marking its log as having lost entries keeps it from voting or leading under those.
     const notes = logs.notes(topicId, partition)
     if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await notes.write('surely')
     // If the log of a partition with one replica is lost, there is no other copy, so the partition restarts empty.
@@ -299,8 +300,8 @@ export class PartitionFactory {
         'truncated the log after its last complete batch (the rest was an interrupted write)'
       )
     }
-    // After a power loss, the flush mode at the time of the writes counts, not the current one. The note is written
-    // now, because the next checkpoint no longer records the weaker mode.
+    // A power loss may have cost writes that were made under a weaker flush mode, even if the mode is `always` now.
+    // Record that possible loss on disk now, because the next checkpoint no longer shows the weaker mode.
     const isUnsure = context.init.amnesia && opened.relaxed && config.flush === 'always'
     let amnesia
     let kept: string | undefined
@@ -383,18 +384,18 @@ export class PartitionFactory {
       scans.remove(opened.log)
       this.#open.delete(replica)
       if (actor instanceof CoordinatorShard) this.#shards.delete(actor)
-      // The next measurement restores the totals of the topic's remaining partitions.
+      // This also clears the share of the topic's other partitions, but the next call of `measure` restores it.
       counts.set(topicMetrics.logBytes, 0)
       counts.set(topicMetrics.pendingMessages, 0)
       await close()
-      // After a clean stop the broker no longer suspects lost writes, so this replica's amnesia needs its own note.
+      // Record on disk that this replica may still lack writes, because after a clean stop no loss is suspected.
       if (replica.amnesia) await notes.write('maybe')
       await notes.settled()
     }
     return actor
   }
 
-  /** @param kept  the folder of a damaged log, which holds the last copy and would be deleted if the replica went on */
+  /** Whether a sole replica continues after losing records: not if that would delete the damaged log in `kept`. */
   #acceptsLoss ({ topic, partition }: PartitionSpec, kept: string | undefined): boolean {
     const outcome = kept === undefined ? 'it continues without them' : 'it has no leader while its damaged log is kept'
     this.#options.logger.error(
@@ -409,7 +410,7 @@ export class PartitionFactory {
     const holds = heldBy(spec)
     if (holds === undefined || holds === jobsTopic.holds) {
       const state = new PartitionState(config?.dedup)
-      // This is the state of a new log. The snapshot of an existing one replaces it.
+      // Below this feature level, a new log reports offsets the old way. An existing log's snapshot overrides this.
       if (spec.featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
       return state
     }
@@ -418,11 +419,10 @@ export class PartitionFactory {
   }
 
   /**
-   * Whether a damaged log can be discarded, because its group has other voters or does not rely on this replica yet.
-   * The voters come from the log's last snapshot, not from the controller's target, which may be far ahead of the
-   * group.
+   * Whether a damaged log can be discarded, because its Raft group has other voters or does not rely on this replica
+   * yet. The voters come from the log's last snapshot, as the controller's assignment may not be in effect yet.
    *
-   * @param hasOthers  whether the controller's target has other voters
+   * @param hasOthers whether the controller's assignment has other voters
    */
   async #isHeldByOthers (spec: PartitionSpec, notes: AmnesiaNotes, hasOthers: boolean): Promise<boolean> {
     const { topicId, partition } = spec
@@ -534,7 +534,7 @@ export class PartitionFactory {
   }
 }
 
-/** @param actor  the job queue, or a coordinator's partition */
+/** Describes the job queue's or a coordinator's partition for the check that detects leaders that do not serve. */
 function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
   const common = { topic, partition, replica }
   return actor instanceof Partition

@@ -16,13 +16,12 @@ import { stoppedBeforeStart } from '../../runtime/actors/actor-lifecycle.ts'
 import type { Placer } from '../../runtime/program.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 
-/** Partitions that have started are reported together, but wait no longer than this for one that cannot open. */
+/** Started partitions are reported to the controller together, but wait at most this long for a slow one. */
 const reportMsMax = 1000
 
 /**
- * Returns the family of partitions that are spread over the threads together: same topic and same preferred leader.
- * With three brokers, each leads every third partition, and by topic alone these could all land on one of three
- * threads.
+ * Returns a key for the partitions that are spread evenly over the threads: same topic and same preferred leader. With
+ * three brokers, each leads every third partition, and by topic alone these could all land on one of three threads.
  */
 function familyOf ({ topicId, voters }: PartitionSpec): string {
   return `${topicId}/${voters[0]}`
@@ -52,7 +51,7 @@ export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'lat
       }
       if (failed.size > 0) {
         const [error] = failed.values()
-        // The broker was stopped while its partitions were still opening. An error loses its class between threads.
+        // A stop of the broker is not logged as an error. Match it by text, as errors lose their class between threads.
         if (!String(error).includes(stoppedBeforeStart)) logger.error({ topicId, error }, 'cannot start partitions')
         post<PlacementFailed>({
           kind: 'placement-failed',

@@ -28,11 +28,11 @@ export interface ReactorLogsOptions {
   readonly disk: Disk
   readonly clock: Clock
   readonly bootId: string
-  /** Returns this thread's turn counter; see {@link BlockPool}. */
+  /** Returns the number of this thread's current event loop turn; see {@link BlockPool}. */
   readonly turn: () => number
   /** The memory for the newest bytes of all logs of this thread. */
   readonly writeCacheBytes: number
-  /** Undefined for a broker in memory, whose syncs cost nothing. */
+  /** The journals through which logs share an fsync. Undefined for an in-memory broker, whose syncs cost nothing. */
   readonly journals: ThreadJournals | undefined
   readonly scans: Scans
   readonly cleaner: Cleaner
@@ -50,9 +50,9 @@ export class ReactorLogs {
   readonly topicsDirectory: string
   readonly #options: ReactorLogsOptions
   readonly #pool: BlockPool
-  /** See {@link LogOptions.unmarked}. */
+  /** The folders of logs whose sync has failed, where that failure could not be recorded on disk. */
   readonly #unmarked = new Set<string>()
-  /** The groups that have a stored vote, cached from the first read. */
+  /** The Raft groups for which this broker has a vote on disk, cached from the first read. */
   #voted: Promise<ReadonlySet<string>> | undefined
 
   constructor (options: ReactorLogsOptions) {
@@ -77,7 +77,7 @@ export class ReactorLogs {
       clock,
       config,
       bootId,
-      // The metadata holds the feature level, so every version must be able to read its log.
+      // The metadata log uses no journal, because even older versions must read it to learn the feature level.
       journals: topicId === metadataTopicId ? undefined : journals,
       scan: scans.scan,
       cleaner,
@@ -104,7 +104,7 @@ export class ReactorLogs {
     const { log } = opened
     const { firstOffset } = log
     if ((state.appliedEnd ?? firstOffset) >= firstOffset) return opened
-    // The log exists only to rebuild the owner's state, and the snapshot that the replay must start from is missing.
+    // The log's start was deleted and no snapshot covers it, so the state cannot be rebuilt. Treat that as damage.
     await log.close()
     return {
       state: 'damaged',
@@ -117,7 +117,7 @@ export class ReactorLogs {
     }
   }
 
-  /** Concatenates instead of using `join`, which would cost more than the rest of a fetch of cold bytes. */
+  /** Returns a partition's folder. It avoids `path.join`, which would cost more than the rest of a fetch from disk. */
   directory (topicId: string, partition: number): string {
     return `${this.topicsDirectory}/${topicId}-${partition}`
   }
@@ -137,7 +137,7 @@ export class ReactorLogs {
    */
   async isLost (topicId: string, partition: number, fresh: boolean): Promise<boolean> {
     if (await this.exists(topicId, partition)) return false
-    // A new topic may bring thousands of fresh partitions, so they share one read of the file.
+    // Read the votes file again only for a restarted partition. A new topic's thousands of partitions share one read.
     if (!fresh) this.#voted = undefined
     this.#voted ??= readVotedGroups(this.#options.disk, join(this.#options.dataDir, 'meta'))
     const voted = this.#voted
@@ -187,8 +187,8 @@ export class ReactorLogs {
     const { disk } = this.#options
     const notes = this.notes(topicId, partition)
     await notes.write('surely')
-    // An earlier damaged log that is still there is kept. The current log came from other replicas, which still have
-    // it.
+    // If an earlier damaged log is still set aside, keep that one and delete the current log. The current log was
+    // copied from other replicas, which still have it.
     if (await notes.keepsDamaged()) {
       return await removeLogFolder(disk, this.directory(topicId, partition))
     }

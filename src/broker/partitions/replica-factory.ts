@@ -57,7 +57,7 @@ export class ReplicaFactory {
     this.#timing = timingOf(config)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
-    // A throttled leader tries again at each heartbeat, so the buckets must save what is earned in between.
+    // A throttled leader retries only at each heartbeat, so the buckets must hold the tokens that accrue in between.
     const burstMs = 2 * this.#timing.heartbeatTicks * this.#timing.tickMs
     const buckets = new SharedBuckets(options.init.replicationBuckets, options.clock, burstMs)
     this.quotas = new ReplicationQuotas(buckets, options.metadata)

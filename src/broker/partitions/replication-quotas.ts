@@ -11,15 +11,15 @@ import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import type { Quota } from '../../replica/throttle.ts'
 import type { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
-/** The bucket for all that this broker sends as a leader. A follower's bucket is its node id, which is never 0. */
+/** The token bucket for all that this broker sends as a leader. A follower's bucket is its node id, never 0. */
 const leaderBucket = 0
 
 export class ReplicationQuotas {
   readonly #buckets: SharedBuckets
   readonly #metadata: () => MetadataCache | undefined
-  /** The parsed lists of throttled replicas. A topic's image is replaced when its settings change. */
+  /** Caches the parsed lists of throttled replicas. A change of settings replaces the key, so none gets stale. */
   readonly #lists = new WeakMap<TopicImage, Readonly<Record<Side, ReadonlySet<string>>>>()
-  /** The number of senders of each follower, as of {@link #revision}. */
+  /** Caches how many brokers share each follower's throttled rate. Valid for the metadata of {@link #revision}. */
   readonly #senders = new Map<NodeId, number>()
   #revision: object | undefined
 

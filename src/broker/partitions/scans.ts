@@ -10,7 +10,7 @@ import { Scrubber } from '../../log/recovery/scrub.ts'
 
 /** Smaller scans run on this thread, because they take less time than handing them over. */
 const offloadBytesMin = 4 << 20
-/** The scrub reads 8 MiB per step, which at this interval is under 1 MB/s for the whole broker. */
+/** The background check for damage reads 8 MiB at this interval, which is under 1 MB/s for the whole broker. */
 const scrubStepMs = 10_000
 
 interface Scrubbed {
@@ -24,11 +24,11 @@ export class Scans {
   readonly #offload: Scan | undefined
   readonly #logger: Logger
   readonly #onDamage: () => void
-  /** The logs to scrub, with the next one first. */
+  /** The queue of logs whose closed segments are checked for damage in the background. */
   readonly #scrubbed: Scrubbed[] = []
   readonly #endRounds: () => void
   #stepping: Promise<void> | undefined
-  /** The part of a step that this thread has earned since its last one. */
+  /** Grows each interval by this thread's share of the broker's log bytes. At 1, the thread may check another range. */
   #earned = 0
 
   /**
@@ -65,11 +65,11 @@ export class Scans {
   readonly scan: Scan = async request => {
     const bytes = Math.min(request.toPosition, request.stopPosition ?? Infinity) - request.fromPosition
     if (this.#offload === undefined || bytes < offloadBytesMin) return await scanFile(this.#disk, request)
-    // An error loses its code between threads, but recovery must recognise a failed read. The repeat here has the code.
+    // On failure, scan again on this thread: recovery needs the error's code, which is lost between threads.
     return await this.#offload(request).catch(async () => await scanFile(this.#disk, request))
   }
 
-  /** Scrubs the log's closed segments, round after round, until {@link remove}. */
+  /** Adds a log whose closed segments are checked for damage, over and over, until {@link remove} is called. */
   add (name: string, log: Log): void {
     this.#scrubbed.push({ name, log, scrubber: new Scrubber() })
   }
@@ -84,7 +84,7 @@ export class Scans {
     await this.#stepping
   }
 
-  /** Scans the next range of the first log that has one. A log whose round is over moves to the end of the queue. */
+  /** Checks the next range of the first log in the queue. A log that is fully checked moves to the back. */
   async #step (): Promise<void> {
     for (let left = this.#scrubbed.length; left > 0; left--) {
       const first = this.#scrubbed[0]

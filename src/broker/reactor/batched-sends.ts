@@ -1,4 +1,4 @@
-/** Decides whether a broker sends the responses of a turn through io_uring, and wires that into a reactor thread. */
+/** Decides whether the responses of an event loop turn are sent together through io_uring, and sets that up. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'

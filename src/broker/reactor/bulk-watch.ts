@@ -1,13 +1,13 @@
 /**
- * Tells the kernel while a thread mostly stores large batches. If no core is free, such a thread then waits for its
- * turn instead of interrupting another for each request. See docs/internals/decisions/0027-fewer-wake-ups.md.
+ * Switches a thread to the kernel's batch scheduling policy while it mostly stores large batches. It then waits for a
+ * core instead of preempting another thread for each request. See docs/internals/decisions/0027-fewer-wake-ups.md.
  */
 
 const bytesPerSecondMin = 4 * 1024 * 1024
-/** Clients that send less at a time care for latency, and enough of them keep the thread from counting as bulk. */
+/** Batch scheduling needs at least this mean batch size, because clients with small batches care about latency. */
 const meanBatchBytesMin = 8 * 1024
 
-/** Opens the switch of the thread's scheduling policy, if there is one. */
+/** Returns a function that turns batch scheduling on or off for this thread, or undefined if that is unavailable. */
 export type OpenBatchPolicy = () => ((isBatch: boolean) => void) | undefined
 
 export class BulkWatch {
@@ -27,7 +27,7 @@ export class BulkWatch {
     if (!this.#isBulk && this.#isBulkSecond) this.#change(true)
   }
 
-  /** Call it once a second. */
+  /** Turns batch scheduling off if the last second had too little bulk traffic. Call it once a second. */
   tick (): void {
     if (this.#isBulk && !this.#isBulkSecond) this.#change(false)
     this.#batches = this.#bytes = 0

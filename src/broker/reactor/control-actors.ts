@@ -87,7 +87,7 @@ export async function openController (
   const { log, state, entries } = await openMetadata({ config, membership, registration, logs, replicas, logger })
     .catch(error => {
       if (!(error instanceof TooOld)) throw error
-      // The error ends a start. A broker that has already started would run on without a controller.
+      // Throwing only aborts a start. A running broker must be told to stop, or it would go on without a controller.
       reportRejection(error.message, true)
       throw new Unstartable(error.message)
     })
@@ -142,7 +142,7 @@ export async function openController (
     defaultReplicas: config.defaultReplicationFactor,
     controllerVoters: config.controllerVoters,
     partitionsMax,
-    // In a cluster, most new partitions may go to other brokers, so only one is checked for here.
+    // Checks for free file descriptors. In a cluster it counts one partition, as the rest may go to other brokers.
     shortageFor: partitions => ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
     timing: timingFor(config.brokerSessionMs),
     usedBytes,

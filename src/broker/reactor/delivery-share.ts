@@ -1,4 +1,4 @@
-/** Decides to which requests a thread's deliveries of pending messages yield. */
+/** Decides which client requests take priority over a thread's deliveries of pending messages. */
 import { type ClientLoad, TurnShare, yieldingBudget } from '../../actors/pending/turn-share.ts'
 import { apiIndex, type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -6,9 +6,9 @@ import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 
 /**
- * Deliveries yield to the requests of all threads, because a request's connection, partition and consumer may each be
- * on another. Fetches do not count, because the deliveries cause them. A consumer that waits for another topic still
- * benefits, through the requests of that topic's producer.
+ * Returns the thread's budget for delivering pending messages. Requests on any thread lower it, because a request's
+ * connection, partition and consumer may be on different threads. Fetches do not count, because deliveries cause them.
+ * A consumer of another topic still benefits, through the requests of that topic's producer.
  */
 export function deliveryShare ({ init, system, thread }: ThreadContext<ReactorInit>): TurnShare {
   const rows = metricRows(init.metrics)

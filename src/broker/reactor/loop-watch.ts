@@ -36,7 +36,7 @@ export function watchLoop (
   })
 }
 
-/** Adds the growth of the runtime's counters to the metrics. Link counters restart when a thread is replaced. */
+/** Adds the growth of the runtime's counters to the metrics. Some restart at 0 when another thread is replaced. */
 function countRuntime (system: ActorSystem, row: MetricRow, before: SystemStats): SystemStats {
   const now = system.stats()
   const add = (metric: Metric, name: 'framesSent' | 'framesWaited' | 'doorbellRings' | 'rejected'): void => {

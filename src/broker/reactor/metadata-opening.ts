@@ -59,7 +59,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
     opened = await open(opening)
   }
   if (isNew) {
-    // With the log lost, only the folder listing shows which local partitions may now belong to other brokers.
+    // With the metadata log lost, only the folders show which partitions are stored here and may need removal.
     const held = (await logs.held() as Map<TopicId, number[]>).entries().filter(([topicId]) =>
       topicId !== metadataTopicId
     ).toArray()

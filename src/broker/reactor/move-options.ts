@@ -1,4 +1,4 @@
-/** Connects the moves of a thread's connections to the runtime and to the other threads' metrics. */
+/** Provides what a thread needs to move client connections to other threads: actor placement and thread loads. */
 import type { ThreadIndex } from '../../base/ids.ts'
 import { metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { copySocket, nameSocket } from '../../linux/socket-copy.ts'

@@ -1,4 +1,4 @@
-/** Connects the console's gate on a thread to its gateway. The first request for the gate loads this module. */
+/** Sets up a thread's HTTP entry point for the web console. The first request for the console loads this module. */
 import type { HostPort } from '../../base/address.ts'
 import { protocolRange } from '../../base/versions.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
@@ -51,7 +51,7 @@ async function openLogins (
     import('../../net/http/console/cookies.ts'),
     config.oauthClientId === '' ? undefined : import('../../net/http/console/sign-in.ts')
   ])
-  // A standalone broker may have no cluster secret. Its cookies then end with its process.
+  // A standalone broker may have no cluster secret. Its cookies then use this key, and are invalid after a restart.
   const own = [Buffer.from(init.consoleSocket!.key)]
   const wallMs = (): number => ports.clock.wallMs()
   const cookies = new Cookies({
@@ -68,7 +68,10 @@ async function openLogins (
   }
 }
 
-/** Returns a function, because the secret can be replaced. Unlike a link, a client never falls back to plaintext. */
+/**
+ * Returns a getter for the TLS settings with which the console connects to other brokers, as the cluster secret can be
+ * replaced. Unlike connections between brokers, these never fall back to plaintext.
+ */
 async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts): Promise<() => LinkRoute['tls']> {
   if (raftAddress === undefined || config.securityMode === 'off' || config.securityLinks === 'plain') {
     return () => undefined
@@ -83,7 +86,7 @@ async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts):
 function route ({ init, gateway }: ConsoleParts, to: HostPort, caller: Caller, tls: LinkRoute['tls']): DialResponse {
   const isWanted = ({ host, port }: HostPort): boolean => host === to.host && port === to.port
   if (isWanted(init.broker)) return { kind: 'connected' }
-  // A broker that has been replaced may have left its address to another.
+  // A replaced broker and its successor may have the same address, so prefer the one that is not fenced.
   const matches = gateway.metadata.cluster.brokers.filter(isWanted)
   const broker = matches.find(({ fenced }) => !fenced) ?? matches[0]
   if (broker === undefined) return { kind: 'refused', reason: 'no broker of the cluster has this address' }

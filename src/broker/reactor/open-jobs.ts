@@ -1,4 +1,3 @@
-/** Creates the beanstalkd server of a thread. */
 import { hostname, machine, version as osVersion } from 'node:os'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -27,7 +26,7 @@ export interface OpenJobsOptions {
     readonly descriptors?: Descriptors
   }
   readonly gateway: Gateway
-  /** Undefined if security is off. */
+  /** Identifies a new job client, so that its rights can be checked. Undefined if security is off. */
   readonly admit: Admit | undefined
   readonly metrics: MetricRow
   readonly logger: Logger

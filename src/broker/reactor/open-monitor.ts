@@ -1,4 +1,4 @@
-/** Starts the history and the alerts on thread 0, and responds to the queries of all threads. */
+/** Starts the metrics history and the alerts on thread 0, and responds to the queries of all threads. */
 import { join } from 'node:path'
 import type { Logger } from '../../base/logging/logger.ts'
 import { gaugesOf } from '../../monitor/gauges.ts'
@@ -9,7 +9,7 @@ import { Sampler, type SamplerParts } from './sampler.ts'
 
 export interface OpenMonitor {
   respond(query: MonitorQuery): Promise<object>
-  /** Ends the sampling, before the hand-over of partitions can resolve the alerts on their groups and tubes. */
+  /** Stops sampling at shutdown. Otherwise alerts on groups and tubes would resolve as their partitions move away. */
   stop(): void
   close(): Promise<void>
 }
@@ -17,7 +17,7 @@ export interface OpenMonitor {
 export function openMonitor (parts: SamplerParts, logger: Logger): OpenMonitor {
   const { init: { config, broker: { clusterId, nodeId } }, clock, disk, gateway } = parts
   const isController = (): boolean => gateway()?.metadata.cluster.controller === nodeId
-  // The broker's start does not wait for the files.
+  // This is not awaited, so that reading the monitor's files does not delay the broker's start.
   const opened = Monitor.open({
     config,
     sender: { clusterId, clusterName: config.clusterName, broker: config.nodeId, publicUrl: config.httpPublicUrl },

@@ -12,7 +12,7 @@ import type { ReactorInit } from '../actor-specs.ts'
 
 export interface ReactorParts {
   readonly context: ThreadContext<ReactorInit>
-  /** A subset of the reactor's ports. */
+  /** The thread's access to the outside world, which a simulator can replace; a subset of `ReactorPorts`. */
   readonly ports: {
     readonly clock: Clock
     readonly random: RandomSource

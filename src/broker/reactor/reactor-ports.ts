@@ -42,7 +42,7 @@ import type { Audit } from '../../security/audit.ts'
 import { SecurityFiles } from '../../security/security-files.ts'
 import { peerAssemblyBytes } from './thread-budgets.ts'
 
-/** As `decompress` of record/compression. */
+/** Decompresses a batch's records, up to `bytesMax`. It is the type of `decompress` in record/compression.ts. */
 export type Decompress = (codec: number, bytes: Uint8Array, bytesMax: number) => Uint8Array
 
 export interface ReactorPorts {
@@ -53,9 +53,9 @@ export interface ReactorPorts {
   readonly disk: Disk
   /** Whether other threads see the same disk, so that compaction can be offloaded to them. */
   readonly diskIsShared: boolean
-  /** Undefined if file descriptors are unlimited. */
+  /** Tracks how many file descriptors are free. Undefined if they are unlimited. */
   readonly descriptors?: Descriptors
-  /** Undefined if fetches are always copied. */
+  /** Serves fetches straight from the kernel's page cache with `sendfile`. Undefined if that is not used. */
   readonly pageCache?: CachedFiles | undefined
   readonly log: LogOutput
   /** The certificates and secrets, which the main thread reloads. */
@@ -63,15 +63,15 @@ export interface ReactorPorts {
   readonly sockets: ClientSockets
   /** Carries frames to and from other brokers. */
   readonly transport: Transport
-  /** Makes discover and join calls to brokers that may not know this one. */
+  /** Makes the calls with which this broker discovers and joins a cluster, whose brokers may not know it yet. */
   readonly calls: PeerCallsPort
   listen(options: ListenOptions): Promise<{ close(): void }>
   /** Secures the transport and prepares TLS for listeners. Absent if there is no `security.dir`. */
   readonly openTls?: ((audit: Audit) => Promise<ClientTls>) | undefined
   http(pages: HttpPages, openConsole?: OpenConsole): HttpPort
-  /** Loads the history and the alerts. Absent on all threads but the first, and if they are off. */
+  /** Loads the code for metrics history and alerts. Present only on thread 0, and only if monitoring is on. */
   readonly loadMonitor?: (() => Promise<typeof openMonitor>) | undefined
-  /** These load code that many threads never need. Loading takes real time, which a simulator must avoid. */
+  /** These functions load code that many threads never need. A simulator replaces them, as imports take real time. */
   decompress(): Promise<Decompress>
   openJobs(): Promise<typeof openJobs>
   openPeers(): Promise<typeof openPeers>
@@ -82,9 +82,9 @@ export interface ReactorPorts {
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
-  /** Returns freed memory to the system. Absent on the portable path. */
+  /** Returns freed memory to the operating system. Absent if the setting `io` is `portable`. */
   readonly trimMemory?: (() => void) | undefined
-  /** Absent on the portable path. */
+  /** Returns a switch for the kernel's batch scheduling of this thread. Absent if the setting `io` is `portable`. */
   readonly openBatchPolicy?: typeof openBatchPolicy | undefined
   /** Returns the fraction of the time since the last call in which this thread was busy. */
   utilization(): number

@@ -41,7 +41,7 @@ export function requestSettings (context: ThreadContext<ReactorInit>, logger: Lo
   }
 }
 
-/** Logs each change of the level, if either the old or the new level shows warnings. */
+/** Wraps the shared log level so that each change is logged, if the old or the new level shows warnings. */
 function announced (shared: SharedLevel, logger: Logger): RequestOptions['logLevel'] {
   return {
     get: () => shared.get(),

@@ -25,13 +25,13 @@ import type { ReactorInit } from '../actor-specs.ts'
 /** Offsets take two requests for each partition, so they are read only for every third sample. */
 const intervalsPerOffsets = 3
 const orderedPartitionsMax = 2000
-/** The least time between two fresh samples, so that any number of clients cause a bounded load. */
+/** The least time between two samples taken on demand, so that any number of clients cause a bounded load. */
 const freshMsMin = 1000
-/** The same for their offsets, for each partition that the last reading had. */
+/** On-demand samples read offsets less often: this much is added to `freshMsMin` for each partition read last time. */
 const freshMsPerPartition = 2
 /** The longest wait for the disk or for actors. A value that takes longer is missing from the sample. */
 const waitMsMax = 4000
-/** The time after which the sampler lets the thread serve its clients. */
+/** How long the sampler may run before it yields to the event loop, so that the thread can serve its clients. */
 const sliceMs = 2
 
 interface Readings {
@@ -46,7 +46,7 @@ export interface SamplerParts {
   readonly init: ReactorInit
   readonly clock: Clock
   readonly disk: Disk
-  /** Returns the current incarnation of the thread's network actor. */
+  /** Returns the thread's current network actor, which is replaced after a crash. */
   readonly gateway: () => Gateway | undefined
 }
 
@@ -86,7 +86,7 @@ export class Sampler {
     const before = isNewer ? this.#fresh! : regular
     const msMin = Math.min(freshMsMin, intervalMs)
     if (this.#ageMs(before.counters) < msMin && before.offsets !== undefined) return before.sample
-    // Groups commit every few seconds, so their rates need a longer time than the others.
+    // Groups commit only every few seconds, so compute their rates against offsets at least one interval old.
     const base = this.#ageMs(regular.offsets) < intervalMs ? regular.offsetsBefore : regular.offsets
     this.#refreshing ??= this.#read(before, msMin + freshMsPerPartition * this.#partitionsRead, base).finally(() => {
       this.#refreshing = undefined
@@ -95,7 +95,7 @@ export class Sampler {
     return this.#fresh.sample
   }
 
-  /** @param base  the offsets with which new ones are compared */
+  /** @param base the earlier offsets with which the new ones are compared to compute rates */
   async #read (before: Readings, offsetsEveryMs: number, base: Offsets | undefined): Promise<Readings> {
     const gateway = this.#parts.gateway()
     const isReady = gateway?.metadata.ready === true
@@ -150,7 +150,7 @@ export class Sampler {
     return counters
   }
 
-  /** Shares one request, so that requests do not pile up while the disk hangs. */
+  /** Reads the disk usage. Concurrent calls share one request, so that requests do not pile up if the disk hangs. */
   async #diskUsage (): Promise<DiskUsage | undefined> {
     const { disk, init } = this.#parts
     this.#usage ??= disk.usage?.(init.config.dataDir).catch(() => undefined).finally(() => {
@@ -159,7 +159,7 @@ export class Sampler {
     return await this.#usage
   }
 
-  /** Returns no tubes if another broker leads the queue, and undefined if it is unknown who does. */
+  /** Returns each tube's job counts: an empty map if another broker leads the job queue, undefined if unknown. */
   async #tubes (gateway: Gateway): Promise<Map<string, TubeCounts> | undefined> {
     const { metadata } = gateway
     const { metricsTubes } = this.#parts.init.config
@@ -202,7 +202,7 @@ export class Sampler {
   }
 }
 
-/** A network actor that has crashed never completes its requests, so its own timers do not suffice. */
+/** Waits for `work`, or returns undefined after a timeout. A request's own timer is lost if its actor crashes. */
 async function inTime<T> (work: Promise<T>): Promise<T | undefined> {
   const late = Promise.withResolvers<undefined>()
   const timer = setTimeout(() => late.resolve(undefined), waitMsMax).unref()
@@ -218,7 +218,7 @@ function orderedTopics (topics: Iterable<TopicImage>): TopicImage[] {
   }).toArray()
 }
 
-/** Without a controller the metadata may be stale, so the state of the cluster is unknown. */
+/** Samples the health of brokers and partitions, unless there is no controller and the metadata may be stale. */
 function sampleCluster (sample: Sample, { metadata }: Gateway): void {
   const { cluster } = metadata
   if (cluster.controller === noNode) return
@@ -245,7 +245,7 @@ function sampleTubes (
     sample.set('isHeld.tube', Number(tube.pauseLeftMs > 0 || tube.heldBy !== undefined), name)
     if (before === undefined) continue
     for (const counter of ['put', 'deleted'] as const) {
-      // The counters of a tube start again when it has been empty, and with each leader.
+      // A tube's counters restart at 0 when it has been empty or the leader changes, so a lower value means a reset.
       const earlier = before.get(name)?.[counter] ?? 0
       sample.set(`tube.${counter}`, (tube[counter] - (earlier > tube[counter] ? 0 : earlier)) / seconds, name)
     }

@@ -5,9 +5,12 @@
 import type { Logger } from '../../base/logging/logger.ts'
 import type { Replica } from '../../replica/replica.ts'
 
-/** Checks run every second. They are counted, not timed, so that a process that was suspended reports nothing. */
+/**
+ * A service is stalled after this many checks without progress, which run once a second. Checks are counted instead of
+ * measuring time, so that a process that was suspended raises no false alarm.
+ */
 export const stalledChecksMin = 15
-/** A leader that is not serving yet gets one more check per this many log bytes. It may be loading millions of jobs. */
+/** A leader that is not serving yet may be loading millions of jobs, so it gets a second more per this many bytes. */
 export const loadBytesPerCheck = 32 << 20
 
 export interface Service {

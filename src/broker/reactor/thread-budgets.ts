@@ -1,6 +1,6 @@
 /**
- * Each thread's part of the broker's fixed budgets. One thread may carry the whole load however many there are, so a
- * part has a useful minimum. These are bounds: a thread allocates only what it uses.
+ * Divides the broker's memory and request limits among its threads. A single thread may get the whole load, so each
+ * share has a minimum. These are upper bounds: a thread allocates only what it uses.
  */
 import { type SystemLimits, systemLimits } from '../../runtime/actors/system-options.ts'
 
@@ -18,14 +18,14 @@ interface Resources {
 export const creditRequests = (threads: number): number =>
   Math.max(creditRequestsMin, Math.floor(systemLimits.mailboxRequestsMax / threads))
 
-/** Returns limits at which a mailbox holds the credit of all threads. */
+/** Returns mailbox limits large enough for all the requests that all threads may have in flight to one partition. */
 export function mailboxLimits (threads: number): Pick<SystemLimits, 'mailboxRequestsMax' | 'mailboxMax'> {
   const { mailboxRequestsMax, mailboxMax } = systemLimits
   const factor = 2 ** Math.ceil(Math.log2(threads * creditRequests(threads) / mailboxRequestsMax))
   return { mailboxRequestsMax: factor * mailboxRequestsMax, mailboxMax: factor * mailboxMax }
 }
 
-/** Returns a thread's memory for requests that do not fit into one read. */
+/** Returns how much memory a thread may use to assemble requests that span several socket reads. */
 export const requestMemoryBytes = (resources: Resources): number => partOf(64 * mib, resources)
 
 /** Returns a thread's memory for frames from other brokers that span several reads. */
@@ -35,15 +35,15 @@ const partOf = (totalBytes: number, { threads, memoryBytes = Infinity }: Resourc
   Math.max(32 * mib, Math.floor(Math.min(totalBytes, memoryBytes / 8) / threads))
 
 /**
- * Returns how many files a thread keeps open for reading, and also how many surplus connections for HTTP.
+ * Returns a thread's limit on files kept open for reads, and on HTTP connections beyond the connection limit.
  * @param descriptorsMax  the process's limit on open files
  */
 export const keptOpenMax = (threads: number, descriptorsMax = Infinity): number =>
   Math.min(128, Math.ceil(descriptorsMax / 16 / threads))
 
 /**
- * Returns the heap size from which the job queue derives its limits. They do not fall with a heap that was only fitted
- * to a container: each allows for a fraction of the heap, so they would refuse jobs for which there is enough memory.
+ * Returns the heap size from which the job queue derives its limits. If the heap was reduced to fit a container, it
+ * returns the usual size: each limit is a fraction of the heap, and would otherwise refuse jobs that fit in memory.
  * @param limitBytes  the container's memory limit, or 0
  */
 export const jobHeapBytes = (heapBytes: number, limitBytes: number): number =>

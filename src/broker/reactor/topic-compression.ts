@@ -19,8 +19,8 @@ import { withRecords } from '../../record/with-records.ts'
 /** The maximum decompressed size, the same as in the partition's own check of batches. */
 const unpackedBytesMax = 16 * 1024 * 1024
 /**
- * The most bytes compressed in one turn, which takes 15 ms, or 75 ms with gzip. More would delay the other clients and
- * partitions of the thread.
+ * The most bytes compressed in one event loop turn, which takes 15 ms, or 75 ms with gzip. More would delay the other
+ * clients and partitions of the thread.
  */
 const turnBytesMax = 2 * 1024 * 1024
 
@@ -33,8 +33,8 @@ export function compressionDefaults (
 
 /**
  * Returns a function that compresses a batch with the codec that a topic's `compression.type` names. A batch stays
- * unchanged if it is too small, would not shrink, or exceeds the budget of the turn. So does a malformed batch, whose
- * error the partition reports.
+ * unchanged if it is too small, would not shrink, or exceeds the budget of the event loop turn. So does a malformed
+ * batch, whose error the partition reports.
  *
  * @param thresholdBytes  the size of the smallest batch that is compressed
  * @param turn            returns the thread's turn counter
@@ -64,7 +64,7 @@ export function batchCompressor (
       const packed = compress(codec, records)
       return packed.length < payload.length ? withRecords(batch, packed, codec) : batch
     } catch {
-      // Whatever has failed, the partition can judge and store the batch as it came.
+      // On any failure, pass on the original batch. The partition validates it, and stores or rejects it.
       return batch
     }
   }

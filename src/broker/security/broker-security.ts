@@ -1,4 +1,4 @@
-/** Gives the security APIs, the leader of the job queue and the schedules their view of this broker. */
+/** Provides this broker's security state to the security APIs, and its ACL checks to the job queue and schedules. */
 import type { TubeRights } from '../../actors/jobs/job-access.ts'
 import type { OwnerRights } from '../../actors/pending/schedules/parts.ts'
 import { Operation, resourceText, ResourceType, tubeResource } from '../../domain/acl.ts'
@@ -25,7 +25,7 @@ export function brokerSecurity (
   }
 }
 
-/** @param current  returns the current incarnation of the thread's network actor, whose security is not off */
+/** Returns the job queue's ACL checks. `current` returns the thread's network actor; security must not be off. */
 export function tubeRights (current: () => Gateway | undefined): TubeRights {
   const type = ResourceType.Topic
   return {
@@ -43,7 +43,7 @@ export function tubeRights (current: () => Gateway | undefined): TubeRights {
   }
 }
 
-/** The same for the schedules in a partition of `topic`. */
+/** Returns the ACL and quota checks for the owners of the schedules in a partition of `topic`. */
 export function ownerRights (current: () => Gateway | undefined, topic: string): OwnerRights {
   const [{ Write }, { Topic }] = [Operation, ResourceType]
   const nameOf = (tube: string): string => tube === '' ? topic : tubeResource(tube)

@@ -20,7 +20,7 @@ export async function watchSecurityFiles (config: BrokerConfig, parts: WatchPart
   return (await SecurityFilesWatch.start(config, parts)).files
 }
 
-/** Keeps the number of logins that admit nobody in its metric. */
+/** Keeps the gauge up to date that counts the configured login methods with which nobody can log in. */
 export async function watchLogins (config: BrokerConfig, files: SecurityFiles, row: MetricRow): Promise<void> {
   if (config.securityMode === 'off') return
   const { checkLogins } = await import('../../security/login-checks.ts')
@@ -55,14 +55,14 @@ export async function watchTokenKeys (
   folderOpened.then(async () => await keepTokenKeys(config, files, firstLoad, parts)).catch(() => {})
 }
 
-/** Keeps trying the console's sign-in, if it is configured. The start does not wait for the provider. */
+/** Starts regular checks of the console's OAuth sign-in, if configured. Startup does not wait for the provider. */
 export async function watchSignIn (config: BrokerConfig, files: SecurityFiles, parts: WatchParts): Promise<void> {
   if (config.securityMode === 'off' || config.httpConsole === 'off' || config.oauthClientId === '') return
   const { SignInWatch } = await import('./sign-in-watch.ts')
   new SignInWatch(config, files, parts.logger).run(parts.signal).catch(() => {})
 }
 
-/** Sends the threads every change of the files since `init` was made. */
+/** Sends the security files to all threads whenever they change, and now if they differ from those in `init`. */
 export function shareSecurityFiles (
   files: SecurityFiles,
   init: ReactorInit,
@@ -76,8 +76,8 @@ export function shareSecurityFiles (
 }
 
 /**
- * Returns the calls with which the broker finds its cluster. They are secured like the links, and are loaded by the
- * first call, which a standalone broker never makes.
+ * Returns the calls with which the broker finds its cluster. They are secured like other connections between brokers.
+ * Their code is loaded by the first call, which a standalone broker never makes.
  */
 export function peerCalls (config: BrokerConfig, files: SecurityFiles, row: MetricRow, logger: Logger): PeerCalls {
   const open = async (): Promise<PeerCalls> => {

@@ -14,10 +14,10 @@ import { secretFingerprint } from '../../security/secret-fingerprint.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
-/** The buffer for changes. One request can delete all 50,000 ACLs, and each of them gets a line. */
+/** The buffer size for audit lines about changes. One request can delete all 50,000 ACLs, with a line for each. */
 const changeCharsMax = 32 * 2 ** 20
 
-/** The parts of the security files that decide who gets in, apart from the administrator's password. */
+/** The security files whose changes are audited, with the text to log. The admin password is audited separately. */
 const auditedFiles = [
   ['tls', 'new certificates or revocation lists'],
   ['clusterSecrets', 'new cluster secrets']
@@ -54,7 +54,7 @@ export function openAudit (
     const detail = `the password with the fingerprint ${secretFingerprint(Buffer.from(verifiers.join()))}`
     audit.change(noClient, { api, resource: adminPrincipal, detail })
   }
-  // The password may have been reset while the broker was down.
+  // Audit the admin password's fingerprint at every start, because it may have been reset while the broker was down.
   if (thread === 0) reportPassword('loadSecurityFiles', securityFiles.current.adminVerifiers)
   // Every thread has a copy of the files, so only the first one reports their changes.
   const stopFiles = thread !== 0 ? undefined : securityFiles.onChange((current, previous) => {

@@ -1,4 +1,4 @@
-/** Connects the logins of a thread to its gateway and ports. This module is loaded only if security is not off. */
+/** Sets up client authentication for a thread. This module is loaded only if security is not off. */
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { KafkaLogins } from '../../net/kafka/login/kafka-logins.ts'
@@ -11,7 +11,7 @@ import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 export type OpenLogins = (gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number) => KafkaLogins
 
-/** Returns a function for each incarnation of the network actor, which also sets `gateway.logins`. */
+/** Returns a function that sets up authentication, including `gateway.logins`, at each start of the network actor. */
 export function loginOpener (
   { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
   { clock, sleep, securityFiles }: Pick<ReactorPorts, 'clock' | 'sleep' | 'securityFiles'>

@@ -1,4 +1,4 @@
-/** Sets up TLS for a thread's client ports and links. This module is loaded only if the broker has a `security.dir`. */
+/** Sets up TLS for a thread's client and broker connections. It is loaded only if the broker has a `security.dir`. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { limitChains } from '../../linux/chain-limits.ts'
@@ -10,11 +10,11 @@ import { type ClientPortParts, ClientPorts } from '../../net/tls/client-ports.ts
 type Accept = (handle: unknown, remote: string) => void
 
 export interface ClientTls {
-  /** Returns a function that takes a listener's raw handles, and passes to `accept` what the listener allows. */
+  /** Wraps `accept`, so that it gets only the connections that satisfy the listener's TLS settings. */
   before(listener: ListenerConfig, accept: Accept): Accept
-  /** Returns what the certificates of this thread's clients have revealed, for the security status. */
+  /** Returns warnings about the issuers of the client certificates seen on this thread, for the security status. */
   readonly warnings: () => string[]
-  /** Closes the connections that have not been passed on yet. */
+  /** Closes the connections that have not been passed to `accept` yet, such as those in a TLS handshake. */
   close(): void
 }
 
@@ -39,7 +39,7 @@ export function openClientTls (parts: AcceptorParts & Omit<ClientPortParts, 'lim
   }
 }
 
-/** Makes a transport that has no connections yet use TLS, unless the settings want plaintext links. */
+/** Turns on TLS between brokers, unless the settings ask for plaintext. `transport` must have no connections yet. */
 export function secureLinks (transport: SocketTransport, config: BrokerConfig, parts: LinkParts): void {
   if (config.securityMode === 'off' || config.securityLinks === 'plain') return
   const allowsPlaintext = config.securityMode === 'migrate' || config.securityLinks === 'mixed'

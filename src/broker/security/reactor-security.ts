@@ -25,13 +25,13 @@ export interface ReactorSecurity {
   readonly audit: Audit
   readonly openRights: GatewayOptions['openRights']
   /**
-   * Gives a new incarnation of the network actor its quotas and logins.
+   * Sets up quotas and authentication for a network actor that has just started or restarted.
    * @returns the parts that its Kafka server needs
    */
   secure(gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number): { guard: Guard, logins: KafkaLogins }
-  /** Returns the function that identifies the beanstalkd clients of a gateway that has been secured. */
+  /** Returns the function that identifies beanstalkd clients. Call {@link secure} for the gateway first. */
   admitToJobs(gateway: Gateway): Admit
-  /** Writes the rest of the audit log. */
+  /** Flushes and closes the audit log. */
   close(): Promise<void>
 }
 
@@ -44,7 +44,7 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
   const openLogins = loginOpener(context, ports)
   const { clock } = ports
   const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
-  // The threads' values are summed, so only the first thread reports the state.
+  // Gauges are summed over all threads, so only thread 0 sets the `adminOnly` gauge, to keep it at 0 or 1.
   const row = policy.isEnforced && context.thread === 0 ? new MetricRow(context.init.metrics, 1) : undefined
   return {
     audit,

@@ -27,7 +27,7 @@ export function fileIn (files: Files, name: string): KeyFile {
   )
 }
 
-/** Returns no names for a folder that may be entered but not listed. */
+/** Returns the sorted file names in a folder, or none if the broker lacks the permission to list it. */
 export async function namesIn (dir: string): Promise<string[]> {
   return await readdir(dir).then(names => names.sort(), ({ code }: NodeJS.ErrnoException) => {
     if (code === 'EACCES') return []
@@ -75,7 +75,7 @@ export async function exposedSecrets (dir: string, names: readonly string[]): Pr
 /** Checks the text of `cluster.secret`. */
 export function parseSecrets (files: Files): Uint8Array[] {
   const lines = linesOf(fileIn(files, 'cluster.secret'))
-  // These are copies, because a thread that is sent a pooled buffer gets the whole pool.
+  // Copy each secret out of Node's Buffer pool, or sending it to another thread would send the whole pool.
   const secrets = lines.map(line => new Uint8Array(Buffer.from(line, 'base64')))
   const isValid = lines.length >= 1 && lines.length <= secretsMax &&
     lines.every((line, index) => /^[\w+/-]+=*$/.test(line) && secrets[index]!.length >= secretBytes)

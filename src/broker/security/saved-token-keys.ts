@@ -1,5 +1,5 @@
 /**
- * Keeps the token issuer's last keys in the checked file `meta/token-keys`, for a start during the issuer's outage.
+ * Saves the OAuth issuer's keys in `meta/token-keys`, for a start while the issuer is down. The risks are covered:
  *
  * - The operator changes the issuer or its address: the file names both, and is ignored if either differs.
  * - A key is withdrawn while the broker is down: the issuer gets a moment to answer first, and its answer always wins.

@@ -31,7 +31,7 @@ const expiryWarningMs = 30 * dayMs
 
 interface Group {
   readonly names: readonly string[]
-  /** Selects further files of the folder. */
+  /** Selects the files that belong to this group in addition to `names`. */
   readonly includes?: (name: string) => boolean
   /** @throws Error  the files are invalid; nothing was changed */
   readonly apply: (files: Files) => void | Promise<void>
@@ -55,9 +55,9 @@ export class SecurityFilesWatch {
   readonly #parts: Required<WatchParts>
   readonly #groups: Group[] = []
   readonly #tls: TlsState | undefined
-  /** The secret files that were readable by everybody in the last round. */
+  /** The secret files that were readable by everybody at the last check. */
   #exposed: readonly string[] = []
-  /** The faults and warnings of the last round, which have been logged. */
+  /** The faults and warnings of the last check, kept so that they are not logged again. */
   #notes: readonly string[] = []
   #warnedAtMs = -Infinity
 
@@ -116,7 +116,7 @@ export class SecurityFilesWatch {
     if (!this.#parts.signal.aborted) this.#report()
   }
 
-  /** Waits after each round, so that rounds do not pile up on a mount that hangs. Rejects when the signal aborts. */
+  /** Reloads in a loop, not on an interval, so reloads cannot pile up on a hung mount. Rejects on abort. */
   async #poll (): Promise<never> {
     for (;;) {
       await sleep(reloadMs, undefined, { signal: this.#parts.signal, ref: false })
@@ -149,7 +149,7 @@ export class SecurityFilesWatch {
     this.#parts.logger.warn({ path: this.#dir }, text)
   }
 
-  /** This is only a warning, because Kubernetes mounts secrets with mode 0644 by default. */
+  /** Warns of world-readable secrets. It is no error, as Kubernetes mounts secrets with mode 0644 by default. */
   async #warnOfModes (): Promise<void> {
     const exposed = await exposedSecrets(this.#dir, this.#groups.flatMap(({ applied }) => [...applied!.keys()]))
     if (exposed.some(name => !this.#exposed.includes(name))) {

@@ -1,6 +1,6 @@
 /**
- * Tries on the main thread whether the console's sign-in can work. The threads get a client secret only when the
- * provider has accepted it, so a bad file leaves the last good secret in use.
+ * Checks regularly, on the main thread, that the console's OAuth sign-in can work. The other threads get a client
+ * secret only once the identity provider has accepted it, so a bad file leaves the last good secret in use.
  */
 import { basename, dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +13,7 @@ import { readText } from './read-security-files.ts'
 
 const checkMs = 15_000
 const retries = { firstMs: 1000, msMax: 30_000 }
-/** A trial leaves a failed request in the provider's log, so an accepted client is tried only every ten minutes. */
+/** Testing the client secret logs a failed request at the provider, so a good one is retested only every 10 minutes. */
 const checksPerTrial = 40
 
 type Settings = ProviderSettings & Pick<BrokerConfig, 'oauthCaFile' | 'oauthClientSecretFile'>
@@ -30,7 +30,7 @@ export class SignInWatch {
     this.#logger = logger
   }
 
-  /** Rejects when the signal aborts. */
+  /** Checks the sign-in repeatedly, with back-off after failures. Rejects when the signal aborts. */
   async run (signal: AbortSignal): Promise<never> {
     for (let failures = 0;;) {
       failures = await this.check() === undefined ? 0 : failures + 1
@@ -38,7 +38,7 @@ export class SignInWatch {
     }
   }
 
-  /** Reports and returns the problem, if there is one. */
+  /** Checks the sign-in once, and returns its problem, if any. A change is logged and passed to the threads. */
   async check (): Promise<string | undefined> {
     const problem = await this.#try().catch((error: unknown) =>
       `${failureOf(error).failure}; check the provider, security.oauth.issuer and security.oauth.ca_file`
@@ -62,12 +62,12 @@ export class SignInWatch {
       await IdentityProvider.discover(this.#settings, known)
       return undefined
     }
-    // A provider does not tell in which of the two ways a client was registered to send its secret.
+    // The provider does not say whether it expects the secret by HTTP Basic or in the request body, so try both.
     for (const usesBasic of known?.usesBasic === true ? [true, false] : [false, true]) {
       const providerAccess: ProviderAccess = { ca, secret, usesBasic }
       const provider = await IdentityProvider.discover(this.#settings, providerAccess)
       const isAccepted = await provider.acceptsClient().catch((error: unknown) => {
-        // A provider that chokes on the trial may still serve real sign-ins, and there is no better secret.
+        // With no earlier secret, use this one untested: a provider that fails the test may still serve sign-ins.
         if (known === undefined) this.#files.update({ providerAccess })
         throw error
       })

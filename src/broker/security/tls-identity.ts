@@ -73,7 +73,7 @@ export function lacksIntermediate (
   if (top.subject === top.issuer || (chain.length === 1 && authorities.some(isIssuer))) return false
   const known = [...authorities, ...earlier].filter(isIssuer)
   if (known.length === 0) return chain.length === 1
-  // A public CA may stop sending the cross-signed form of a root that all clients have by now.
+  // Do not report an issuer that Node trusts as a root: a public CA may stop sending a root's cross-signed form.
   return known.every(({ subject, issuer }) => subject !== issuer) &&
     !rootCertificates.some(pem => isIssuer(new X509Certificate(pem)))
 }

@@ -1,4 +1,4 @@
-/** The valid TLS files of a broker: which change it accepts, what its threads get, and what an operator must know. */
+/** Holds a broker's valid TLS files. It validates changes, gives the content to the threads, and reports problems. */
 import { createPrivateKey, type X509Certificate } from 'node:crypto'
 import { checkServerIdentity } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'
@@ -13,11 +13,11 @@ import { flawOf, type Identity, identityNames, lacksIntermediate, parseIdentity 
 import { expiringLists, noCurrentAuthority, parseTrust, reviewTrust, summarizeLists, type Trust } from './tls-trust.ts'
 
 interface Served extends Identity {
-  /** The issuers in the previous chain. */
+  /** The unexpired CA certificates of the chain that this one has replaced. */
   readonly earlier: readonly X509Certificate[]
-  /** Those of them that the file lacks, and that `pair` includes so that clients still connect. */
+  /** The previous chain's CA certificates that the new file lacks. They are still sent, so clients can connect. */
   readonly borrowed: readonly X509Certificate[]
-  /** A key store that `cert.pem` takes precedence over. */
+  /** The name of a key store file that is ignored because `cert.pem` exists too. */
   readonly unusedFile: string | undefined
   isIncomplete?: boolean
 }
@@ -27,9 +27,9 @@ export class TlsState {
   readonly #clock: Clock
   readonly #warn: (text: string) => void
   readonly #acceptsCertificates: boolean
-  /** By the prefix of their files. The shared one comes first. */
+  /** The served certificates, by file name prefix: first '' for the default one, then `LISTENER.` for the others. */
   readonly #identities = new Map<string, Served>()
-  /** Undefined until the files have been read once; the identities are read before it. */
+  /** The trusted CAs and revocation lists. Still undefined while the served certificates are loaded at startup. */
   #trust: Trust | undefined
 
   /** @param listeners  those that serve TLS */
@@ -48,7 +48,7 @@ export class TlsState {
     }
     const identity = parseIdentity(files, prefix)
     const previous = this.#identities.get(prefix)?.chain
-    // At the start a useless certificate is accepted, because the broker can still replicate without one.
+    // Reject an unusable certificate only on a reload. At startup it passes, as replication works without it.
     const flaw = this.#trust && flawOf(identity, this.#clock.wallMs())
     if (flaw !== undefined) throw new Error(flaw)
     const served = this.#succeed(prefix, identity)
@@ -61,7 +61,7 @@ export class TlsState {
   }
 
   /**
-   * Completes a new chain from the one that it replaces.
+   * Adds the intermediate certificates that a new chain lacks, taking them from the chain that it replaces.
    * @throws Error  clients that accept the previous certificate would reject this one
    */
   #succeed (prefix: string, identity: Identity): Omit<Served, 'unusedFile'> {
@@ -124,7 +124,7 @@ export class TlsState {
     }
   }
 
-  /** Returns what needs repair and what deserves a look, each as a cause and a remedy. */
+  /** Returns the faults and warnings about the current TLS files. Each text gives a cause and a remedy. */
   review (): { faults: string[], warnings: string[], incompleteChains: number, lockouts: TlsLockouts } {
     const nowMs = this.#clock.wallMs()
     const { faults = [], warnings = [] } = this.#acceptsCertificates ? reviewTrust(this.#trust!, nowMs) : {}
@@ -152,7 +152,7 @@ export class TlsState {
   }
 }
 
-/** These are no faults, because the broker cannot know which names and authorities its clients accept. */
+/** Yields warnings about a certificate. They are not faults, as the broker cannot know what its clients accept. */
 function* doubtsAbout (identity: Served, listeners: readonly ListenerConfig[]): Generator<string> {
   const { file, borrowed, isIncomplete, unusedFile } = identity
   for (const host of advertisedHosts(listeners)) if (!covers(identity, host)) yield uncoveredText(file, host)

@@ -1,4 +1,4 @@
-/** Checks the CAs of client certificates and their revocation lists, and says what an operator must know of them. */
+/** Validates the CAs of client certificates and their revocation lists, and reports problems for the operator. */
 import type { X509Certificate } from 'node:crypto'
 import { ClientTrust } from '../../net/tls/client-trust.ts'
 import { attempt, blocksIn, certificatesIn } from '../../net/tls/key-files.ts'
@@ -12,9 +12,9 @@ const shortLifeMs = 120 * 86_400_000
 
 interface List extends Revocations, Omit<RevocationList, keyof Revocations | 'isSignedBy'> {
   readonly file: string
-  /** The CA in `ca.pem` that signed it. A list without one applies too, since it can only refuse clients. */
+  /** The CA in `ca.pem` that signed this revocation list. An unverified list applies too, as it can only deny. */
   readonly signer: X509Certificate | undefined
-  /** Whether it has vanished from the folder, and is kept so that a careless copy admits nobody. */
+  /** Whether the list has left the folder. It still applies, so a lost file does not readmit revoked clients. */
   readonly isMissing?: boolean
 }
 
@@ -45,7 +45,10 @@ export async function parseTrust (files: Files, isNeeded: boolean, previous?: Tr
   return { authorities, lists, clients: new ClientTrust({ ca: authorities.map(String), crl: lists }) }
 }
 
-/** A list in a trusted CA's name must have its signature, unless it is plainly from a predecessor with that name. */
+/**
+ * Rejects a revocation list that names a trusted CA but lacks its signature, unless the list clearly comes from an
+ * earlier CA with the same name.
+ */
 function checkSigner (list: List, lists: readonly List[], authorities: readonly X509Certificate[]): void {
   const isFalse = list.signer === undefined && authorities.some(ca => {
     const { subject } = idsOf(ca)
@@ -69,7 +72,7 @@ const isOlder = (a: List, b: List): boolean =>
     ? a.issuedAtMs < b.issuedAtMs
     : a.number < b.number
 
-/** A full list also replaces the delta lists that came before it. */
+/** Whether revocation list `next` supersedes `list`. A full list also supersedes the delta lists issued before it. */
 const replaces = (next: List, list: List): boolean =>
   coverTheSame(next, list)
     ? !isOlder(next, list)
@@ -79,8 +82,8 @@ const isOutdated = (list: List, lists: readonly List[]): boolean =>
   lists.some(other => replaces(other, list) && other.expiresAtMs > list.expiresAtMs)
 
 /**
- * Returns the lists whose expiry is worth announcing. A short-lived one expires soon much of the time, so it
- * counts only in the last twentieth of its life, when its successor is overdue.
+ * Returns the revocation lists for which to warn of expiry. A short-lived list is close to expiry much of the time, so
+ * it counts only in the last twentieth of its life, when its successor is overdue.
  */
 export const expiringLists = ({ lists }: Trust, nowMs: number): List[] =>
   lists.filter(list => {
@@ -89,7 +92,7 @@ export const expiringLists = ({ lists }: Trust, nowMs: number): List[] =>
       (lifeMs > shortLifeMs || list.expiresAtMs - nowMs < lifeMs / 20)
   })
 
-/** Describes each CA's newest lists, so that brokers can be compared. */
+/** Summarizes each CA's newest revocation lists, so that differences between brokers can be detected. */
 export function summarizeLists ({ lists }: Trust): RevocationSummary[] {
   const newest = lists.filter(list => !lists.some(other => replaces(other, list) && !replaces(list, other)))
   return Array.from(Map.groupBy(newest, ({ issuer }) => `${issuer.keyId} ${issuer.name}`).values(), own => {
@@ -104,7 +107,7 @@ export function summarizeLists ({ lists }: Trust): RevocationSummary[] {
   })
 }
 
-/** Returns the earlier lists without which a revoked certificate could log in again. */
+/** Returns the revocation lists that have left the folder but must stay in force, or revoked clients could log in. */
 function missingLists (previous: Trust, authorities: readonly X509Certificate[], lists: readonly List[]): List[] {
   const isTrusted = (old: X509Certificate): boolean =>
     authorities.some(ca => ca.publicKey.equals(old.publicKey) || hasSigned(ca, old))
@@ -117,7 +120,7 @@ function missingLists (previous: Trust, authorities: readonly X509Certificate[],
 export const noCurrentAuthority =
   'every CA in ca.pem has expired, is revoked or is not valid yet, so no certificate can log in'
 
-/** Returns what needs repair and what deserves a look, on a broker that accepts client certificates. */
+/** Returns the faults and warnings about CAs and revocation lists, on a broker that accepts client certificates. */
 export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults: string[], warnings: string[] } {
   const faults: string[] = []
   const warnings = [...clients.revoked].map(ca => `ca.pem: ${subjectOf(ca)} is revoked, so its clients are refused`)
@@ -135,7 +138,7 @@ export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults
     if (isMissing && lists.some(other => other.isMissing !== true && coverTheSame(other, one))) {
       faults.push(`${list} was replaced by an older one, and applies only until a restart; put the newest list back`)
     } else if (isMissing) {
-      // Without a signer, the list may be a leftover of a CA that is gone.
+      // If no trusted CA signed the list, it may be left over from a retired CA, so its loss is only a warning.
       const notes = signer === undefined ? warnings : faults
       notes.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)
     } else if (expiresAtMs < nowMs && !isOutdated(one, lists)) {

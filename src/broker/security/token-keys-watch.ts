@@ -26,9 +26,9 @@ const keySetBytesMax = 1024 * 1024
 type KeySource = Pick<BrokerConfig, 'oauthJwksUrl' | 'oauthCaFile'>
 
 export interface TokenKeysParts {
-  /** Receives the keys, and passes them to the threads. */
+  /** Receives the loaded keys, and passes them to the broker's other threads. */
   readonly files: SecurityFiles
-  /** Returns how many tokens with an unknown key all threads have seen. */
+  /** Returns how many tokens signed with an unknown key the threads have seen. An increase triggers a reload. */
   readonly unknownKeys: () => number
   /** Receives the cause of a failed load with its remedy, and undefined after a successful one. */
   readonly onProblem?: (problem: string | undefined) => void
@@ -60,7 +60,7 @@ export class TokenKeysWatch {
     }
   }
 
-  /** Never rejects. */
+  /** Downloads the keys if a reload or a retry is due. A failure is logged and reported, but never thrown. */
   async loadIfDue (): Promise<void> {
     const { clock, files, unknownKeys, signal } = this.#parts
     const isWanted = unknownKeys() !== this.#unknownKeys
@@ -82,13 +82,13 @@ export class TokenKeysWatch {
 
   #failed ({ message, code }: NodeJS.ErrnoException): void {
     const { files, logger, metrics: row } = this.#parts
-    // The error of a host with several addresses has no message.
+    // If all addresses of a host fail, Node's error has an empty message, so its code is used instead.
     const reason = code === 'ABORT_ERR' ? `no response within ${requestMsMax / 1000} s` : message || code
     this.#failures++
     row.add(metrics.tokenKeyFailures)
     if (reason === this.#problem) return
     this.#problem = reason
-    // Saved keys are read once the broker holds its data folder, which may be later than this.
+    // Keys that an earlier run saved may still turn up: they are read only once the broker has its data folder.
     const effect = files.current.jwks === undefined
       ? 'tokens depend on the keys that an earlier run has saved, if any'
       : 'the previous keys stay in use'
@@ -112,7 +112,7 @@ async function download ({ oauthJwksUrl: url, oauthCaFile: caFile }: KeySource, 
     agent: false,
     rejectUnauthorized: true
   })
-  // An error during the body also ends the response, where it is handled.
+  // An error while the body arrives also fails the response stream and is handled there, so it is ignored here.
   request.on('error', () => {})
   try {
     const [response] = await once(request, 'response') as [IncomingMessage]
@@ -139,7 +139,7 @@ function keySetOf (body: string): string {
   try {
     keys = (JSON.parse(body) as { keys?: unknown }).keys
   } catch {
-    // The parser's message would quote the response.
+    // The check below reports invalid JSON. The parser's own error is dropped, because it quotes the response.
   }
   if (!Array.isArray(keys) || !keys.every(key => typeof (key as { kty?: unknown } | null)?.kty === 'string')) {
     throw new Error('the response is not a JSON Web Key Set')

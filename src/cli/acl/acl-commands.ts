@@ -105,7 +105,7 @@ export async function why ({ cluster, config }: Session, flags: AclFlags): Promi
   const asked = principalIn(flags)
   const me = await identify(cluster)
   const principal = asked ?? me.principal
-  // Most users may not change ACLs, so the suggested command must not have their profile.
+  // Most users may not change ACLs, so a suggested fix includes the caller's profile only for a super user.
   const remedy = (words: string): string =>
     me.isSuperUser ? `: ${commandLine(words, config)}` : `, an administrator runs: ${commandLine(words)}`
   const host = hostIn(flags) ?? null

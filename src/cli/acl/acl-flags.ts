@@ -9,7 +9,7 @@ import { canonicalIp } from '../ip-address.ts'
 import { reject } from '../terminal/times.ts'
 import { aclsOfRole, clusterPattern, literal, type Pattern, patternOf, type Role } from './roles.ts'
 
-/** `topic` has the names separated by commas. */
+/** The flags of the `acl` commands. The inherited `topic` holds all topic names, separated by commas. */
 export interface AclFlags extends ClientFlags {
   readonly user?: string
   readonly role?: Role
@@ -30,7 +30,7 @@ export type WholeAcl = { readonly [Field in keyof Acl]-?: NonNullable<Acl[Field]
 
 const usage = (message: string): CliError => new CliError(message, exitCode.usage)
 
-/** `--user` takes a principal with or without `User:`. No local name has a colon, so that is unambiguous. */
+/** Returns the principal in `--user`. Its `User:` prefix is optional, since no local user's name has a colon. */
 export function principalIn ({ user }: AclFlags): string | undefined {
   if (user === undefined) return undefined
   const name = user.replace(/^user:/i, '')
@@ -94,13 +94,13 @@ export function aclsIn (flags: AclFlags, principal: string): WholeAcl[] {
   return [...new Map(acls.map(acl => ({ ...acl, ...shared }) as WholeAcl).map(acl => [keyOf(acl), acl])).values()]
 }
 
-/** Equal ACLs have equal keys, and the keys sort by principal and resource. */
+/** Returns a string that identifies an ACL, for comparing ACLs and sorting them by principal and resource. */
 export const keyOf = (acl: Acl): string =>
   [acl.principal, acl.resourceType, acl.resourceName, acl.patternType, acl.permission, acl.host, acl.operation].join(
     '\0'
   )
 
-/** Returns the kind of a resource as its flag names it, and the name as that flag takes it. */
+/** Returns a resource as it is written on the command line: `kind` is the flag's name, and `name` is its value. */
 export function resourceOf ({ resourceType, resourceName, patternType }: Pattern): { kind: string, name: string } {
   const tubes = tubeResource('')
   const isTube = resourceType === 'Topic' && resourceName.startsWith(tubes)
@@ -109,7 +109,7 @@ export function resourceOf ({ resourceType, resourceName, patternType }: Pattern
   return { kind, name: resourceName.slice(isTube ? tubes.length : 0) + (patternType === 'prefixed' ? wildcard : '') }
 }
 
-/** Such a name, which Kafka's tools accept, looks like a prefix but is none. */
+/** Whether a literal name ends with `*`. Kafka's tools can create such an ACL, but it does not match by prefix. */
 export const looksLikePrefix = ({ resourceName, patternType }: Pattern): boolean =>
   patternType === 'literal' && resourceName !== wildcard && resourceName.endsWith(wildcard)
 

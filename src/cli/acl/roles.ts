@@ -19,7 +19,7 @@ export interface RoleResources {
   readonly group?: readonly string[] | undefined
   readonly tube?: readonly string[] | undefined
   readonly transactionalId?: readonly string[] | undefined
-  /** The option of the same name in the program's retry policy. */
+  /** The suffix of the dead-letter topic's name, as set by `topicSuffix` in the consumer's retry policy. */
   readonly deadLetterSuffix?: string | undefined
 }
 
@@ -32,7 +32,7 @@ const resourceFlags = {
 } as const
 type ResourceFlag = keyof typeof resourceFlags
 
-/** For each role, the lists of flags of which it needs one, and the further flags that it accepts. */
+/** The flags of each role. It requires at least one flag from each list in `needs`; `accepts` are optional. */
 const usage: Readonly<Record<Role, { needs: readonly ResourceFlag[][], accepts: readonly ResourceFlag[] }>> = {
   producer: { needs: [['topic', 'tube']], accepts: ['transactionalId'] },
   consumer: { needs: [['topic'], ['group']], accepts: ['transactionalId'] },
@@ -60,7 +60,7 @@ export const patternOf = (resourceType: Acl['resourceType'], name: string): Patt
     ? { resourceType, resourceName: name.slice(0, -1), patternType: 'prefixed' }
     : literal(resourceType, name)
 
-/** Each of these lets its holder choose any id that the SDK generates for a group or a user. */
+/** Returns the prefix pattern that covers all transactional ids that the SDK generates for a group or a user. */
 const generatedIds = (owner: string): Pattern => patternOf('TransactionalId', generatedIdPrefix(owner) + wildcard)
 
 /** @throws CliError  the resources do not fit the role */
@@ -74,7 +74,7 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
   const tubes = tube.map(name => patternOf('Topic', tubeResource(name)))
   const ownIds = transactionalId.map(name => patternOf('TransactionalId', name))
   const retries = topic.flatMap(topic => group.map(group => retryNames(topic, group, deadLetterSuffix)))
-  // The SDK reads max.message.bytes with DescribeConfigs.
+  // A consumer needs DescribeConfigs because the SDK looks up the topic's max.message.bytes.
   const consume = [
     ...allow(topics, 'Read', 'DescribeConfigs'),
     ...allow(group.map(name => patternOf('Group', name)), 'Read'),
@@ -82,7 +82,8 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
   ]
   switch (role) {
     case 'producer': {
-      // The SDK knows the name of a local user, but not the principal of a certificate or a token.
+      // The SDK builds transactional ids from a local user's name. With a certificate or a token it does not know its
+      // principal, so only explicitly named ids are granted.
       const user = principal.slice(principal.indexOf(':') + 1)
       const ids = topics.length > 0 && userNameProblem(user) === undefined ? [generatedIds(user), ...ownIds] : ownIds
       return [...allow(topics, 'Write', 'DescribeConfigs'), ...allow([...tubes, ...ids], 'Write')]
@@ -90,7 +91,7 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
     case 'consumer':
       return consume
     case 'retrying-consumer':
-      // The consumer creates both topics, and raises their size limit for a large failed message.
+      // The consumer creates the retry and dead-letter topics, and raises their size limit for a large message.
       return consume.concat(retries.flatMap(({ retries, deadLetters }) => [
         ...onTopic(retries, 'Read', 'Write', 'Create', 'DescribeConfigs', 'AlterConfigs'),
         ...onTopic(deadLetters, 'Write', 'Create', 'DescribeConfigs', 'AlterConfigs')
@@ -154,8 +155,9 @@ export function sharedAcls (ofRole: readonly Acl[], left: readonly Acl[]): Acl[]
 }
 
 /**
- * Returns the ACLs of other principals whose prefixes of transactional ids overlap with the granted ones, as those of
- * the groups `billing` and `billing/eu` and of a user `billing` do. The members of one group share theirs on purpose.
+ * Returns other principals' ACLs whose transactional id prefix overlaps with a granted one, so that they could abort
+ * each other's transactions. For example, the group `billing` overlaps with the group `billing/eu` and with a user
+ * `billing`. Members of the same group share a prefix on purpose, and are not reported.
  */
 export function overlappingIds<Stored extends Acl> (granted: readonly Acl[], all: readonly Stored[]): Stored[] {
   const isPrefix = ({ resourceType, patternType, operation, permission }: Acl): boolean =>

@@ -14,7 +14,7 @@ const lineEnd = '\r\n'
 
 export class Beanstalk {
   readonly #socket: Socket
-  /** The requests in flight, oldest first. Each caller has one. */
+  /** The requests that are waiting for a response, oldest first. */
   readonly #waiting: Waiting[] = []
   #input = ''
   #failure: Error | undefined

@@ -60,7 +60,7 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
   }
 }
 
-/** The measured topic does not follow the broker's default, so that runs against different brokers stay comparable. */
+/** Prints a note if the broker defaults to several replicas, as the benchmark used one to keep runs comparable. */
 async function noteDefaultReplicas (cluster: Session['cluster']): Promise<void> {
   const { byDefault, planTopic } = await import('../topic/topic-plan.ts')
   const { replicas } = await planTopic(cluster, 'ringmq-bench-default', { partitions: 1, replicas: byDefault })
@@ -68,19 +68,19 @@ async function noteDefaultReplicas (cluster: Session['cluster']): Promise<void> 
   if (replicas > 1) printNote(`note: this run had 1 replica; for the broker's default, pass --replicas ${replicas}`)
 }
 
-/** A short run may lack a few requests of each connection by chance. */
+/** Whether the run fell clearly short of --rate. A few missing requests per connection may be mere chance. */
 function missesRate (reached: number, { load: { rate, connections, batch }, durationMs }: BenchOptions): boolean {
   return reached < 0.9 * rate && (rate - reached) * durationMs / 1000 > 3 * connections * batch
 }
 
-/** The other broker never gets the credentials of the first. */
+/** Returns the target for --compare. It uses --compare-profile, and never the first broker's credentials. */
 async function comparedTarget (brokers: readonly HostPort[], { compareProfile }: BenchFlags): Promise<LoadTarget> {
   const named = { list: brokers.map(formatAddress), from: 'flag' } as const
   const { profile, flags } = chooseTarget({ profile: compareProfile ?? '' }, named)
   return { brokers, credentials: await credentialsOf(profile), targetFlags: flags }
 }
 
-/** Alternates between the subjects in each round, so that other load on the machine affects them equally. */
+/** Measures the brokers alternately in each round, so that other load on the machine affects them equally. */
 async function measureAll (subjects: readonly Subject[], options: BenchOptions): Promise<void> {
   const { measure, reach } = await import('./round.ts')
   // Report a wrong address before measuring anything.

@@ -9,12 +9,10 @@ import { formatAddress, type HostPort } from '../../base/address.ts'
 import { type Credentials, secretIn, tlsOptions } from '../profiles/profile.ts'
 
 const responseTimeoutMs = 3000
-/** USER_HZ, which is 100 on every architecture of Linux that Node.js runs on. */
+/** The unit of CPU times in /proc (USER_HZ). It is 100 on every architecture of Linux that Node.js runs on. */
 const ticksPerSecond = 100
 
-/**
- * Returns a function that reads the total CPU time of these brokers, or undefined if it is unavailable for any of them.
- */
+/** Returns a function that reads these brokers' total CPU time, or undefined if any of them cannot be measured. */
 export async function brokersCpu (
   addresses: readonly HostPort[],
   credentials: Credentials
@@ -37,7 +35,7 @@ export async function metricsPage (address: HostPort, credentials: Credentials):
   const place = `${formatAddress(address)}/metrics`
   const signal = AbortSignal.timeout(responseTimeoutMs)
   const tls = tlsOptions(credentials)
-  // HTTP carries the password itself, so the request has it only over TLS.
+  // The Authorization header contains the password itself, so it is sent only over TLS.
   if (tls === undefined) return await (await fetch(`http://${place}`, { signal })).text()
   const options = { ...tls, signal, agent: false, headers: authorization(credentials) }
   return await new Promise((resolve, reject) => {
@@ -68,7 +66,7 @@ function cpuOfProcess (pid: string): number {
 }
 
 const localHosts = new Set(['127.0.0.1', '::1', 'localhost'])
-/** These programs listen for a broker in a container or on another machine, so their CPU time is not the broker's. */
+/** Programs that forward a port to a broker in a container or elsewhere. Their CPU time is not the broker's. */
 const forwarders = /^(docker-proxy|rootless|slirp4netns|pasta|conmon|kubectl|ssh|socat)/
 
 function listenerOf ({ host, port }: HostPort): string | undefined {

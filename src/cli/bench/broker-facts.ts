@@ -1,15 +1,15 @@
-/** Finds out how a measured broker is set up, because a result means little without its threads and its durability. */
+/** Looks up a benchmarked broker's thread count and flush mode, without which the results mean little. */
 import type { HostPort } from '../../base/address.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import type { Credentials } from '../profiles/profile.ts'
 import { metricsPage } from './broker-cpu.ts'
 import type { Load } from './load.ts'
 
-/** A value is null if the broker does not tell it to this client. */
+/** The settings that are printed with a benchmark's result. A value is null if the broker does not reveal it. */
 export interface BrokerFacts {
-  /** The reactor threads of all brokers of the cluster. */
+  /** The total number of request-serving (reactor) threads on all brokers of the cluster. */
   readonly brokerThreads: number | null
-  /** When the topic is synced, as a value of `log.flush`. */
+  /** When the benchmark's topic is synced to disk, as a value of the `log.flush` setting. */
   readonly flush: string | null
 }
 
@@ -23,13 +23,13 @@ export async function brokerFacts (cluster: Cluster, load: Load, brokers: readon
   const flush = settings.get('flush.messages') === '1'
     ? 'always'
     : settings.get('ringmq.flush') ?? (hasInterval ? 'interval' : 'os')
-  // Other brokers would log an HTTP request as an error.
+  // The thread count comes from RingMQ's metrics page. Other brokers would log that HTTP request as an error.
   if (!settings.has('ringmq.flush')) return { brokerThreads: null, flush }
   const threads = await Promise.all(brokers.map(async address => await busyShares(address, load.credentials)))
   return { brokerThreads: threads.some(shares => shares.length === 0) ? null : threads.flat().length, flush }
 }
 
-/** Returns the share of the last second in which each thread of a RingMQ broker was busy, or none after a failure. */
+/** Returns how busy each thread of a RingMQ broker was in the last second (0 to 1), or [] after a failure. */
 export async function busyShares (address: HostPort, credentials: Credentials): Promise<number[]> {
   const page = await metricsPage(address, credentials).catch(() => '')
   return Array.from(

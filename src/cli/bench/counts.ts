@@ -20,7 +20,7 @@ const perThread = 2 + buckets
 export const sharedCounts = (threads: number): SharedArrayBuffer =>
   new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * (1 + threads * perThread))
 
-/** The row of one thread. */
+/** The counters of one load thread, as a view of its part of the shared memory. */
 export class ThreadCounts {
   readonly #all: Float64Array
   readonly #row: Float64Array
@@ -71,7 +71,7 @@ export class Counted {
     return this.#sums[1]!
   }
 
-  /** Returns the latency in milliseconds at the quantile `share`, accurate to 1 %, or 0 if there were no requests. */
+  /** Returns the latency in ms at the quantile `share`, accurate to 1 %, or 0 if there were no requests. */
   latency (share: number): number {
     const counts = this.#sums.subarray(2)
     let left = share * counts.reduce((sum, count) => sum + count, 0)

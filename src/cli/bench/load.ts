@@ -6,7 +6,7 @@ import type { Credentials } from '../profiles/profile.ts'
 
 export type Work = 'produce' | 'consume' | 'latency' | 'jobs'
 
-/** The brokers that a load goes to. */
+/** The brokers that the benchmark sends its load to, and the credentials for them. */
 export interface LoadTarget extends TargetFlags {
   readonly brokers: readonly HostPort[]
   readonly credentials: Credentials
@@ -41,9 +41,7 @@ export interface ThreadLoad extends Load {
 export const ownConnections = ({ connections, thread, threads }: ThreadLoad): number[] =>
   Array.from({ length: connections }, (_, index) => index).filter(index => index % threads === thread)
 
-/**
- * Returns a connection's equal share of the items. If there are more connections than items, several share one item.
- */
+/** Returns the items that one connection handles, split evenly. With too few items, connections share them. */
 export function shareOf<T> (all: readonly T[], connection: number, { connections }: Load): T[] {
   const own = all.filter((_, index) => index % connections === connection)
   return own.length > 0 ? own : [all[connection % all.length]!]

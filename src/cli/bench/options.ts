@@ -22,7 +22,7 @@ export interface BenchFlags extends ClientFlags {
 }
 
 export interface BenchOptions {
-  /** The load without its target, which each round fills in. */
+  /** The parameters of the load, except for the brokers and the topic, which each round fills in. */
   readonly load: Omit<Load, keyof LoadTarget | 'topic'>
   readonly durationMs: number
   readonly warmUpMs: number
@@ -35,7 +35,7 @@ export interface BenchOptions {
 }
 
 const durationMsMax = 24 * 3_600_000
-/** Caps the default batch for large messages. A low rate also shrinks the default batch, and --batch overrides both. */
+/** The most bytes in a batch if --batch is not given, so that large messages are sent in smaller batches. */
 const defaultBatchBytes = 500_000
 const batchBytesMax = 2 ** 26
 /** A message of the latency workload contains its scheduled time as a double. */

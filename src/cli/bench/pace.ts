@@ -7,7 +7,7 @@ import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import type { ThreadCounts } from './counts.ts'
 
-/** A thread that is told to stop ends within about this time. */
+/** A waiting sender checks this often whether its thread has been told to stop. */
 const checkIntervalMs = 250
 
 export class Pace {
@@ -23,9 +23,7 @@ export class Pace {
     this.#nextMs += this.#everyMs * cryptoRandom.next()
   }
 
-  /**
-   * Waits for the next request's turn. Returns its scheduled time on the monotonic clock, or undefined after a stop.
-   */
+  /** Waits until the next request is due. Returns that time (monotonic), or undefined if the run has stopped. */
   async turn (): Promise<number | undefined> {
     if (this.#everyMs === 0) return this.#counts.isStopped ? undefined : systemClock.monotonicMs()
     const dueMs = this.#nextMs

@@ -47,25 +47,25 @@ export interface RoundOptions extends BenchOptions {
   readonly messagesMax?: number
   /** Makes the topic sync each write before it is acknowledged, whatever the broker's default is. */
   readonly isSynced?: boolean
-  /** The topic is not deleted, because its broker is about to be. */
+  /** Skips deleting the topic after the round, for a temporary broker whose data is deleted anyway. */
   readonly keepsTopic?: boolean
-  /** Is told when the measured time starts and ends. */
+  /** Is notified when the measurement starts, after the warm-up, and when it ends. */
   readonly observer?: { start(): void, end(): void }
 }
 
 /** Called periodically with the progress from 0 to 1 and the current rate. */
 export type OnProgress = (share: number, messagesPerSecond: number) => void
 
-/** It is short, because a broker may write gigabytes in a second beyond `messagesMax`. */
+/** How often the counters are read. A longer interval would let a run exceed `messagesMax` by gigabytes. */
 const checkIntervalMs = 20
 /** The number of messages that are written before the consume workload starts. */
 const filledMessages = 1_000_000
 const filledBytesMax = 2 ** 28
-/** Limits the time of the fill, which would take minutes with small batches. */
+/** The longest time spent writing messages for the consume workload. With small batches it could take minutes. */
 const fillMsMax = 5000
 /** The retention size of each partition. */
 const keptBytes = 2 ** 30
-/** A little below Kafka's default of max.message.bytes. */
+/** Batches from this size on need a higher max.message.bytes. It is a little below Kafka's default. */
 const defaultBatchBytesMax = 1_000_000
 const recordOverheadMax = 100
 
@@ -122,9 +122,7 @@ function warnTopicLeft ({ topic, targetFlags }: Load, error: unknown): void {
   )
 }
 
-/**
- * Returns topic settings that keep the benchmark's data from filling the disk and that allow the requested batch size.
- */
+/** Returns topic settings that keep the benchmark from filling the disk, and allow the requested batch size. */
 function settingsFor (
   { work, batch, valueBytes }: Load,
   { isSynced }: RoundOptions

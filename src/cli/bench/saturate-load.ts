@@ -18,16 +18,19 @@ import { ownConnections, type ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'
 import { batchOf } from './produce-load.ts'
 
-/** The last version whose responses have a fixed size, and the first that allows Zstandard. */
+/** The Produce version in use: the last whose responses have a fixed size, and the first that allows Zstandard. */
 const version = 7
-/** Apart from the topic's name: length, correlation id, topic count, name length, partition count and index. */
+/**
+ * The bytes that precede the error code in a Produce response, not counting the topic's name: length, correlation id,
+ * topic count, name length, partition count and index.
+ */
 const bytesBeforeCode = 22
-/** Error code, base offset, append time, log start offset and throttle time. */
+/** The size of the response's remainder: error code, base offset, append time, log start offset, throttle time. */
 const bytesFromCode = 30
-/** Requests with a larger batch share its memory, instead of being copied into one buffer. */
+/** Requests are copied into one buffer if their batch is at most this size. A larger batch is shared instead. */
 const joinedBytesMax = 4096
 const checkIntervalMs = 250
-/** A partition responds with these while it starts or changes threads. Such requests are not counted. */
+/** Errors of a partition that is starting or moving to another thread. The request then simply is not counted. */
 const transient: readonly number[] = [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
 
 export async function saturate (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
@@ -46,7 +49,7 @@ export async function saturate (load: ThreadLoad, counts: ThreadCounts): Promise
   }
 }
 
-/** Returns the buffers to write for each number of requests from 0 to `inFlight`. */
+/** Encodes the request in advance. Entry N of the result has the buffers that send it N times, up to `inFlight`. */
 function requestsOf (
   { topic, acks, timeoutMs, inFlight }: ThreadLoad,
   index: number,

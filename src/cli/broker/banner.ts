@@ -79,7 +79,7 @@ function policy ({ tls, login, principal, mechanisms, certificate }: ListenerCon
   ].join(', ')
 }
 
-/** `ringmq security init` writes the administrator's profile beside the brokers' folder, for port 9092 by default. */
+/** Returns the login flags for suggested commands, using the admin profile from `security init` if it exists. */
 function profileFlags ({ securityDir }: BrokerConfig, { host, port }: Broker): string {
   const file = join(securityDir, '..', 'profile.yaml')
   const profile = existsSync(file) ? shellWord(resolve(file)) : 'PROFILE'

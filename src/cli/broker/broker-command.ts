@@ -24,9 +24,9 @@ import { banner } from './banner.ts'
 
 /** The process exits if a shutdown makes no progress for this long. */
 const closeMs = 10_000
-/** Startup garbage is collected after the first seconds, in which a restarted broker is busy. */
+/** The delay before the garbage left by startup is collected, as a restarted broker is busy at first. */
 const garbageAfterMs = 2000
-/** One Ctrl-C may arrive twice: from the terminal, and again from npm, which forwards it. */
+/** A repeated signal within this time is ignored, since one Ctrl-C may come from both the terminal and npm. */
 const sameSignalMs = 500
 
 export function addBrokerFlags (command: Command): Command {
@@ -68,7 +68,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
     typeof flags.config === 'string' ? readConfigFile(flags.config) : undefined
   )
   for (const warning of warnings) console.error(`ringmq: ${warning}`)
-  // PID 1 in a container ignores signals that it has no handler for, so startup needs one.
+  // Handle stop signals during startup too, because PID 1 in a container ignores signals that have no handler.
   const allowSignals = onStopSignal(code => process.exit(code))
   const { startBroker } = await import('../../broker/broker.ts')
   // A thread that cannot be terminated would keep its partitions offline. Kill the process, so that a service manager
@@ -124,7 +124,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
   })
   allowSignals()
   console.log(banner(config, broker))
-  // This thread only supervises from here on.
+  // From here on, this thread only supervises the others, so free the memory that it needed for startup.
   setTimeout(collectStartGarbage, garbageAfterMs).unref()
   await stopped
   if (!isClean) {

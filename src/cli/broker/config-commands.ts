@@ -54,7 +54,7 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
   return loaded
 }
 
-/** Some defaults depend on the threads and the memory, so this returns those that a broker would use here. */
+/** Fills in the defaults that depend on threads and memory, as a broker on this machine would. */
 function fitted (loaded: ReturnType<typeof loadBrokerConfig>): typeof loaded {
   return { ...loaded, config: sizeBroker(loaded.config, name => loaded.given.has(name), thisMachine()).config }
 }

@@ -17,16 +17,16 @@ export interface ClusterFlags extends ClientFlags {
   readonly to?: string
   readonly dryRun?: boolean
   readonly wait?: boolean
-  /** The longest wait, for the commands that have --wait. */
+  /** How long a command waits at most if --wait is given. */
   readonly waitTimeout: string
   readonly undo?: boolean
   readonly cancel?: boolean
-  /** `id` and `name` make broker arguments match only ids or only names. */
+  /** With --id, an argument that names a broker matches only numeric ids. With --name, it matches only names. */
   readonly id?: boolean
   readonly name?: boolean
 }
 
-/** How long `add` waits for a broker that it has admitted. A waiting broker asks to join every few seconds. */
+/** How long `add` waits for a readmitted broker to join. Such a broker asks to join every few seconds. */
 const joinMsMax = 30_000
 
 export async function showStatus ({ cluster }: Session, flags: ClusterFlags): Promise<void> {
@@ -42,8 +42,8 @@ export async function showStatus ({ cluster }: Session, flags: ClusterFlags): Pr
 }
 
 /**
- * Moves a fair share of the existing replicas to a broker. The broker has joined by itself when it started, unless it
- * was removed earlier. It is then admitted first, so that scaling up again takes the same steps as the first time.
+ * Moves a fair share of the existing replicas to a broker. A new broker joins the cluster by itself when it starts. One
+ * that was removed earlier may not, so this command readmits it first, and the operator needs no extra step.
  */
 export async function addBroker (session: Session, flags: ClusterFlags, name: string): Promise<void> {
   const admin = new ClusterAdmin(session.cluster)
@@ -210,7 +210,7 @@ export async function admitBroker ({ cluster }: Session, flags: ClusterFlags, na
   )
 }
 
-/** @returns the id of the admitted broker, or undefined if the text names no broker that was removed */
+/** Lets a removed broker join again. Returns its id, or undefined if `text` does not name a removed broker. */
 async function admitIfRemoved (
   admin: ClusterAdmin,
   status: ClusterStatus,
@@ -264,7 +264,7 @@ function feasible<Input extends unknown[]> (plan: (...input: Input) => Move[], .
   }
 }
 
-/** Prints the plan. With --json, the plan is the only output on stdout. */
+/** Prints the planned replica moves. With --json, they are the command's only output on stdout. */
 function announce (moves: readonly Move[], flags: ClusterFlags, headline: string): void {
   if (flags.json === true) return console.log(JSON.stringify({ moves: planAsJson(moves) }))
   printLine(headline)

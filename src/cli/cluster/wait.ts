@@ -16,7 +16,8 @@ export interface WaitOptions extends TargetFlags {
 }
 
 /**
- * Polls `left` until it returns 0. Failed polls are retried, so brokers may restart in the meantime.
+ * Waits until `left`, which counts the partitions that are still moving, returns 0. Failed polls are retried, so
+ * brokers may restart in the meantime.
  *
  * @param total  the value of `left` before any work is done, or 0 to use its first result
  * @throws CliError  the wait timed out; the cluster continues the work

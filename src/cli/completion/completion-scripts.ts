@@ -14,7 +14,7 @@ export function completionScript (program: Command, shell: Shell): string {
   ])
 }
 
-/** @param valued  all flags that take a value */
+/** The script generator for each shell. `valued` lists all flags that take a value. */
 const scripts: Readonly<Record<Shell, (places: readonly Place[], valued: readonly string[]) => string>> = {
   bash: (places, valued) => `# Completes ringmq in bash.
 _ringmq () {
@@ -143,11 +143,11 @@ const fishValues: Readonly<Record<string, string>> = {
 }
 const takesFile = (flag: string): boolean => flag !== '--topic' && flag !== '--profile'
 
-/** The flags that say which cluster has the topics. */
+/** The flags that select a cluster. The script passes them on to the command that fetches topic names. */
 const targetFlags = ['--broker', '--profile', '--command-config']
 /**
- * A reachable cluster responds within a second, so completion waits no longer. Without the terminal as its stdin, the
- * command never prompts for a password.
+ * The command that fetches topic names for completion. It waits only a second, which is enough for a reachable cluster.
+ * Its stdin is not the terminal, so it never prompts for a password.
  */
 const listTopics = 'topic list --json --timeout 1s < /dev/null'
 const listProfiles = 'profile list --json'
@@ -167,5 +167,5 @@ const steps = (places: readonly Place[]): string[] =>
     `'${command.includes(' ') ? command : ` ${command}`}'`
   )
 
-/** @param quote  the shell's escape for a single quote inside single quotes */
+/** Puts text in single quotes for a shell. `quote` is that shell's escape for a single quote inside them. */
 const quoted = (text: string, quote = "'\\''"): string => `'${text.replaceAll("'", quote)}'`

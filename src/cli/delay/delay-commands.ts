@@ -44,7 +44,7 @@ interface Opened {
 
 const defaultCount = 100
 
-/** Contacts the cluster first, so that an unreachable one is reported at once rather than after all retries. */
+/** Creates the producer. It contacts the cluster first, so that an unreachable one fails without long retries. */
 async function open ({ cluster }: Session): Promise<Opened> {
   await cluster.brokers()
   const { delayed, router } = clientOn(cluster)
@@ -110,7 +110,7 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
   )
 }
 
-/** The broker enforces the topic's limit. Only a delay that is too large to be sent is rejected here. */
+/** Parses a delay. It rejects only one too large to be sent, because the broker enforces the topic's maximum. */
 function parseDelay (text: string, flag = '--delay'): number {
   const ms = parseSpan(flag, text)
   return Number.isSafeInteger(ms) ? ms : reject(flag, text, 'a duration up to the topic setting ringmq.delay.max')
@@ -257,7 +257,7 @@ function show (messages: readonly DelayedMessage[], json: boolean | undefined): 
   }
 }
 
-/** @throws CliError  some messages could no longer be changed */
+/** Prints the messages that were changed, and throws a CliError that lists those that could no longer be. */
 function showChanged (
   messages: readonly DelayedMessage[],
   change: 'rescheduled' | 'released' | 'cancelled',

@@ -117,11 +117,11 @@ async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<
 const selectionText = ({ topic, group }: DlqFlags): string =>
   (topic === undefined ? '' : ` of ${topic}`) + (group === undefined ? '' : ` for group ${group}`)
 
-/** Brokers hide the topics on which a client has no rights. */
+/** Returns a caveat for "not found" messages, because a secured broker hides topics that the client may not see. */
 const rightsText = ({ cluster }: Session): string => cluster.isSecured ? ' that this client may see' : ''
 
 /**
- * Returns the single match.
+ * Returns the one pair of topic and consumer group that the flags select.
  * @throws CliError  the flags do not select exactly one topic and group
  */
 function one (session: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {

@@ -159,7 +159,7 @@ export async function deleteGroup (session: Session, flags: GroupFlags): Promise
   printResult(flags, `deleted group ${name}`)
 }
 
-/** Deletes committed offsets and returns a summary. The group may have members, unless they subscribe to the topics. */
+/** Deletes committed offsets and returns a summary. It fails if a member of the group subscribes to the topics. */
 async function deleteOffsets (
   session: Session,
   admin: GroupAdmin,

@@ -97,9 +97,7 @@ function sumAsText (partitions: readonly PartitionLag[]): string {
   }`
 }
 
-/**
- * Sums the lag. Partitions with unknown lag are only counted. The age is unknown if that of any summed partition is.
- */
+/** Totals the partitions' known lag and counts the rest. `lagSeconds` is the maximum, or null if any is unknown. */
 function sumOf (
   partitions: readonly PartitionLag[]
 ): { lag: number, lagSeconds: number | null, unknownPartitions: number } {

@@ -1,4 +1,4 @@
-/** Parses the target of `group reset-offsets` from its flags. */
+/** Parses the flags of `group reset-offsets` that say where the offsets move to. */
 import type { Target } from '../../client/admin/offset-reset.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseMoment, parseSpan, reject } from '../terminal/times.ts'

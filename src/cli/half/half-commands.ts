@@ -1,4 +1,4 @@
-/** Implements `half list`, `commit` and `rollback`, for half messages that their producers could not decide. */
+/** Implements `half list`, `commit` and `rollback`. A half message stays invisible until it is committed. */
 import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
@@ -60,7 +60,7 @@ function asText (messages: readonly HalfMessage[], nowMs: number): string {
   return table.toString()
 }
 
-/** @throws CliError  some messages were already decided the other way, or do not exist */
+/** Commits or rolls back half messages. Throws a CliError if some are unknown or were decided the other way. */
 export async function decideHalfMessages (
   { cluster }: Session,
   { json }: HalfFlags,

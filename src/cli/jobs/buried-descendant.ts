@@ -1,9 +1,9 @@
-/** Points from a failed job of a flow to the buried job that holds it up, which is often in another tube. */
+/** When a job of a flow (a tree of jobs) has failed, finds the buried descendant to blame, often in another tube. */
 import { isDenial } from '../../client/errors/broker-error.ts'
 import type { JobClient } from '../../client/jobs/job-client.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 
-/** Returns the end of a sentence about a failed job, or '' if the client sees no buried descendant. */
+/** Returns a hint, to append to a message, on how to kick a failed job's buried descendant; '' if none is seen. */
 export async function buriedAdvice (client: JobClient, id: number, target: TargetFlags): Promise<string> {
   const [children = []] = await client.children([id])
   const buried = children.find(({ state }) => state === 'buried')
@@ -15,7 +15,7 @@ export async function buriedAdvice (client: JobClient, id: number, target: Targe
   return failed === undefined ? '' : await buriedAdvice(client, failed.id, target)
 }
 
-/** Returns {@link buriedAdvice} for the first failed job of a tube. A client may kick jobs that it may not read. */
+/** Returns {@link buriedAdvice} for a tube's first failed job, or '' if the client lacks the right to read it. */
 export async function buriedAdviceForTube (client: JobClient, tube: string, target: TargetFlags): Promise<string> {
   try {
     const [job] = await client.first(tube, 'failed', 1)

@@ -27,7 +27,7 @@ export function parseFlow (bytes: Uint8Array): NewJob[] {
   return jobs.map(job => ({ ...job, onChildFailure, keepFailedMs: job.keepFailedMs ?? jobs.at(-1)!.keepFailedMs }))
 }
 
-/** Leaves out the fields that are null, as many serializers write those that are not set. */
+/** Checks that a node is an object and drops its null fields, since many serializers write null for "not set". */
 function objectAt (node: unknown, path: string): Record<string, unknown> {
   if (typeof node === 'object' && node !== null && !Array.isArray(node) && digitsOf(node) === undefined) {
     return Object.fromEntries(Object.entries(node).filter(([, value]) => value !== null))

@@ -48,11 +48,11 @@ export function checkTubes (names: readonly string[]): void {
   }
 }
 
-/** The flags of `jobs put` that describe a job, also in a flow. */
+/** The flags of `jobs put` that set a job's options. A job in a flow's JSON file has fields of the same names. */
 export const shapeFlags = ['priority', 'delay', 'ttr', 'idempotencyKey', 'key', 'keep', 'keepFailed'] as const
 type ShapeFlag = typeof shapeFlags[number] | 'debounceId'
 
-/** @param nameOf  returns what an error calls a flag */
+/** Parses all options of a new job except its body. `nameOf` returns how error messages spell a flag. */
 export function parseJobShape (
   tube: string,
   { priority, delay, ttr, idempotencyKey, key, keep, keepFailed, debounceId }: Pick<JobsFlags, ShapeFlag>,
@@ -90,7 +90,7 @@ function parseKeep (flag: string, text: string): number | undefined {
   return ms <= jobBounds.keepMsMax ? ms || undefined : reject(flag, text, 'a duration from 0 to 7d')
 }
 
-/** 0 is rejected, because it could mean both at once and never. */
+/** Parses how long a failed job is kept. 0 is rejected, because it could mean "delete at once" or "keep forever". */
 function parseKeepFailed (flag: string, text: string): number {
   const ms = parseSpan(flag, text)
   return ms > 0 && ms <= jobBounds.keepFailedMsMax ? ms : reject(flag, text, 'a duration from 1ms to 365d')
@@ -139,7 +139,7 @@ export function parseJobIds (words: readonly string[]): number[] {
   return [...new Set(words.map(Number))]
 }
 
-/** Parses --token. Without the flag it returns 0, which means no reservation. */
+/** Parses --token, which identifies a worker's reservation of a job. Returns 0 (no reservation) without the flag. */
 export function parseToken (text: string | undefined): number {
   if (text === undefined) return 0
   const token = Number(text)

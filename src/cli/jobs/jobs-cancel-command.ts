@@ -9,7 +9,7 @@ import { findByIdempotencyKey } from './idempotency-key.ts'
 
 const reasonsMax = 10
 
-/** @throws CliError  a job is finished or unknown; the first such job gives the exit code */
+/** Throws a CliError if some jobs have already ended or do not exist. The first of them decides the exit code. */
 export async function cancelJobs (
   { cluster }: Session,
   { idempotencyKey, json }: JobsFlags,
@@ -30,7 +30,7 @@ export async function cancelJobs (
       if (found === 'cancelled' && json !== true) printLine(`job ${id} was cancelled`)
     }
   } finally {
-    // A script must learn what was cancelled before a failure.
+    // The JSON is printed even if a request fails, so that a script learns which jobs were already cancelled.
     if (json === true) printJson(results.map(({ id, found }) => ({ id, cancelled: found === 'cancelled' })))
   }
 

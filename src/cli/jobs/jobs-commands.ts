@@ -154,8 +154,7 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   const client = new JobClient(cluster)
   const kicked: Array<{ readonly tube: string, readonly kicked: number }> = []
   for (const name of names) {
-    // Limit the kick to buried jobs. If none is buried, an older broker kicks delayed jobs, and they
-    // would run too early.
+    // Kick no more jobs than are buried. With none buried, an older broker would make delayed jobs run early.
     const { buried, failed } = await findTubeToKick(client, config, name)
     if (buried === 0 && failed > 0) {
       const advice = await buriedAdviceForTube(client, name, config)
@@ -184,7 +183,7 @@ async function findTubeToKick (client: JobClient, target: TargetFlags, name: str
   return await findTube(client, target, name)
 }
 
-/** The new state that each command requests, and its past participle for messages. */
+/** For each command: the job state that it asks the broker for, and the verb with which the result is printed. */
 const outcomes = {
   delete: { to: 'deleted', past: 'deleted' },
   bury: { to: 'buried', past: 'buried' },
@@ -193,7 +192,7 @@ const outcomes = {
   touch: { to: 'extended', past: 'touched' }
 } as const
 
-/** @throws CliError  some jobs are in the wrong state, or do not exist */
+/** Runs `command` on the jobs with these ids. Throws a CliError if some are in the wrong state or do not exist. */
 export async function finishJobs (
   { cluster, config }: Session,
   flags: JobsFlags,

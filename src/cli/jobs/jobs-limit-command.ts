@@ -24,7 +24,7 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
   const client = new JobClient(cluster)
   const [tube] = await client.tubes(name)
   const limits = { ...unlimited, ...flags.clear !== true && tube?.limits, ...changes }
-  // A stored rate keeps its burst while only other limits change.
+  // A rate without a burst is strict. This is recomputed only for --rate or --burst, not for other changes.
   if (changes.burst !== undefined) limits.isStrict = limits.rate > 0 && limits.burst === 0
   if (limits.burst > 0 && limits.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
   const isChange = flags.clear === true || Object.keys(changes).length > 0
@@ -39,7 +39,7 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
 const changesOf = ({ concurrency, keyConcurrency, rate, burst, attempts }: JobsFlags): Partial<TubeLimits> => ({
   ...concurrency !== undefined && { concurrency: parseLimit('--concurrency', concurrency) },
   ...keyConcurrency !== undefined && { keyConcurrency: parseLimit('--key-concurrency', keyConcurrency) },
-  // The burst of the previous rate would not suit a new one.
+  // A new rate resets the burst, because the old burst was chosen for the old rate.
   ...rate !== undefined && { ...parseRate(rate), burst: 0 },
   ...burst !== undefined && { burst: parseLimit('--burst', burst) },
   ...attempts !== undefined && { attemptsMax: parseLimit('--attempts', attempts, jobBounds.attemptsMax) }

@@ -17,7 +17,7 @@ import { printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 
-/** A flow's file is larger than its bodies, because of the JSON around them. */
+/** The size limit of the JSON file for `jobs put-flow`. It leaves room for the JSON around the job bodies. */
 const flowFileBytesMax = 64 * 2 ** 20
 
 export async function putJobs (

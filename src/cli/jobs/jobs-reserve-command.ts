@@ -11,9 +11,9 @@ import { StopSignal } from '../terminal/stop-signal.ts'
 import { reject, spanAsText } from '../terminal/times.ts'
 import { commandLine } from '../command-line.ts'
 
-/** The new state of a printed job for each value of --then. */
+/** For each value of --then, the state that a job gets after it is printed. With `keep`, it stays reserved. */
 const outcomes = { delete: 'deleted', bury: 'buried', release: 'ready', keep: undefined } as const
-/** The maximum number of jobs that are reserved together. All must be printed within their time to run. */
+/** The most jobs that are reserved in one request. All must be printed before their reservations expire. */
 const batchJobsMax = 100
 const newline = Buffer.from('\n')
 
@@ -84,10 +84,10 @@ export async function reserveJobs (
   }
 }
 
-/** Returns a random token from 1 to 2^53 - 1. */
+/** Returns a random token from 1 to 2^53 - 1, which identifies one reservation of jobs. */
 const newToken = (): number => Math.max(1, uint53(cryptoRandom))
 
-/** @returns false if stdout is closed, or if the command is stopped before the output has been read */
+/** Prints the jobs. Returns false if stdout is closed, or the command is stopped before the output is read. */
 async function print (
   jobs: readonly ClaimedJob[],
   isJson: boolean,

@@ -90,7 +90,7 @@ export const childrenAsText = (children: readonly JobStatus[]): string => tableO
   { title: 'last error', cell: job => beginningOf(job.lastError ?? ''), isRare: true }
 ])
 
-/** Returns a summary line for the job, its last error and progress, and its whole body or result if that is text. */
+/** Returns the lines that describe a job: a summary, its last error and progress, and its body or result if text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
   const {
     id,
@@ -164,7 +164,7 @@ function beginningOf (text: string): string {
   return beginning.length < text.length ? `${beginning}…` : text
 }
 
-/** The fields that do not apply are left out. A done job has a `result` in place of its `body`. */
+/** Formats an inspected job for --json, omitting unset fields. A done job has `result` instead of `body`. */
 export function seenAsJson (job: SeenJob): object {
   const { state, remainingMs, createdMs, outcome, onChildFailure, progress } = job
   return {

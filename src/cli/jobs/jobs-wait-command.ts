@@ -14,7 +14,7 @@ import { bodyAsText, statusAsJson } from './jobs-view.ts'
 
 const reasonsMax = 10
 const newline = Buffer.from('\n')
-/** The exit code for a job that gives no result. */
+/** The command's exit code if a job has no result to print, by the job's outcome. */
 const exitCodes = {
   done: exitCode.notFound,
   pending: exitCode.timedOut,
@@ -24,7 +24,7 @@ const exitCodes = {
   cancelled: exitCode.rejected
 } as const
 
-/** @throws CliError  a job is not done; the first such job gives the exit code */
+/** Throws a CliError if some jobs did not complete successfully. The first of them decides the exit code. */
 export async function waitForJobs (
   { cluster, config }: Session,
   flags: JobsFlags,
@@ -41,7 +41,7 @@ export async function waitForJobs (
   if (flags.json === true) printJson(jobs.map(statusAsJson))
   else {
     for (const { result } of jobs) {
-      // With several jobs, an empty line keeps each result at the place of its id.
+      // With several ids, a job without a result prints an empty line, so that the lines still match the ids.
       if (result !== undefined || jobs.length > 1) process.stdout.write(Buffer.concat([result ?? Buffer.of(), newline]))
     }
   }
@@ -55,13 +55,13 @@ export async function waitForJobs (
   throw new CliError(left.length > reasonsMax ? `${reasons}; …` : reasons, exitCodes[left[0]!.verdict])
 }
 
-/** Returns undefined for each job that is still pending after `waitMs`. */
+/** Waits for the jobs to end and returns their statuses, with undefined for those still pending after `waitMs`. */
 async function settle (
   client: JobClient,
   ids: readonly number[],
   waitMs: number
 ): Promise<Array<JobStatus | undefined>> {
-  // A wrong address must fail, whereas the wait continues through a later outage.
+  // Connect first, so that a wrong address fails now. The wait below retries through outages and would hide it.
   await client.reach()
   let isNoted = false
   const canRetry = (error: unknown): boolean => {

@@ -21,9 +21,7 @@ import { plural } from '../terminal/table.ts'
 
 const codecs = new Map<number, string>(Object.entries(Codec).map(([name, number]) => [number, name]))
 
-/**
- * The display names of control types. The `pending-` batches hold entries for delayed messages, half messages or jobs.
- */
+/** The display names of control batches. The `pending-` ones record delayed messages, half messages or jobs. */
 const kinds: Readonly<Record<number, string>> = {
   [ControlType.abort]: 'abort',
   [ControlType.commit]: 'commit',

@@ -53,13 +53,14 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
   }
 }
 
-/** Says that a segment depends on a journal. Returns whether that journal exists. */
+/** Reports that a segment's newest records may be only in a write-ahead journal. Returns whether it exists. */
 async function reportJournal (disk: Disk, directory: string, ticket: TicketName, report: LogReport): Promise<boolean> {
   const folder = join(directory, '..', '..', 'meta')
   const text = `the newest records may be only in journal ${ticket.journalId}`
   const exists = (await listJournals(disk, folder)).has(ticket.journalId)
   if (exists) report.note(`${text} in ${folder}`)
-  // A broker that has just stopped has removed the ticket before the journal.
+  // A missing journal is damage only if the ticket file that refers to it still exists. A broker that has just stopped
+  // has removed both, the ticket first.
   else if (await disk.stat(ticketPath(directory, ticket)) !== undefined) {
     report.damage(`${text}, which is missing from ${folder}`)
   }
@@ -92,7 +93,7 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   const status = statSync(path, { throwIfNoEntry: false })
   if (status === undefined) throw new CliError(`there is no file or folder ${path}`, exitCode.notFound)
   const directory = status.isDirectory() ? path : dirname(path)
-  // Read the checkpoint before the files, so that they contain all that it covers even while a broker is writing.
+  // Read the checkpoint before the segments. A running broker could otherwise advance it past what was read.
   const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
   const names = await disk.list(directory)
   const tickets = ticketsOf(names)

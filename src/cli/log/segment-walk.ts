@@ -16,11 +16,11 @@ export interface SegmentFile {
   readonly id: number
   readonly size: number
   /**
-   * The position from which a broker may be writing, or may have left a torn write when it was killed. It is Infinity
-   * for a fully durable segment.
+   * The position from which invalid bytes need not be damage, because a broker may be writing there or may have been
+   * killed in mid-write. It is Infinity for a fully durable segment.
    */
   readonly openFrom: number
-  /** Whether a journal holds the acknowledged batches from `openFrom` on, which a power loss may take from the file. */
+  /** Whether acknowledged batches from `openFrom` on are also in a journal, to restore them after a power loss. */
   readonly isJournaled?: boolean
 }
 
@@ -34,7 +34,7 @@ export interface BatchVisitor {
   unreadable(position: number, reason: string, isDamage: boolean): void
   /** Whether the walk must wait for {@link flush} before it visits the next batch. */
   readonly isFull: boolean
-  /** @returns false to stop the walk */
+  /** Writes the buffered output. Returns false to stop the walk through the segment. */
   flush(): Promise<boolean>
 }
 
@@ -49,9 +49,9 @@ export async function walkSegment (
 ): Promise<number | undefined> {
   let position = 0
   let expected: number | undefined = base
-  /** The position that looked damaged before the last pause. */
+  /** The position that looked damaged and is being read a second time, in case a write was in progress. */
   let suspect = -1
-  /** The position of an invalid batch that is to be shown anyway. */
+  /** The position of a batch that is confirmed to be invalid. The next pass prints it instead of stopping at it. */
   let faulty = -1
   while (position < size) {
     const start = position

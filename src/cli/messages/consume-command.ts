@@ -85,7 +85,8 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
 async function countHeld (cluster: Cluster, name: string, positions: readonly ReadPosition[]): Promise<number> {
   const partitions = positions.map(({ partition }) => partition)
   try {
-    // Read the end offsets before the last stable offsets, so that messages that arrive in between do not look held up.
+    // Read the end offsets before the last stable offsets. Otherwise a message that arrives in between would look as if
+    // an open transaction blocked it.
     const { topic, offsets } = await cluster.topicWithOffsets(name, () => partitions)
     const lastStableOffsets = await cluster.offsetsAt(topic, partitions, -1, 'read-committed')
     return positions.filter(({ partition, end }) =>

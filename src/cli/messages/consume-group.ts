@@ -17,7 +17,7 @@ export function checkGroupFlags (flags: ConsumeFlags): void {
   if (other !== undefined) throw new CliError(`--group and --${other} exclude each other`, exitCode.usage)
 }
 
-/** Moves the positions to the group's offsets, and returns them with a function that commits. */
+/** Returns the read positions advanced to the group's committed offsets, and a function that commits an offset. */
 export async function resumeGroup ({ config, cluster }: Session, group: string, positions: readonly ReadPosition[]) {
   const { topic } = config
   const admin = new GroupAdmin(cluster)

@@ -1,7 +1,4 @@
-/**
- * Derives from the flags what `consume` reads: the partitions, the start and end offset of each, and the message
- * filter.
- */
+/** Works out from the flags what `consume` reads: the partitions, their offset ranges, and the message filter. */
 import { internalTopic } from '../../domain/internal-topics.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
@@ -112,8 +109,8 @@ export function parseIsolation ({ committed = false, isolation }: ConsumeFlags):
 }
 
 /**
- * Returns the partition of a message group, because ordered messages use their group as the key. The result is empty if
- * the group has no partition or the broker responds with an error.
+ * Returns the partition of the ordered message group `name`. Ordered messages have their group as the key, so --key
+ * must look there too. The result is empty if the group has no partition or the broker responds with an error.
  */
 async function partitionOfGroup (cluster: Cluster, topic: string, name: string): Promise<number[]> {
   const { placedGroups } = await import('../../client/ordered/slot-list.ts')

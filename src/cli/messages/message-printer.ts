@@ -25,7 +25,7 @@ export class MessagePrinter extends GatheredOutput {
     return isStdoutClosed() ? 0 : this.#config.count < 0 ? Infinity : this.#config.count - this.count
   }
 
-  /** With keys, a tombstone has no tab, which distinguishes it from an empty value. */
+  /** Prints one message. With --with-keys, a tombstone has no tab after its key, unlike an empty value. */
   print (partition: number, message: ReceivedMessage): void {
     const { key, value } = message
     this.count++

@@ -1,6 +1,6 @@
 /**
- * Finds where the newest messages of a topic start. Subtracting from the end offset is not enough, because markers,
- * gaps and filtered messages also take up offsets.
+ * Finds the offsets at which a topic's last N messages start. Subtracting N from the end offset is not enough, because
+ * control records, gaps and messages that are filtered out also take up offsets.
  */
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { messagesIn, readBatches, type ReadOptions, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
@@ -16,7 +16,7 @@ export interface NewestOptions extends ReadOptions {
   readonly signal: AbortSignal
 }
 
-/** Each pass reads this many times as far back as the previous one. */
+/** Each pass of the backward search covers this many times as many offsets as the previous pass. */
 const growth = 8
 
 /**

@@ -58,7 +58,7 @@ export async function produce ({ config, cluster, logger }: Session, flags: Prod
     await writer.flush()
     if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   } catch (error) {
-    // The writer still sends the messages it has accepted, so that the user can resume at the line after them.
+    // Send what the writer has already accepted, so that the error can say at which input line to resume.
     await writer.flush().catch(() => {})
     await writer.settle()
     const { text, code } = stop.code !== undefined
@@ -102,7 +102,7 @@ async function openWriter (cluster: Session['cluster'], options: SinkOptions): P
   if (messageGroup === '' || (messageGroup !== undefined && partition !== undefined)) {
     throw new CliError('--message-group needs a name, and excludes --partition', exitCode.usage)
   }
-  // This checks the topic and the partition for both kinds of writer.
+  // Opening a TopicWriter validates the topic and the partition, so it is opened even if a ProducerSink is used.
   const writer = await TopicWriter.open(cluster, options).catch((error: unknown) => {
     throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error
   })
@@ -135,7 +135,7 @@ function describeStored (
   const { acks, acknowledged, unknownOutcomes } = writer
   const done = acks === 0 ? 'sent' : 'stored'
   if (acknowledged + unknownOutcomes === 0) return `no message is ${done}`
-  // Order is guaranteed only within a partition, and the SDK's producers continue after a failure.
+  // The stored messages are surely the first lines only with one partition and a writer that stops at a failure.
   const isInOrder = writer instanceof TopicWriter && writer.partitionsUsed === 1
   const areFirst = isLines && acknowledged > 0 && (isInOrder || acknowledged === offered)
   return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${
@@ -218,7 +218,7 @@ class Sender {
   }
 }
 
-/** Sends each line of `input`, including a last one without \n. A `count` of 0 or more limits the number of lines. */
+/** Sends each line of `input`, including a last one without \n. It stops after `count` lines, unless negative. */
 async function sendLines (
   input: AsyncIterable<Buffer>,
   sender: Sender,

@@ -15,7 +15,7 @@ export interface ProduceFlags extends ClientFlags {
   readonly messageGroup?: string
 }
 
-/** Everything of a message but its value. */
+/** All parts of a message except its value. */
 export interface Envelope {
   readonly key: Uint8Array | null
   readonly timestamp: number | undefined
@@ -34,7 +34,7 @@ export function envelopeOf (
   const headers = header.map(parseHeader)
   if (idempotencyKey !== undefined && delay === undefined) {
     headers.push(['ringmq-id', idempotencyKey])
-    // Each partition drops its own duplicates, so a repetition must reach the same one. A message group ensures that.
+    // Duplicates are detected per partition, so without a message group, a key must route repeats to the same one.
     if (messageGroup === undefined) key ??= idempotencyKey
   }
   return {
@@ -57,7 +57,7 @@ function parseTimestamp (text: string): number {
 export function parseJsonLine (line: Uint8Array, number: number, flags: Envelope): [Uint8Array | null, Envelope] {
   try {
     const json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(line))
-    // A missing value is not taken for null, because a tombstone deletes its key.
+    // A missing value is an error rather than null, because null would write a tombstone and delete the key.
     if (json?.value === undefined && json?.valueBase64 === undefined) throw new Error('it has no value')
     const unknown = Object.keys(json).find(name => !jsonFields.includes(name))
     if (unknown !== undefined) throw new Error(`there is no field ${unknown}`)

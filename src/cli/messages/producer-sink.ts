@@ -38,7 +38,7 @@ export class ProducerSink {
     this.#send = message => orderKey === undefined ? plain.send(message) : ordered.sendOrdered({ orderKey, message })
   }
 
-  /** Like `TopicWriter.offer`. */
+  /** Starts sending a message, or returns false if too much is in flight. Throws if an earlier message failed. */
   offer (value: Uint8Array | null, { key, timestamp, headers: list, block }: Envelope): boolean {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#inFlight.length >= messagesMax || this.#bytes >= bytesMax) return false
@@ -82,7 +82,7 @@ export class ProducerSink {
     this.#bytes = 0
   }
 
-  /** @throws the error of the first message that failed */
+  /** Waits for all responses, and throws the error of the first message that failed. */
   async flush (): Promise<void> {
     await this.settle()
     if (this.#failure !== undefined) throw this.#failure

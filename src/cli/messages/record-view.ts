@@ -12,7 +12,7 @@ import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import { timeAsText } from '../log/batch-view.ts'
 import { bytesAsText, contentAsText, messageAsJson } from '../terminal/output.ts'
 
-/** @param batch  a valid batch */
+/** Returns one line of text for each record of a batch, which must have been validated. */
 export function recordLines (batch: Uint8Array): string[] {
   if (isControl(batch, 0)) return [`    ${JSON.stringify(controlOf(batch))}`]
   const lines: string[] = []
@@ -27,7 +27,7 @@ export function recordLines (batch: Uint8Array): string[] {
   return lines
 }
 
-/** @param batch  a valid batch */
+/** Returns one JSON object for each record of a batch, which must have been validated. */
 export function recordsAsJson (batch: Uint8Array): object[] {
   if (isControl(batch, 0)) return [controlOf(batch)]
   const records: object[] = []
@@ -54,7 +54,7 @@ function controlOf (batch: Uint8Array): object {
     const { type, ...fields } = control
     return fields
   }
-  // The batches of pending messages and jobs all start with a version, flags and the number of entries.
+  // The remaining types record delayed messages or jobs. Each starts with a version, flags and an entry count.
   const at = hiddenValueAt(batch, 0)
   return { entries: new DataView(batch.buffer, batch.byteOffset).getUint32(at + 2) }
 }

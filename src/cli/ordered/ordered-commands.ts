@@ -1,4 +1,4 @@
-/** Implements the `ordered` commands, which show the partitions of message groups and release them. */
+/** Implements the `ordered` commands, which show and reset the mapping of ordered message groups to partitions. */
 import { printable } from '../../base/text/printable.ts'
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { type OrderedTopic, orderedTopic, placedGroups } from '../../client/ordered/slot-list.ts'

@@ -34,7 +34,7 @@ function isContinued (line: string): boolean {
   return count % 2 === 1
 }
 
-/** Returns the options of an entry such as `Module required username="a" password="b";`, or undefined if it is none. */
+/** Returns the options of a JAAS entry (`Module required username="a" password="b";`), or undefined if malformed. */
 export function parseJaasOptions (entry: string): Map<string, string> | undefined {
   const start = /^[\w.$]+\s+(?:required|requisite|sufficient|optional)\b/i.exec(entry)
   if (start === null) return undefined

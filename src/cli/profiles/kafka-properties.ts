@@ -42,7 +42,7 @@ class PropertiesFile {
         ? protocol
         : this.#reject(`security.protocol must be one of ${protocols.join(', ')}, without quotes`)
     }
-    // Kafka would connect without TLS and login, which the author of such a file cannot have meant.
+    // With ssl.* or sasl.* keys but no security.protocol, Kafka would use plaintext, which is surely a mistake.
     const key = this.#values.keys().find(key => /^(?:ssl|sasl)\./.test(key))
     if (key !== undefined) this.#reject(`${key} has no effect without security.protocol; add SASL_SSL or SSL`)
     if (!this.#values.has('bootstrap.servers')) this.#reject('it has neither security.protocol nor bootstrap.servers')
@@ -61,7 +61,7 @@ class PropertiesFile {
 
   tls (): Profile['tls'] {
     const ca = this.#text('ssl.truststore.certificates') ?? this.#text('ssl.ca.pem') ?? this.#file('ssl.ca.location')
-    // Java opens a PKCS #12 file under its default type JKS too.
+    // A store of any type but PEM is read as PKCS #12, because Java accepts such files under its default type JKS.
     const isPem = (store: string): boolean => this.#get(`ssl.${store}.type`)?.toUpperCase() === 'PEM'
     const store = this.#file('ssl.keystore.location')
     const [pem, keystore] = isPem('keystore') ? [store, undefined] : [undefined, store]
@@ -93,7 +93,7 @@ class PropertiesFile {
     return { mechanism, username, secret: password === undefined ? undefined : { text: password }, allowPlaintext }
   }
 
-  /** The command line requests no tokens from an identity provider, so only a `file:` endpoint gives one. */
+  /** Returns the OAuth token's file if the endpoint is a `file:` URL. The CLI never calls an identity provider. */
   #token (): Source | undefined {
     const url = this.#get('sasl.oauthbearer.token.endpoint.url')
     return url?.startsWith('file:') === true ? { file: fileURLToPath(url) } : undefined

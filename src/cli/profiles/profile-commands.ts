@@ -43,7 +43,7 @@ export function addProfile (name: string, { from, broker, ifNotExists, ...flags 
   if (from === undefined && broker === undefined) {
     throw new CliError('no brokers named; use --broker HOST:PORT or --from FILE', exitCode.usage)
   }
-  // Another identity replaces the whole login, so that the new profile cannot act as the old one by accident.
+  // If the flags name an identity, no login keys are copied from --from, so the old login is not used by accident.
   const hasIdentity = (flags.username ?? flags.certFile ?? flags.keystoreFile ?? flags.tokenFile) !== undefined
   const inherited = Object.entries(from === undefined ? {} : baseProfile(from))
     .filter(([key, value]) => value !== '' && value !== false && !(hasIdentity && loginKeys.includes(key)))

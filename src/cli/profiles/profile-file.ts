@@ -43,10 +43,10 @@ const settings = {
   allowPlaintext: setting('sasl.allow_plaintext', false, boolean, 'Send a password or token without TLS')
 } as const
 
-/** The keys of a profile, with absolute paths. An empty text stands for a missing key. */
+/** The settings of a profile, with absolute paths. An empty string means that the setting is not given. */
 export type ProfileValues = Values<typeof settings>
 
-/** A name has no dot or slash, so it never looks like a file. */
+/** Whether a word is a profile's name. Names have no dot or slash, so that --profile can tell them from paths. */
 export const isProfileName = (word: string): boolean => /^[\w-]{1,64}$/.test(word)
 
 export const profilesPath = (): string =>
@@ -61,7 +61,7 @@ export function readProfileFile (path: string): ProfileValues {
 
 export const savedProfileNames = (): string[] => topLevelKeys(savedFile())
 
-/** Returns undefined if no profile has the name. Mistakes in the values of other profiles do not matter. */
+/** Reads a saved profile, or returns undefined if none has the name. Errors in other profiles are ignored. */
 export function readSavedProfile (name: string): ProfileValues | undefined {
   const saved = savedFile()
   if (!topLevelKeys(saved).includes(name)) return undefined
@@ -81,7 +81,7 @@ export function saveProfile (name: string, values: ProfileValues | undefined): v
   replaceFiles([{ path: profilesPath(), text: withTopLevelKey(savedFile(), name, keys) }])
 }
 
-/** A key without a value is an error here: a template that left tls.ca_file empty must not switch TLS off. */
+/** Reads a profile's keys. An empty one is an error, so that a blank tls.ca_file cannot silently turn TLS off. */
 function readKeys (file: ConfigFile, known: Record<string, Setting>, problems: string[]): Map<string, Given> {
   const empty: string[] = []
   const given = readConfigFile(file, known, problems, empty)
@@ -100,8 +100,8 @@ function savedFile (): ConfigFile {
 
 /**
  * Validates the keys of a profile.
- * @param folder  relative paths begin there
- * @throws ConfigError  lists `problems` and those that it finds
+ * @param folder the folder against which relative paths are resolved
+ * @throws ConfigError lists the `problems` passed in, and any that are found here
  */
 export function checkedProfile (
   given: ReadonlyMap<string, Given>,

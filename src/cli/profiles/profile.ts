@@ -7,11 +7,11 @@ import { canPrompt, promptHidden } from '../terminal/prompt.ts'
 import { type Source, type TlsCredentials, tlsCredentials, type TlsSources } from './tls-credentials.ts'
 
 export interface Profile {
-  /** Names the profile in messages. */
+  /** How error messages refer to the profile. */
   readonly label: string
-  /** Only Kafka's properties may have none. */
+  /** The bootstrap brokers. The list can be empty only if the profile comes from Kafka's client.properties. */
   readonly brokers: readonly string[]
-  /** Whether the credentials may go only to `brokers`. Kafka's properties leave the choice to the command line. */
+  /** Whether the credentials may be sent only to `brokers`. It is false for Kafka's client.properties. */
   readonly isBound: boolean
   readonly tls?: TlsSources | undefined
   readonly sasl?: {
@@ -23,7 +23,7 @@ export interface Profile {
   } | undefined
 }
 
-/** A profile's credentials, read from their files. They are plain data, so that they can be sent to other threads. */
+/** A profile's credentials, read from their files. They are plain data, so they can be sent to other threads. */
 export interface Credentials {
   readonly tls?: TlsCredentials
   readonly sasl?: NonNullable<Profile['sasl']> & { readonly secret: Source }
@@ -39,13 +39,13 @@ export async function credentialsOf (profile: Profile | undefined): Promise<Cred
   }
 }
 
-/** Returns the options of the SDK. */
+/** Converts a profile's credentials into the SDK's `tls` and `sasl` options. */
 export function securityOptions (credentials: Credentials): SecurityOptions {
   const { sasl } = credentials
   const tls = tlsOptions(credentials)
   if (sasl === undefined) return { tls }
   const { mechanism, username = '', secret, allowPlaintext } = sasl
-  // A token file is read for every login, because the token is replaced while a command runs.
+  // A token file is read again for every login, because the token may be renewed while a command runs.
   const credential = (): string => secretIn(secret, mechanism)
   return {
     tls,
@@ -75,8 +75,8 @@ async function secretOf (
   label: string
 ): Promise<Source> {
   if (secret !== undefined) {
-    // An unreadable file is reported before any connection is opened. A password may come from a pipe, which can be
-    // read only once.
+    // Read the secret now, so that an unreadable file is reported before connecting. A password is then kept in memory,
+    // because it may come from a pipe, which can be read only once.
     const text = secretIn(secret, mechanism)
     return mechanism === 'OAUTHBEARER' ? secret : { text }
   }

@@ -35,7 +35,7 @@ export interface Target {
   readonly profile: Profile | undefined
   /** The profile `default`, if it does not apply because it is for other brokers. */
   readonly skipped?: Profile
-  /** The flags that lead another command to the same target, each after a space. */
+  /** The flags, each after a space, with which a suggested command uses the same brokers and profile. */
   readonly flags: string
 }
 
@@ -49,7 +49,7 @@ export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags,
   const profile = commandConfig === undefined ? findProfile(word) : readKafkaProperties(expandHome(word))
   const flag = commandConfig !== undefined ? '--command-config' : flagged !== undefined ? '--profile' : undefined
   const flags = flag === undefined ? '' : ` ${flag} ${shellWord(word)}`
-  // A flag takes precedence over a variable, and both over a configuration file.
+  // --broker overrides the profile's brokers. So does RINGMQ_BROKER, unless a flag chose a profile that has some.
   const isNamed = named.from === 'flag' ||
     (named.from === 'variable' && (flag === undefined || profile.brokers.length === 0))
   if (!isNamed) {
@@ -60,7 +60,7 @@ export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags,
   return { brokers: named.list, profile, flags: `${flags} --broker ${named.list.join(',')}` }
 }
 
-/** A suggested command needs the empty flag only if it would otherwise get a profile from the variable. */
+/** Returns a target without credentials. If RINGMQ_PROFILE is set, its flags override that with `--profile ''`. */
 function withoutProfile (brokers: readonly string[]): Target {
   const flags = `${process.env.RINGMQ_PROFILE ? " --profile ''" : ''}${brokerFlag(brokers)}`
   return { brokers, profile: undefined, flags }
@@ -96,9 +96,9 @@ export const noSuchProfile = (name: string): CliError =>
     exitCode.usage
   )
 
-/** @throws CliError  one of the brokers must not get the profile's credentials */
+/** Throws a CliError if the profile's credentials are restricted to its own brokers, and `brokers` has another. */
 function requireOwn (profile: Profile, brokers: readonly string[]): void {
-  // A certificate proves the host, whatever the port is.
+  // With TLS, only the host has to match, because the broker's certificate proves the host on any port.
   const foreign = foreignBroker(profile, brokers, profile.tls === undefined ? addressOf : hostOf)
   if (!profile.isBound || foreign === undefined) return
   throw new CliError(

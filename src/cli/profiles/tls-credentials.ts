@@ -12,7 +12,7 @@ export interface TlsSources {
   readonly key?: Source | undefined
   /** A PKCS #12 file in place of `cert` and `key`. */
   readonly keystore?: Source | undefined
-  /** Opens `key` or `keystore`. */
+  /** The password that decrypts `key` or `keystore`. */
   readonly passphrase?: Source | undefined
   /** Set if `ca` is a PKCS #12 file. */
   readonly truststore?: { readonly password: string | undefined } | undefined
@@ -24,7 +24,7 @@ export type TlsCredentials = Partial<Record<'ca' | 'cert' | 'key' | 'servername'
   readonly checksHost: boolean
 }
 
-/** What error messages need of the profile. One that is not bound has the keys of Kafka's properties. */
+/** Describes the profile for error messages. If `isBound` is false, they use Kafka's property names. */
 interface Origin {
   readonly label: string
   readonly isBound: boolean

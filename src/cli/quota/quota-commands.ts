@@ -23,7 +23,7 @@ type Limit = typeof limits[number]
 
 type QuotaFlags = ClientFlags & Partial<Record<Limit['option'] | keyof QuotaEntity, string>>
 
-/** Stands for Kafka's default entity. */
+/** The name that stands for Kafka's default quota entity: each user, client id or IP without a quota of its own. */
 const each = '*'
 
 export async function setQuota ({ cluster }: Session, flags: QuotaFlags): Promise<void> {
@@ -71,7 +71,7 @@ function entityIn ({ user, clientId, ip }: QuotaFlags): QuotaEntity {
   }
   const named = (name: string | undefined): string | null | undefined => name === each ? null : name
   const address = ip === undefined || ip === each ? ip : canonicalIp(ip) ?? reject('--ip', ip, "one IP address, or '*'")
-  // ACLs name a principal, whereas quotas name only its part after the colon.
+  // A `User:` prefix, as used in ACLs, is removed, because quotas identify a user by the bare name.
   return { user: named(user?.replace(/^user:/i, '')), clientId: named(clientId), ip: named(address) }
 }
 

@@ -57,7 +57,7 @@ type Place = { readonly tube: string } | { readonly topic: string, readonly part
 
 const topicFlags = ['partition', 'header'] as const
 const tubeFlags = ['overlap', 'priority', 'ttr', 'keep', 'keepFailed'] as const
-/** The file of a flow has these itself. */
+/** The flags that cannot be combined with --flow, because the flow's JSON file describes its jobs itself. */
 const jobFlags = ['topic', 'message', 'key', 'priority', 'ttr', 'keep', 'keepFailed'] as const
 
 const usage = (text: string): CliError => new CliError(text, exitCode.usage)
@@ -91,7 +91,7 @@ export async function setSchedule (session: Session, flags: ScheduleFlags, [name
   else for (const line of scheduleAsLines(schedule, systemClock.wallMs())) printLine(line)
 }
 
-/** Returns the schedules of one place, or all that the client may read. */
+/** Returns the schedules of one topic or tube or, without `place`, all schedules that the client may read. */
 export async function schedulesIn (session: Session, place?: Place): Promise<AnySchedule[]> {
   await session.cluster.brokers()
   const schedules: AnySchedule[] = []
@@ -160,7 +160,7 @@ export async function deleteSchedule (
   else printLine(`deleted the schedule ${name} of ${placeText(place)}`)
 }
 
-/** A request for each kind of schedule. It returns false or undefined if there is no such schedule. */
+/** An operation on a schedule, for a topic and for a tube. Each returns false or undefined if it is not found. */
 interface Calls<T> {
   topic(schedules: MessageSchedules, schedule: ScheduleName): Promise<T | false | undefined>
   tube(schedules: JobSchedules, tube: string): Promise<T | false | undefined>
@@ -197,7 +197,7 @@ async function flowOf (flags: ScheduleFlags): Promise<ScheduledJob> {
   return scheduledFlow(jobs)
 }
 
-/** A tube takes precedence over the topic of a configuration file. */
+/** Returns the topic or tube that the flags select. --tube overrides a topic from the configuration file. */
 function placeOf ({ config: { topic, partition } }: Session, flags: ScheduleFlags): Place | undefined {
   const { tube } = flags
   if (tube !== undefined && flags.topic !== undefined) throw usage('--topic and --tube exclude each other')
@@ -238,13 +238,13 @@ function parsePolicy<Policy> (flag: string, text: string | undefined, policies: 
   return text === undefined ? text : policies.find(policy => policy === text) ?? reject(flag, text, policies.join(', '))
 }
 
-/** A run only puts a job, so the job's state shows whether the schedule's work gets done. */
+/** Returns the status of the job that each schedule put last, which shows whether its work really gets done. */
 async function lastJobs ({ cluster }: Session, schedules: readonly AnySchedule[]): Promise<JobStatus[]> {
   const ids = schedules.flatMap(({ lastRun }) => lastRun !== null && 'jobId' in lastRun ? [lastRun.jobId] : [])
   return await new JobClient(cluster).statuses(ids)
 }
 
-/** The first request to the job queue would create its topic. */
+/** Whether the job queue's internal topic may exist. Callers check first, as any job request would create it. */
 async function mayHaveJobs ({ cluster }: Session): Promise<boolean> {
   try {
     return (await cluster.existingTopics([jobsTopic.name])).length > 0

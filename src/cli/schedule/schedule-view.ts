@@ -1,4 +1,4 @@
-/** Formats schedules as text. Times are shown on the clocks of each schedule's time zone. */
+/** Formats schedules as text. Times are shown in each schedule's own time zone. */
 import { printable } from '../../base/text/printable.ts'
 import { exactDuration } from '../../base/text/units.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
@@ -11,7 +11,7 @@ import { Table } from '../terminal/table.ts'
 export type AnySchedule = Schedule | JobSchedule
 export type FullSchedule = ScheduleWithMessage | JobSchedule & { readonly job: ScheduledJob }
 
-/** Allows for the response's way, and for clocks that differ a little. */
+/** A run is shown as overdue only if it is this late, which allows for network delay and small clock differences. */
 const overdueMs = 1000
 
 export function scheduleAsLines (schedule: AnySchedule, nowMs: number): string[] {
@@ -28,7 +28,7 @@ export function scheduleAsLines (schedule: AnySchedule, nowMs: number): string[]
   ]
 }
 
-/** @param jobs  the jobs of the last runs */
+/** Formats schedules as a table. `jobs` has the status of the job that each schedule's last run has put. */
 export function schedulesAsText (schedules: readonly AnySchedule[], jobs: readonly JobStatus[], nowMs: number): string {
   const states = new Map(jobs.filter(({ state }) => state !== 'unknown').map(({ id, state }) => [id, state]))
   const hasOwners = schedules.some(({ owner }) => owner !== undefined)

@@ -21,7 +21,7 @@ export interface CertificateRequest {
   readonly commonName: string
   /** Host names, which may begin with `*.`, and IP addresses. */
   readonly hosts?: readonly string[]
-  /** Counted from now. The certificate expires no later than the authority's own. */
+  /** How long the certificate is valid from now on. It never outlives the CA's own certificate. */
   readonly validMs: number
 }
 
@@ -30,7 +30,7 @@ const authorityValidMs = 3650 * dayMs
 /** Validity begins in the past, so that a machine whose clock is behind accepts a new certificate at once. */
 const backdateMs = dayMs
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
-/** The package's default would end at about 1,200 revocations. */
+/** Raises the x509 package's parser limit, with which a list of more than about 1,200 revocations would fail. */
 const listOptions = { berOptions: { maxNodes: 10_000_000 } }
 
 export class Authority {
@@ -102,7 +102,7 @@ export class Authority {
   }
 
   /**
-   * Returns a revocation list as PEM text. It is valid as long as the authority, because nothing renews it.
+   * Returns a PEM list that revokes `certs`. It stays valid until the CA expires, because nothing renews it.
    *
    * @param previous  earlier lists of this authority as DER, whose entries are kept
    */
@@ -136,7 +136,7 @@ export class Authority {
   }
 }
 
-/** Returns the extension with the next list's number, which orders lists even if their dates do not. */
+/** Returns the CRL Number extension for the next revocation list. It orders lists even if their dates do not. */
 function numberAfter (lists: readonly Uint8Array[]): x509.Extension {
   const last = lists.map(der => new RevocationList(Buffer.from(der)).number ?? 0n).reduce((a, b) => a > b ? a : b, 0n)
   const hex = (last + 1n).toString(16).replace(/^[89a-f]/, '0$&') // the first bit is the sign

@@ -1,14 +1,15 @@
 /**
- * Replaces the CA of a security folder. No connection fails if everybody has the result of one step before the next:
+ * Replaces a security folder's CA in three steps. No connection fails if each step is rolled out before the next:
  *
  * ```
  *                           add         swap       remove
  *  trusted           old    old, new    old, new   new
  *  brokers' issuer   old    old         new        new
  * ```
- * `next-ca.pem` holds the new CA meanwhile, and the rest of the clients' `ca.pem` is the old one. It is written first
- * and deleted last, so that a step can be repeated after a crash. The brokers' `ca.pem` decides who can log in, so it
- * gains only the lowest of the new CAs, and loses the old one with its intermediates. Other CAs in it stay.
+ * During the replacement, `next-ca.pem` holds the new CA, and everything else in the clients' `ca.pem` counts as old.
+ * `next-ca.pem` is written first and deleted last, so that a step can be repeated after a crash. The brokers' `ca.pem`
+ * decides who can log in, so only the lowest CAs of the new chain are added to it. The old CA and its intermediates are
+ * removed from it, and unrelated CAs stay.
  */
 import type { X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, rmSync } from 'node:fs'
@@ -30,7 +31,7 @@ import { clientTrustFiles, issueForBrokers, openAuthority, securityPaths } from 
 
 type Certificates = readonly X509Certificate[]
 
-/** Makes brokers and clients trust `foreign` too, or else a CA that it creates. */
+/** The step `add`: makes brokers and clients also trust a new CA, either the user's (`foreign`) or a fresh one. */
 export async function addCa (dir: string, foreign: Certificates | undefined): Promise<void> {
   const { ca, brokerCa, nextCa, nextCaKey, crl } = securityPaths(dir)
   const [ofClients, ofBrokers] = [readCertificates(ca), readCertificates(brokerCa)]
@@ -61,7 +62,10 @@ export async function addCa (dir: string, foreign: Certificates | undefined): Pr
   replaceFiles(files)
 }
 
-/** Issues the brokers' certificates from the new CA, or checks those of a foreign one. Returns the shared one. */
+/**
+ * The step `swap`: reissues the brokers' certificates from the new CA. If that CA is external, it only checks that the
+ * user has replaced them. Returns the certificate that all brokers share.
+ */
 export async function swapCa (dir: string): Promise<X509Certificate> {
   const { brokerDir, nextCa, nextCaKey } = securityPaths(dir)
   for (const [prefix, { file, chain }] of await outdatedIdentities(dir)) {
@@ -79,7 +83,7 @@ export async function swapCa (dir: string): Promise<X509Certificate> {
   return (await identityIn(brokerDir, '')).chain[0]!
 }
 
-/** Ends the trust in the old CA, and keeps it in the subfolder `retired`. Returns the brokers' files that are gone. */
+/** The step `remove`: stops trusting the old CA and moves it to `retired`. Returns the deleted broker files. */
 export async function removeOldCa (dir: string): Promise<string[]> {
   const { caKey, brokerCa, brokerDir, nextCa, nextCaKey } = securityPaths(dir)
   if ((await outdatedIdentities(dir)).size > 0) throw outOfOrder("the brokers' certificate is from the old CA", 'swap')
@@ -87,7 +91,7 @@ export async function removeOldCa (dir: string): Promise<string[]> {
   const ofBrokers = readCertificates(brokerCa)
   const old = withIntermediates(named, without(ofBrokers, withIntermediates(next, without(ofBrokers, named))))
   const kept = without(ofBrokers, old)
-  // The list of an old intermediate still counts while its root is trusted, and the other way round.
+  // An old CA's revocation list is dropped only if no CA above or below it in the chain is still trusted.
   const unrelated = old.filter(ca => !leadsTo([ca, ...old], kept) && !kept.some(below => hasSigned(ca, below)))
   const lists = readdirSync(brokerDir).filter(isListName)
     .map(name => ({ name, ...listsIn(join(brokerDir, name), unrelated) })).filter(({ signed }) => signed.length > 0)
@@ -108,7 +112,7 @@ export async function removeOldCa (dir: string): Promise<string[]> {
   return emptied
 }
 
-/** @throws CliError  the step `add` is not complete */
+/** Returns the old and the new CA certificates. Throws a CliError if the step `add` is not complete. */
 function authoritiesIn (dir: string): { old: Certificates, next: Certificates } {
   const { ca, brokerCa, nextCa } = securityPaths(dir)
   if (!existsSync(nextCa)) throw outOfOrder('no replacement of the CA has begun', 'add')
@@ -121,14 +125,14 @@ function authoritiesIn (dir: string): { old: Certificates, next: Certificates } 
   return { old, next }
 }
 
-/** Returns `tops`, and then the candidates that descend from them. */
+/** Returns the CAs in `tops`, followed by the candidates that they have signed, directly or indirectly. */
 function withIntermediates (tops: Certificates, candidates: Certificates): Certificates {
   const found = [...tops]
   for (const issuer of found) found.push(...without(candidates, found).filter(below => hasSigned(issuer, below)))
   return found
 }
 
-/** Returns the certificates to replace by the prefix of their files. A listener's may be from a third CA, and stay. */
+/** Returns the broker certificates to replace, by file prefix. A listener's own from an unrelated CA is exempt. */
 async function outdatedIdentities (dir: string): Promise<Map<string, Identity>> {
   const { old, next } = authoritiesIn(dir)
   const { brokerDir } = securityPaths(dir)
@@ -150,7 +154,7 @@ async function identityIn (brokerDir: string, prefix: string): Promise<Identity>
   }
 }
 
-/** Ignores expiry, because an expired CA must be replaceable. */
+/** Whether a chain leads to one of these CAs. Expiry is ignored, because an expired CA must be replaceable. */
 const leadsTo = (chain: Certificates, authorities: Certificates): boolean =>
   typeof new ClientTrust({ ca: authorities.map(String), crl: [] }).check(chain, 0) === 'number'
 

@@ -24,7 +24,7 @@ export function parseHosts (words: readonly string[]): HostPort[] {
 export const readCertificates = (path: string): X509Certificate[] =>
   readAs(path, 'the certificate', bytes => certificatesIn({ name: 'it', bytes }))
 
-/** Returns the certificate at the end of the chain in a file. */
+/** Returns the leaf certificate in a file, or the first certificate if all of them are CAs. */
 export function readCertificate (path: string): X509Certificate {
   const all = readCertificates(path)
   return all.find(({ ca }) => !ca) ?? all[0]!

@@ -59,7 +59,7 @@ export async function renew (dir: string, hosts: readonly string[], { valid, onl
 
 export async function issue (dir: string, name: string, flags: CertificateFlags): Promise<void> {
   const { valid = '365d', out, ifNotExists } = flags
-  // These characters need no escaping in a subject, and the name is also that of a folder.
+  // The name becomes the certificate's subject and a folder's name, so it may have only characters safe in both.
   if (!/^\w[\w.@-]{0,63}$/.test(name)) reject('the name', name, '1 to 64 letters, digits, ".", "@", "_" or "-"')
   const authority = openAuthority(expandHome(dir))
   const { cert, key } = await authority.issue({ commonName: name, validMs: parseValidity(valid) })

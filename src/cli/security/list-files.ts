@@ -1,4 +1,4 @@
-/** A file of revocation lists may hold those of other CAs, which a command must keep as they are. */
+/** Splits a file of certificate revocation lists by CA, so that a command leaves other CAs' lists unchanged. */
 import type { X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { attempt, blocksIn, pemOf } from '../../net/tls/key-files.ts'
@@ -7,7 +7,7 @@ import { CliError } from '../failure.ts'
 
 const label = 'X509 CRL'
 
-/** Returns the lists that one of `authorities` has signed as DER, and the others as PEM. A missing file has none. */
+/** Returns a file's revocation lists, if it exists: those signed by `authorities` as DER, and the rest as PEM. */
 export function listsIn (path: string, authorities: readonly X509Certificate[]): { signed: Buffer[], others: string } {
   try {
     const all = existsSync(path) ? blocksIn({ name: 'it', bytes: readFileSync(path) }, label) : []

@@ -6,10 +6,10 @@ import { type OwnFeature, requestExtension } from '../../client/cluster/extensio
 import { check } from '../../client/errors/broker-error.ts'
 import { whoAmI } from '../../protocol/apis/who-am-i.ts'
 
-/** Completes the error "the broker has no …". */
+/** The feature level that these requests need, and what the error "the broker has no …" calls them. */
 export const securityFeature: OwnFeature = { name: 'API for this command', level: securityLevel }
 
-/** Returns how one of the brokers sees this client. */
+/** Asks any broker for this client's identity, such as its principal and its login mechanism. */
 export async function identify (cluster: Cluster) {
   const connection = await cluster.any()
   const { throttleTimeMs: _, errorCode, ...identity } = await requestExtension(connection, whoAmI, {}, securityFeature)

@@ -1,6 +1,6 @@
 /**
- * Rotates the cluster secret. A broker accepts both secrets in its file and uses the first, so links keep working if
- * every broker has the result of one step before any gets the next:
+ * Rotates the secret with which brokers authenticate each other. A broker accepts both secrets in its file and uses the
+ * first, so connections keep working if every broker has the result of one step before any gets the next:
  *
  * ```
  *  old   --add-->   old, new   --swap-->   new, old   --remove-->   new
@@ -37,7 +37,7 @@ export function rotateSecret ({ clusterSecret, nextSecret }: SecretPaths, step: 
   }
   if (secrets.length === 1) {
     if (step !== 'add') throw outOfOrder('no rotation has begun', 'add')
-    // A crash between the two writes leaves a new secret that no broker has, which the next attempt replaces.
+    // A crash between the next two writes is harmless: no broker has the new secret yet, and a retry replaces it.
     const next = newClusterSecret()
     replaceFiles([{ path: nextSecret, text: `${next}\n` }])
     return write(secrets[0]!, next)

@@ -23,9 +23,9 @@ export const securityPaths = (dir: string) => ({
   clientProperties: join(dir, 'client.properties'),
   profile: join(dir, 'profile.yaml'),
   adminPassword: join(dir, 'admin.password'),
-  /** Exists only while the cluster secret is being rotated. */
+  /** The new cluster secret. This file exists only while the secret is being rotated. */
   nextSecret: join(dir, 'next.secret'),
-  /** These exist only while the CA is being replaced, and the key only if the new CA is not a foreign one. */
+  /** The new CA and its key, which exist only while the CA is being replaced. An external CA has no key here. */
   nextCa: join(dir, 'next-ca.pem'),
   nextCaKey: join(dir, 'next-ca.key'),
   clients: join(dir, 'clients'),
@@ -38,7 +38,7 @@ export const securityPaths = (dir: string) => ({
   crl: join(dir, 'broker', 'crl.pem')
 })
 
-/** A broker advertises a loopback address by default, and probes use one too. */
+/** Every broker certificate covers these hosts, as the default advertised address and health probes use them. */
 const loopbackHosts = ['localhost', '127.0.0.1', '::1']
 
 /**
@@ -70,7 +70,7 @@ export async function initSecurity (dir: string, hosts: readonly string[]): Prom
   ], 'name another folder, or use security renew to change the hosts')
 }
 
-/** Issues the certificate that all brokers share. Apple's systems reject one that is valid for more than 825 days. */
+/** Issues the certificate that all brokers share. The default validity stays below Apple's limit of 825 days. */
 export async function issueForBrokers (
   authority: Authority,
   hosts: readonly string[],
@@ -81,7 +81,7 @@ export async function issueForBrokers (
 }
 
 /**
- * Opens the folder's CA. While that is being replaced, it opens the new one if `isWanted` accepts it.
+ * Opens the folder's CA for signing. During a CA replacement, it opens the new CA if `isWanted` accepts that one.
  * @throws CliError  the folder has no usable CA
  */
 export function openAuthority (dir: string, isWanted: (next: Authority) => boolean = () => true): Authority {
@@ -122,7 +122,7 @@ export async function resetAdminPassword (dir: string): Promise<void> {
   ])
 }
 
-/** Hex digits need no escaping in any client's configuration, and never look like a flag. */
+/** Returns a random password in hex, which needs no escaping in any configuration and never looks like a flag. */
 const newPassword = (): string => randomBytes(20).toString('hex')
 
 async function verifiers (password: string): Promise<string> {
@@ -130,7 +130,7 @@ async function verifiers (password: string): Promise<string> {
   return (await Promise.all(lines)).join('')
 }
 
-/** The CA is in the file, because Kafka's tools resolve a relative path from the working folder. */
+/** Returns client.properties with the CA embedded, because Kafka resolves relative paths from the working folder. */
 const clientProperties = (
   brokers: readonly HostPort[],
   ca: string,
@@ -146,7 +146,7 @@ ${trustProperty(ca)}
 
 const trustProperty = (ca: string): string => `ssl.truststore.certificates=${ca.trim().replaceAll('\n', '\\n\\\n  ')}`
 
-/** Returns the files from which clients take the CAs that they trust, with `ca` as those. */
+/** Returns new contents for ca.pem and client.properties, so that clients trust exactly the CAs in `ca`. */
 export function clientTrustFiles (dir: string, ca: string): NewFile[] {
   const paths = securityPaths(dir)
   const properties = [paths.clientProperties].filter(existsSync).map(path => ({

@@ -21,13 +21,13 @@ export async function whoAmI ({ cluster }: Session, { json }: ClientFlags): Prom
   printLine(`login: ${me.mechanism}, from ${me.host}, at listener ${me.listener} of ${me.broker}; security: ${me.mode}`)
 }
 
-/** Asks every member of the cluster, because a broker that is down misses a new certificate or secret. */
+/** Shows every broker's security status, including brokers that are down, as they may have missed new files. */
 export async function showStatus ({ cluster, config, credentials }: Session, { json }: ClientFlags): Promise<void> {
   const members = (await new ClusterAdmin(cluster).status()).brokers
   await cluster.brokers()
   const brokers = await Promise.all(
     members.map(async ({ nodeId, name, fenced, host, port }): Promise<BrokerSecurity> => {
-      // Metadata omits a fenced broker, which may be running with the wrong cluster secret.
+      // A fenced broker is not in Metadata, but may be running with the wrong cluster secret, so connect directly.
       const direct = fenced
         ? new Cluster({ brokers: [{ host, port }], timeoutMs: config.timeoutMs, ...securityOptions(credentials) })
         : undefined

@@ -66,13 +66,13 @@ function missedLists (brokers: readonly Responded[]): string[] {
   })
 }
 
-/** Returns the CAs of which `other` knows revocations that `broker` needs. */
+/** Returns the CAs for which `other` has a revocation list that is missing or older on `broker`. */
 function issuersMissed (broker: Responded, other: Responded): string[] {
   const trusted = authoritiesOf(broker)
   return other.revocations.filter(({ issuer, keyId, issuedMs, entryBytes, digests }) => {
     const own = broker.revocations.find(list => list.issuer === issuer && list.keyId === keyId)
     if (digests.every(digest => own?.digests.includes(digest))) return false
-    // While a CA is being replaced, a broker that does not trust it needs no list of it.
+    // A missing list is no fault if the broker lacks one of the other's CAs, as happens during a CA replacement.
     if (own === undefined) return authoritiesOf(other).isSubsetOf(trusted)
     return (issuedMs - own.issuedMs || entryBytes - own.entryBytes) >= 0
   }).map(({ issuer }) => issuer)
@@ -81,7 +81,7 @@ function issuersMissed (broker: Responded, other: Responded): string[] {
 const authoritiesOf = ({ certificates }: Responded): Set<string> =>
   new Set(certificates.filter(({ file }) => file === 'ca.pem').map(({ subject, serial }) => `${serial} ${subject}`))
 
-/** Each broker dials with its first secret, so every other broker must accept that one. */
+/** Reports a fault unless every broker accepts each other broker's first cluster secret, used for connecting. */
 function secretMismatch (brokers: readonly Responded[]): string[] {
   if (brokers.every(dialer => brokers.every(({ secrets }) => secrets.includes(dialer.secrets[0]!)))) return []
   const holders = Array.from(

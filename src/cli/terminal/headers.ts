@@ -1,7 +1,7 @@
 /** Parses the flag `--header NAME=VALUE` of the commands that send messages. */
 import { reject } from './times.ts'
 
-/** Returns the values of each header, as the SDK takes them. */
+/** Groups header values by name, which is the form that the SDK's producers take. */
 export function groupHeaders<Value> (headers: ReadonlyArray<[name: string, value: Value]>): Record<string, Value[]> {
   const byName = Map.groupBy(headers, ([name]) => name)
   return Object.fromEntries(Array.from(byName, ([name, same]) => [name, same.map(([, value]) => value)]))

@@ -13,7 +13,7 @@ export const printNote = (text: string): void => console.error(printable(text))
 
 export const printJson = (value: object): void => console.log(JSON.stringify(value, undefined, 2))
 
-/** Returns a JSON property for bytes: valid UTF-8 as text under `name`, and anything else in base64 under `…Base64`. */
+/** Returns a JSON property for bytes: valid UTF-8 as text under `name`, anything else under `<name>Base64`. */
 export function bytesAsJson (name: string, bytes: Uint8Array | null): Record<string, string | null> {
   if (bytes === null) return { [name]: null }
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

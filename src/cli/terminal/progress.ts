@@ -16,8 +16,8 @@ export async function showProgress (
 ): Promise<Progress | undefined> {
   if (!process.stderr.isTTY) return undefined
   const { SingleBar } = await import('cli-progress')
-  // The bar changes no terminal setting, so nothing has to be restored if the process is killed. The command handles
-  // signals.
+  // With these options the bar changes no terminal setting, so nothing has to be restored if the process is killed. It
+  // also installs no signal handlers, because the command has its own.
   const bar = new SingleBar({ format, stream: process.stderr, linewrap: true, gracefulExit: false })
   bar.start(total, 0, fields)
   return bar

@@ -7,7 +7,7 @@ export const canPrompt = (): boolean => process.stdin.isTTY === true
 
 /** @throws CliError  the user pressed Ctrl-C or Ctrl-D */
 export async function promptHidden (prompt: string): Promise<string> {
-  // In raw mode the terminal does not echo, and an interface without an output does not either.
+  // The input stays hidden: raw mode turns off the terminal's echo, and readline has no output to echo to.
   const lines = createInterface({ input: process.stdin, terminal: true, historySize: 0 })
   process.stderr.write(printable(prompt))
   try {

@@ -20,7 +20,7 @@ export async function stdoutFailure (): Promise<NodeJS.ErrnoException | undefine
   return failure?.code === 'EPIPE' ? undefined : failure
 }
 
-/** Returns whether further output would be lost. */
+/** Whether a write to stdout has failed, so that further output would be lost. */
 export const isStdoutClosed = (): boolean => failure !== undefined
 
 const gatheredBytes = 256 * 1024

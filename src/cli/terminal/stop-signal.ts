@@ -1,6 +1,6 @@
 import { systemClock } from '../../base/clock.ts'
 
-/** The same Ctrl-C can arrive twice: npm forwards the signal that the terminal has already sent. */
+/** A repeated signal within this time is ignored, since one Ctrl-C may come from both the terminal and npm. */
 const sameSignalMs = 500
 const exitCodes = { SIGINT: 130, SIGTERM: 143 } as const
 
@@ -27,7 +27,7 @@ export function onStopSignal (stop: (exitCode: number) => void): () => void {
   }
 }
 
-/** Turns the first stop signal into an aborted `signal`, until `release` is called. */
+/** Aborts `signal` at the first SIGINT or SIGTERM. Calling `release` removes the signal handlers. */
 export class StopSignal {
   readonly #controller = new AbortController()
   readonly signal: AbortSignal = this.#controller.signal

@@ -22,7 +22,7 @@ const viewKeys: Readonly<Record<string, SectionName | undefined>> = {
 }
 /** In raw mode, Ctrl-C and Ctrl-D arrive as characters. */
 const quitKeys = ['q', '\x03', '\x04']
-/** These switch to the alternate screen, without a cursor and without line wrapping, and back. */
+/** Escape codes that enter and leave the terminal's alternate screen, with the cursor and line wrapping off. */
 const [enter, leave] = ['\x1b[?1049h\x1b[?25l\x1b[?7l', '\x1b[?7h\x1b[?25h\x1b[?1049l']
 
 export async function top ({ cluster }: Session, { interval = '2s', once, json }: TopFlags): Promise<void> {
@@ -32,7 +32,7 @@ export async function top ({ cluster }: Session, { interval = '2s', once, json }
   const read = async (): Promise<Snapshot> => {
     const [{ series, incomplete }, alerts] = await Promise.all([
       admin.history({ names: shownSeries, range: 'now' }),
-      // A user who may not describe the cluster still sees the own topics.
+      // Alerts need the right to describe the cluster. Users without it still see their own topics.
       admin.alerts().catch(error => isDenial(error) ? undefined : Promise.reject(error))
     ])
     return snapshotOf(series, alerts?.firing ?? [], incomplete)
@@ -73,7 +73,7 @@ async function follow (snapshot: Snapshot, read: () => Promise<Snapshot>, interv
         snapshot = (signal.aborted ? undefined : await Promise.race([read(), ended])) ?? snapshot
         failure = undefined
       } catch (error) {
-        // The screen outlasts a restart of the brokers.
+        // A failed request is shown on the screen, so that `top` keeps running while the brokers restart.
         if (!(error instanceof RingMQError)) throw error
         failure = error.message
       }

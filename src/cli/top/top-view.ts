@@ -16,7 +16,7 @@ const count = (value: number): string =>
 const bytes = (value: number): string => formatBytes(Math.round(value)).replace(/(?<=\d{3})\.\d/, '')
 const age = (seconds: number): string => seconds < 1 ? '0s' : spanAsText(1000 * seconds)
 
-/** The rows are sorted by their columns, from left to right. A narrow terminal loses the last columns. */
+/** The columns of each table. Rows are sorted by them from left to right, and a narrow terminal drops the last. */
 const sections = {
   topics: [
     ['topic.messagesIn', 'in/s', count],
@@ -47,7 +47,7 @@ export type SectionName = keyof typeof sections
 const sectionNames = Object.keys(sections) as SectionName[]
 export const shownSeries: readonly SeriesName[] = sectionNames.flatMap(name => sections[name].map(([series]) => series))
 
-/** The name and the values, under the names of their series without the scope. Null means unknown. */
+/** A table row: `name`, and each metric's value under its short name (`lag` for `group.lag`), null if unknown. */
 type Row = Readonly<Record<string, string | number | null>>
 
 export interface Snapshot extends Readonly<Record<SectionName, readonly Row[]>> {
@@ -92,7 +92,7 @@ const cellWidth = 10
 const nameWidthMin = 20
 const alertLinesMax = 3
 
-/** Returns the lines that fit the screen, or without a screen all lines in plain text. */
+/** Returns the lines to show, styled and cut to fit `screen`. Without `screen`, it returns all as plain text. */
 export function screenOf (snapshot: Snapshot, screen?: Screen): string[] {
   const { columns = Infinity, rows = Infinity, only } = screen ?? {}
   const style = (format: Parameters<typeof styleText>[0], line: string): string =>

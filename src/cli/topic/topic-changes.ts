@@ -26,7 +26,7 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
 }
 
-/** An offset at least this large that no partition has reached is probably a Unix time, and would delete everything. */
+/** A --before offset this large that no partition has reached is probably a Unix time, and would delete all. */
 const secondsLeast = 1e9
 
 /** A partition's first offset before and after the deletion. The two are equal if nothing is deleted. */
@@ -79,7 +79,7 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
   )
 }
 
-/** A partition that ends before the offset loses all its messages. */
+/** Returns the offset below which messages are deleted, capped at the partition's end offset. */
 function limitIn ({ end }: OffsetRange, place: Place): number {
   return place.kind === 'offset' ? Math.min(place.offset, end) : end
 }

@@ -31,7 +31,7 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags): 
     partitions: given.has('partitions') ? config.partitions : byDefault,
     replicas: given.has('replicas') ? config.replicas : byDefault
   })
-  // The default number of partitions is only reported, because scripts may rely on the order of a single partition.
+  // The broker's default partition count is only printed, not used: scripts may rely on one partition's ordering.
   await suggesting(settings, () => cluster.createTopic(topic, config.partitions, replicas, settings))
   const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
   const shape = `${plural(config.partitions, 'partition')}, ${copies}`
@@ -67,7 +67,7 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   }
 }
 
-/** Returns whether a change leaves a topic with retention, and either adds `delete` or removes `compact`. */
+/** Whether a cleanup.policy change puts keys at risk of retention: it adds `delete`, or leaves only `delete`. */
 function exposesKeys (before: readonly Setting[], after: readonly Setting[]): boolean {
   if (!hasPolicy(after, 'delete')) return false
   return !hasPolicy(before, 'delete') || (hasPolicy(before, 'compact') && !hasPolicy(after, 'compact'))
@@ -133,7 +133,7 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
 }
 
 export async function describeTopic ({ config, cluster }: Session, { json }: ClientFlags): Promise<void> {
-  // Offsets are not requested for leaderless partitions, nor for internal topics, whose offsets a broker may withhold.
+  // Offsets are skipped for leaderless partitions, and for internal topics, whose offsets a broker may withhold.
   const { topic, offsets } = await cluster.topicWithOffsets(
     requireTopic(config),
     ({ internal, partitions }) => partitions.filter(({ leader }) => leader >= 0 && !internal).map(({ index }) => index)

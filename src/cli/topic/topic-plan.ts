@@ -7,9 +7,9 @@ import type { Cluster } from '../../client/cluster/cluster.ts'
 import { checkTopic } from '../../client/errors/broker-error.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
 
-/** In a request, this selects the broker's default. In a response, it means that the client may not know the number. */
+/** As a partition or replica count, this asks for the broker's default. In a response, it means "not revealed". */
 export const byDefault = -1
-/** The replication factors below the highest `default_replication_factor`. */
+/** The replication factors to try in turn if the cluster has too few brokers for `default_replication_factor`. */
 const fewerReplicas = [6, 5, 4, 3, 2, 1]
 
 export interface TopicShape {
@@ -17,7 +17,7 @@ export interface TopicShape {
   readonly replicas: number
 }
 
-/** Fills in the broker's defaults, with fewer replicas (`isReduced`) if the cluster has too few brokers for those. */
+/** Resolves default partition and replica counts. With too few brokers, it lowers the replicas (`isReduced`). */
 export async function planTopic (
   cluster: Cluster,
   name: string,
@@ -32,7 +32,7 @@ export async function planTopic (
       })
       const { errorCode, errorMessage, numPartitions: partitions, replicationFactor } = result!
       if (errorCode === ErrorCode.INVALID_REPLICATION_FACTOR) continue
-      // The cluster may lack room for the default number of partitions, but have it for fewer.
+      // This is not an error yet: the cluster may lack room for the default number of partitions, but not for fewer.
       if (errorCode === ErrorCode.INVALID_PARTITIONS) break
       checkTopic(name, errorCode, errorMessage, 'Create', cluster.username)
       return {

@@ -7,7 +7,7 @@ import type { TopicFlags } from './topic-changes.ts'
 
 const load = async () => ({ ...await import('./topic-commands.ts'), ...await import('./topic-changes.ts') })
 
-/** These commands also have a name at the top level, which the help does not list. */
+/** Top-level aliases of some `topic` commands, which the help does not list. */
 const otherNames: Readonly<Record<string, string>> = {
   'create [topic]': 'create-topic [topic]',
   list: 'list-topics',
@@ -101,7 +101,7 @@ export function addTopicCommands (program: Command): void {
   )
 }
 
-/** As in Kafka's tools, `--config NAME=VALUE` is a setting too, unless a file has that name. */
+/** Adds --set. As in Kafka's tools, `--config NAME=VALUE` also sets a topic setting, unless it names a file. */
 function takesSettings (command: Command, about: string): Command {
   return command.option('--set <name=value>', about, collect).hook('preAction', () => {
     const { config = [], set = [] } = command.opts<TopicFlags>()

@@ -27,7 +27,7 @@ function shortId (id: string): string {
 const topicName = (topic: string, deleted: ReadonlySet<string>): string =>
   deleted.has(topic) ? `(deleted topic ${topic.slice(0, 8)})` : topic
 
-/** @param deleted  the topic ids that appear in place of the names of deleted topics */
+/** Formats transactions as a table. Deleted topics are reported by id instead of name; `deleted` has those ids. */
 export function transactionsAsText (
   transactions: readonly TransactionInfo[],
   deleted: ReadonlySet<string>,
@@ -100,8 +100,8 @@ export function transactionAsText (
 }
 
 /**
- * Returns the number of offsets that this transaction holds up, or null if that is unknown. The result is 0 unless the
- * last stable offset is the transaction's first offset.
+ * Returns how many offsets read-committed consumers cannot read because of this transaction, or null if unknown. It is
+ * 0 unless the partition's last stable offset is this transaction's first offset.
  */
 function heldCount (
   { firstOffset, stableEnd, end }: Pick<HeldPartition, 'firstOffset' | 'stableEnd' | 'end'>

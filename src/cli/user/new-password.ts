@@ -23,7 +23,7 @@ async function obtain (user: string, { passwordFile, passwordEnv }: PasswordFlag
   if (passwordFile !== undefined && passwordEnv !== undefined) throw usage('use --password-file or --password-env')
   if (passwordFile !== undefined) return readSecret(passwordFile === '-' ? 0 : expandHome(passwordFile), 'password')
   if (passwordEnv !== undefined) {
-    // The name is not quoted, because `--password-env $NAME` passes the password in its place.
+    // The error omits the variable's name, because a mistaken `--password-env $NAME` would put the password there.
     const value = process.env[passwordEnv]
     if (value === undefined) throw usage('--password-env names no exported variable; write its name without $')
     return value.replace(/\r?\n$/, '')

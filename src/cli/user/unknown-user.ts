@@ -1,4 +1,4 @@
-/** ACLs and quotas may precede their user, but more often the name is misspelt. */
+/** Warns if an ACL or quota names a user that does not exist. That is allowed, but the name is often misspelt. */
 import { suggestion } from '../../base/text/nearest.ts'
 import type { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { userNameProblem } from '../../security/caller.ts'

@@ -25,7 +25,7 @@ export async function addUser (session: Session, flags: UserFlags, words: readon
   if (problem !== undefined) throw new CliError(problem, exitCode.usage)
   const iterations = iterationsOf(flags)
   const admin = new SecurityAdmin(cluster)
-  // Kafka's API would replace the password, and so lock out the programs of the existing user.
+  // Check first, because Kafka's API would replace an existing user's password and lock out its programs.
   if ((await admin.listUsers()).some(user => user.name === name)) {
     if (flags.ifNotExists === true) return printResult(flags, `user ${name} exists already`)
     const command = commandLine(`user passwd ${shellWord(name)}`, config)
@@ -61,7 +61,7 @@ export async function deleteUser (session: Session, flags: ClientFlags, words: r
   const name = words[0]!
   const admin = new SecurityAdmin(session.cluster)
   await findUser(admin, session, name)
-  // The list only feeds a note, and a Kafka cluster may have users without having ACLs.
+  // The ACLs are needed only for the note below, so errors are ignored: a Kafka cluster may have ACLs turned off.
   const acls = await admin.listAcls({ principal: principalOf(name) }).catch(() => [])
   await admin.deleteUser(name)
   printResult(flags, `deleted user ${name}`)

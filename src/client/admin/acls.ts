@@ -1,4 +1,4 @@
-/** ACLs as programs write them, and their conversion to and from the protocol's numbers. */
+/** The SDK's types for ACLs, and their conversion to and from the numeric codes of Kafka's protocol. */
 import * as wire from '../../domain/acl.ts'
 import { optionsProblem, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -14,7 +14,7 @@ export interface Acl {
   readonly resourceName: string
   /** Whether `resourceName` is a whole name or a prefix; `literal` by default. */
   readonly patternType?: 'literal' | 'prefixed' | undefined
-  /** `allow` by default. A denial overrides every permission. */
+  /** Whether the ACL allows or denies the operation; `allow` by default. A denial overrides every permission. */
   readonly permission?: 'allow' | 'deny' | undefined
   /** The IP address of the client; `*`, which means any, by default. */
   readonly host?: string | undefined
@@ -63,7 +63,7 @@ const example = "{ principal: 'User:shop', operation: 'Write', resourceType: 'To
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function encodeFilter (filter: AclFilter): wire.AclFilter {
   requireObject('acl', filter, example)
-  // A misspelt field would select more ACLs than the program means.
+  // Unknown fields are rejected, because ignoring a misspelt one would select more ACLs than the caller intends.
   const problem = optionsProblem(filter, fields)
   if (problem !== undefined) throw problem
   return {
@@ -108,7 +108,7 @@ function textIn (filter: AclFilter, field: keyof AclFilter): string | null {
   return value
 }
 
-/** Returns the code of a name in any case, or that of `Any` if the field is not set. */
+/** Returns the protocol's code for a field's value, ignoring case, or the code of `Any` if the field is not set. */
 function codeIn (filter: AclFilter, field: keyof AclFilter, table: Readonly<Record<string, number>>): number {
   const value = filter[field]
   if (value === undefined) return table.Any!

@@ -199,8 +199,9 @@ export class Admin {
   }
 
   /**
-   * Frees the slots of a topic with ordered messages, so that added partitions get their share of the message groups.
-   * Producers may keep running. All consumer groups must have read everything, and no delayed message may be waiting.
+   * Frees the slots that tie a topic's ordered message groups to partitions, so that added partitions get their share
+   * of the groups. Producers may keep running. All consumer groups must have read everything, and no delayed message
+   * may be waiting.
    *
    * @throws RingMQError  POLICY_VIOLATION with the reason, if a message group could get out of order
    * @example const { freed } = await admin.releaseSlots('orders', { deleteMessages: true })
@@ -242,7 +243,7 @@ export class Admin {
     })
   }
 
-  /** Returns the users that log in with a password, sorted by name. The first administrator is not among them. */
+  /** Returns the users that log in with a password, sorted by name. The built-in user `admin` is not listed. */
   async listUsers (): Promise<UserSummary[]> {
     return await this.#security(async admin => await admin.listUsers())
   }
@@ -294,13 +295,13 @@ export class Admin {
     return await this.#security(async admin => await admin.deleteAcls(filter))
   }
 
-  /** Returns all entities that have a quota. */
+  /** Returns all users, client ids and IP addresses that have a quota, with their limits. */
   async listQuotas (): Promise<Quota[]> {
     return await this.#security(async admin => await admin.listQuotas())
   }
 
   /**
-   * Changes limits of an entity atomically. The others keep their values.
+   * Atomically changes quotas of a user, client id or IP address. Limits that are not named keep their values.
    * @example await admin.setQuotas({ user: 'shop' }, { producer_byte_rate: 1_000_000, consumer_byte_rate: null })
    */
   async setQuotas (entity: QuotaEntity, values: QuotaChanges): Promise<void> {

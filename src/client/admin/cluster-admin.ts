@@ -146,7 +146,7 @@ export class ClusterAdmin {
   }
 
   /**
-   * Lets a removed broker join again with its data folder. The cluster must be at `admissionLevel`.
+   * Lets a removed broker join again with its data folder. It requires the feature level `admissionLevel`.
    * @returns the broker's id, or undefined if the cluster never had such a broker
    */
   async admit (request: RequestToWrite<typeof admitBroker>): Promise<number | undefined> {

@@ -74,7 +74,7 @@ export class GroupAdmin {
   /** Returns the groups of all coordinators, sorted by name. */
   async list (): Promise<GroupSummary[]> {
     return await this.#retrying(async brokers => {
-      // Two brokers may both report a group whose coordinator changes during the listing.
+      // The map removes duplicates: two brokers may both report a group whose coordinator changes meanwhile.
       const found = new Map<string, GroupSummary>()
       for (const coordinator of brokers) {
         const connection = await this.#cluster.to(coordinator.id)
@@ -232,7 +232,7 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
       const { errorCode, groupId, members }
         of (await connection.request(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups
     ) {
-      // Describe on the cluster lists every group, but does not show its members.
+      // A client with Describe on the cluster can list all groups, but may lack the right to see their members.
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) continue
       check(errorCode)
       counts.set(groupId, members.length)

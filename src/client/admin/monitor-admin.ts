@@ -1,4 +1,4 @@
-/** The requests for history, alerts, silences and webhooks. Each broker has its own part, so most go to all. */
+/** Requests metric history, alerts, silences and webhooks. Each broker keeps its own data, so most go to all. */
 import { systemClock } from '../../base/clock.ts'
 import { type Silence, silenceLimits } from '../../domain/alert.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -20,10 +20,10 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { type ListedAlert, mergeAlerts, mergeHistories } from './monitor-merge.ts'
 
 const feature: OwnFeature = { name: 'history and alerts', level: consoleLevel }
-/** One frozen broker must not hide the alerts of the others. A test of webhooks takes up to 5 s. */
+/** The timeout per broker, so that a hung one cannot hide the others' alerts. It exceeds a webhook test's 5 s. */
 const brokerMsMax = 8000
 
-/** A broker whose part is missing from a result. */
+/** A broker whose data is missing from a result that combines all brokers, for example because it is down. */
 export interface UnavailableSource {
   /** The code of the error, such as `BROKER_NOT_AVAILABLE`. */
   readonly code: string
@@ -35,9 +35,9 @@ export type MissingPart = UnavailableSource
 
 /** The result of `admin.listAlerts`. */
 export interface AlertList {
-  /** Critical alerts first, then the newest. */
+  /** The alerts that are firing now. Critical ones come first, and within each severity the newest. */
   readonly firing: readonly ListedAlert[]
-  /** The most recently resolved first. */
+  /** The alerts that have been resolved, with the most recently resolved first. */
   readonly past: readonly ListedAlert[]
   /** The silences that have not ended. */
   readonly silences: readonly Silence[]
@@ -60,9 +60,9 @@ export interface NewSilence {
   readonly durationMs: number
   /** The name of a rule, such as `BrokerDown`; all rules by default. */
   readonly rule?: string | undefined
-  /** The name of a broker, topic, group or tube; all by default. */
+  /** The broker, topic, group or tube whose alerts are silenced; all by default. */
   readonly subject?: string | undefined
-  /** The reason, for others to read. */
+  /** Why the alerts are silenced, for other operators to read. */
   readonly comment?: string | undefined
 }
 
@@ -141,7 +141,7 @@ export class MonitorAdmin {
   }
 
   /**
-   * Returns the responses by ascending broker id, and a line for each broker that gave none.
+   * Asks every broker. Returns the responses by ascending broker id, and the cause for each broker that gave none.
    * @throws RingMQError  if a broker denies the request, or none responds
    */
   async #askAll<Response extends Outcome> (ask: (id: number) => Promise<Response>, needs: Needs, only?: number) {

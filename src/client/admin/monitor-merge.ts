@@ -1,4 +1,4 @@
-/** Combines the histories and alerts of several brokers. */
+/** Combines the metric histories and the alerts of several brokers. */
 import type { Alert } from '../../domain/alert.ts'
 import { type HistoryRange, isSeriesName, seriesKinds, type SeriesName } from '../../base/metrics/series.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -15,9 +15,9 @@ export interface ListedAlert extends Omit<Alert, 'endsAtMs'> {
 export interface MergedSeries {
   readonly name: SeriesName
   readonly key: string
-  /** Null if the series combines all brokers. */
+  /** The id of the broker that the values come from, or null if the series combines all brokers. */
   readonly broker: number | null
-  /** One value for each time; null where no broker has a sample. */
+  /** One value for each entry of the history's `times`; null where no broker has a sample. */
   readonly values: Array<number | null>
 }
 
@@ -29,12 +29,12 @@ export interface MergedHistory {
 
 type Histories = ReadonlyMap<number, Pick<ResponseToRead<typeof describeHistory>, 'lastMs' | 'stepMs' | 'series'>>
 
-/** @param histories  by broker id; all have the same step */
+/** Merges the brokers' metric histories, given by broker id. All must have the same sampling interval. */
 export function mergeHistories (histories: Histories, range: HistoryRange, byBroker: boolean): MergedHistory {
   const all = [...histories.values()]
   const stepMs = all[0]?.stepMs ?? 0
   const newestMs = Math.max(...all.map(({ lastMs }) => lastMs))
-  // A broker may be about to take its newest sample, and a sum without it would look like a drop.
+  // If a broker is still one sample behind, end there, because a sum without its value would look like a drop.
   const endMs = Math.min(...all.map(({ lastMs }) => lastMs).filter(lastMs => lastMs >= newestMs - stepMs))
   const length = (all.flatMap(({ series }) => series)[0]?.values.length ?? 0) / 4
   const merged = new Map<string, MergedSeries>()
@@ -59,10 +59,10 @@ export function mergeHistories (histories: Histories, range: HistoryRange, byBro
   return { stepMs, times, series: [...merged.values()] }
 }
 
-/** Removes the digits that a 32-bit float only seems to have. */
+/** Rounds away the spurious digits that appear because the samples are sent as 32-bit floats. */
 const rounded = (value: number): number => value >= 1000 ? Math.round(value) : Number(value.toPrecision(4))
 
-/** After a change of the controller, two brokers report the same alert. Reports that overlap in time become one. */
+/** Merges reports of the same alert that overlap in time, as two brokers send after the controller has changed. */
 export function mergeAlerts (
   reported: ReadonlyArray<Alert & Pick<ListedAlert, 'silencedBy'>>
 ): { readonly firing: ListedAlert[], readonly past: ListedAlert[] } {

@@ -27,9 +27,7 @@ export interface ResetPartition {
   readonly partition: number
   readonly committed: number | null
   readonly range: OffsetRange
-  /**
-   * The first offset at or after the target time, or -1 if there is none. It is undefined if the target is not a time.
-   */
+  /** The first offset at or after the target time, or -1 if there is none. Undefined unless resetting to a time. */
   readonly fromTime: number | undefined
 }
 

@@ -1,4 +1,4 @@
-/** Quotas as programs write them, and their conversion to and from the protocol's form. */
+/** The SDK's types for quotas, and their conversion to and from the form in Kafka's protocol. */
 import { optionsProblem, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 
@@ -12,7 +12,7 @@ export interface QuotaEntity {
   readonly ip?: string | null | undefined
 }
 
-/** The name of a limit. Each broker enforces it separately. */
+/** The name of a quota. Each broker enforces a quota on its own, not across the cluster. */
 export type QuotaName =
   'producer_byte_rate' |
   'consumer_byte_rate' |

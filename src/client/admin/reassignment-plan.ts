@@ -100,13 +100,13 @@ export function planDrain (
   })
   const choose = (place: typeof places[number]): number =>
     place.allowed.reduce((best, id) => isHigher(rankOf(best, place, loads), rankOf(id, place, loads)) ? id : best)
-  // The partitions with the fewest candidates choose first.
+  // First pick a new broker for each replica, beginning with the partitions that have the fewest candidates.
   for (const place of places.toSorted((a, b) => a.allowed.length - b.allowed.length)) {
     place.to = choose(place)
     loads.add(place.to, 1, place.leads)
   }
-  // Each partition then chooses again, given the others' choices, until no choice improves. This terminates, because
-  // each change reduces the rack conflicts or the sum of the squared loads.
+  // Then reconsider each replica's new broker, given all other choices, until nothing improves. This terminates,
+  // because each change reduces the rack conflicts or the sum of the squared loads.
   for (let changed = true; changed;) {
     changed = false
     for (const place of places) {
@@ -140,16 +140,14 @@ function isHigher (a: readonly number[], b: readonly number[]): boolean {
   return at >= 0 && a[at]! > b[at]!
 }
 
-/**
- * The new replica takes the old one's position, so the preferred leader changes only if it is the replica that moves.
- */
+/** Replaces broker `from` by `to` at its position, so the preferred leader changes only if it is the one moved. */
 function moveOf ({ topic, partition, replicas }: Assignment, from: number, to: number): Move {
   return { topic, partition, from: replicas, replicas: replicas.map(id => id === from ? to : id) }
 }
 
 /** Tracks the replica and leader counts of each broker while a plan is built. */
 class Loads {
-  /** The number of replicas on the plan's brokers. Replicas on other brokers do not move. */
+  /** The number of replicas on the brokers that may hold replicas. Only these count towards a fair share. */
   readonly total: number
   /** The number of partitions for which each broker would be the preferred leader in an even distribution. */
   readonly leaderShare: number
@@ -166,7 +164,7 @@ class Loads {
     this.leaderShare = Math.floor(assignments.length / brokers.length)
   }
 
-  /** Whether the broker is one of the plan's brokers. */
+  /** Whether the broker is among those that may hold replicas, as given to the constructor. */
   knows (id: number): boolean {
     return this.#racks.has(id)
   }

@@ -1,4 +1,4 @@
-/** The requests that manage users, ACLs and quotas. They are Kafka's, so they work with its brokers too. */
+/** Manages users, ACLs and quotas. It uses Kafka's standard requests, so it also works with Kafka brokers. */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { alterClientQuotas } from '../../protocol/apis/alter-client-quotas.ts'
@@ -50,7 +50,7 @@ const aclsAtOnce = 1000
 
 const codeOf = (mechanism: ScramMechanism): number => scramMechanisms.indexOf(mechanism) + 1
 
-/** See the methods of the same names in `Admin`. */
+/** Implements the user, ACL and quota methods of `Admin`, where they are documented. */
 export class SecurityAdmin {
   readonly #cluster: Cluster
 
@@ -59,7 +59,7 @@ export class SecurityAdmin {
   }
 
   async listUsers (): Promise<UserSummary[]> {
-    // Null also means all users, but Kafka 4.3 sends no response at all when it denies such a request.
+    // An empty list asks for all users. So does null, but Kafka 4.3 never responds if it denies a request with null.
     const { results } = await this.#request(
       describeUserScramCredentials,
       0,
@@ -75,7 +75,7 @@ export class SecurityAdmin {
     }))
   }
 
-  /** Sends one request for each mechanism, because a request may name a user only once. */
+  /** Sets a user's password with one request per SCRAM mechanism, because a request may name a user only once. */
   async setUser (name: string, options: UserOptions): Promise<void> {
     requireUser(name)
     const { password, mechanisms, iterations, disconnect } = checkedUser(options)
@@ -91,8 +91,8 @@ export class SecurityAdmin {
         { deletions: [], upsertions: [upsertion], disconnect },
         { needs: { cluster: 'Alter' }, results: ({ results }) => results }
       )
-    // The previous password must not stay valid for another mechanism. Connections are closed only once it is valid
-    // for none, or they could come back with it.
+    // Credentials for the other mechanisms are deleted, because they would still accept the old password. The user's
+    // connections are closed last, so that they cannot log in again with the old password.
     const others = scramMechanisms.filter(mechanism => !mechanisms.includes(mechanism))
     for (const upsertion of upsertions) await upsert(upsertion, false)
     for (const mechanism of others) await this.#deleteCredential(name, mechanism)
@@ -181,7 +181,7 @@ export class SecurityAdmin {
 
   /**
    * Sends a request to any broker, and throws the first error among its `results`.
-   * @param canRepeat  false for a deletion, whose repetition after a lost response would report that nothing existed
+   * @param canRepeat whether to retry after a lost response. A retried deletion would report that nothing existed.
    */
   async #request<A extends AnyApi> (
     api: A,
@@ -213,7 +213,7 @@ function requireUser (name: unknown): void {
 }
 
 function checkedUser (options: UserOptions): { [Name in keyof UserOptions]-?: NonNullable<UserOptions[Name]> } {
-  // A program that passes the password in place of the options must not find it in the error message.
+  // A string in place of the options is probably the password, so it is kept out of the error message.
   requireObject('options', typeof options === 'string' ? undefined : options, '{ password }')
   const problem = optionsProblem(options, userOptions)
   if (problem !== undefined) throw problem

@@ -123,7 +123,7 @@ export class TransactionAdmin {
       const held: HeldPartition[] = []
       for (const { topic: name, partitions } of topics) {
         const topic = known.get(name)
-        // Consumers do not read internal topics.
+        // Only partitions with a leader are queried. Internal topics are skipped, as no consumer reads them.
         const led = topic === undefined || topic.internal
           ? []
           : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)

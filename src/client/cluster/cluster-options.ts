@@ -51,7 +51,7 @@ const optionNames = [
 export function clusterAt (given: RingMQOptions): ClusterOptions {
   requireObject('options', given, "{ brokers: '127.0.0.1:9092' }")
   const options = portedOptions(given, portedToClient)
-  // Other Kafka clients call the option `ssl`, for which the nearest name would be `sasl`.
+  // `ssl` is other Kafka clients' name for `tls`. The generic spelling hint would wrongly suggest `sasl` for it.
   if ('ssl' in options) throw new RingMQError('INVALID_ARGUMENT', 'there is no option ssl; did you mean tls?')
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem

@@ -90,14 +90,14 @@ export class Cluster {
   #nodes = new Map<number, HostPort>()
   /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
-  /** The connections for stalled partitions, one for each address. */
+  /** A second connection per address, for partitions whose requests time out, so that they do not block others. */
   readonly #forStalled = new Map<string, Connection>()
   /** The dedicated connections, each of which has a single user. */
   #dedicated: Connection[] = []
   readonly #closed = new AbortController()
 
   /**
-   * @param security  replaces the options `tls` and `sasl`, so that the pools of one client share their keys
+   * @param security used instead of the options `tls` and `sasl`, so that a client's connection pools share keys
    * @throws RingMQError  INVALID_ARGUMENT
    */
   constructor (options: ClusterOptions, security?: ClientSecurity) {
@@ -163,7 +163,7 @@ export class Cluster {
         return await this.#connect(address)
       } catch (error) {
         if (error instanceof ClosedError) throw error
-        // Each broker has its own certificate, but all have the same users.
+        // A rejected login would fail on every broker. A TLS failure may not, as each has its own certificate.
         if (error instanceof AccessError && error.code === 'SASL_AUTHENTICATION_FAILED') throw error
         if (failure === undefined || error instanceof AccessError) failure = error
       }
@@ -225,7 +225,7 @@ export class Cluster {
     return await connection.opened()
   }
 
-  /** Opens every connection of the client, so that none lacks TLS or the login. */
+  /** Creates a connection. All of the client's connections are created here, so that none lacks TLS or a login. */
   #dial (address: HostPort, node: number | undefined, limits: TimeLimits): Connection {
     return new Connection(address, { ...limits, node, clientId: this.clientId, security: this.#security })
   }
@@ -284,7 +284,7 @@ export class Cluster {
    */
   async topics (names: readonly string[] | null, create = false): Promise<TopicInfo[]> {
     const { topics } = await this.#metadata(names, create)
-    // A client that may not create topics gets a denial for one that is merely missing, or not yet known to the broker.
+    // The denial may only mean that the topic is missing and the client may not create it, so ask without `create`.
     if (create && topics.some(({ errorCode }) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)) {
       return await this.topics(names)
     }
@@ -411,8 +411,8 @@ export class Cluster {
   }
 
   /**
-   * Calls `ask` with a topic's current metadata, and again until the timeout if a leader moves or dies. A cluster that
-   * has never responded fails the call at once.
+   * Calls `ask` with a topic's current metadata, and retries until the timeout if a leader moves or dies. If no broker
+   * has ever responded, a connection error fails the call at once.
    */
   async askLeaders<T> (name: string, ask: (topic: TopicInfo) => Promise<T>): Promise<T> {
     return await retrying(
@@ -446,7 +446,7 @@ export class Cluster {
   /**
    * Returns the offset of each partition's first record at or after `timestamp`, or -1 if there is no such record.
    * @param timestamp  milliseconds since 1970, or -1 for the end offset, or -2 for the start offset
-   * @param confirmsLeader  whether each leader must first make sure that it has no successor
+   * @param confirmsLeader whether each leader must first confirm that no newer leader has been elected
    */
   async offsetsAt (
     topic: TopicInfo,
@@ -473,12 +473,12 @@ export class Cluster {
     return found
   }
 
-  /** @param topic  the topic that the producer wants to write to, for the message of a denial */
+  /** Requests a producer id and epoch. `topic` is used only in the error message if the request is denied. */
   async producerIdentity (topic: string): Promise<ProducerIdentity> {
     return retrying(this.timeoutMs, async inTime => {
       const connection = await inTime(this.any())
       const response = await inTime(connection.request(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
-      // Write on any topic is enough, although a denial names the cluster.
+      // The broker's denial names the cluster, but Write on any topic would suffice, so report that right instead.
       if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
         throw topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write', this.username)
       }

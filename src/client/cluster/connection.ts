@@ -27,7 +27,7 @@ import type { ClientSecurity } from '../security/client-security.ts'
 import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
 
-/** No broker sends a larger response. The first bytes of an HTTP response, read as a length, exceed this limit. */
+/** The largest valid response. It also detects an HTTP server, whose first bytes read as a larger length. */
 const responseBytesMax = 2 ** 30
 /** The maximum number of array elements in a response. It suffices for all replicas of a large cluster. */
 const responseElementsMax = 2 ** 24
@@ -51,7 +51,7 @@ export interface ConnectionOptions extends TimeLimits {
   /** The broker's node id, if the address came from cluster metadata. */
   readonly node?: number | undefined
   readonly clientId?: string | undefined
-  /** Without it, the connection uses neither TLS nor a login. */
+  /** The TLS and login settings. Without them, the connection is plaintext and does not log in. */
   readonly security?: ClientSecurity | undefined
 }
 
@@ -82,12 +82,12 @@ export class Connection {
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
   readonly #session: LoginSession | undefined
-  /** Undefined only until a dial has ended, before which nothing is sent. */
+  /** The socket. It is undefined while a custom `security.dial` is still connecting; nothing is sent until then. */
   #socket: Socket | undefined
   #writer = new Writer()
   /** The requests in flight, oldest first. Callers bound their number by waiting for responses before sending more. */
   readonly #waiting: Waiting[] = []
-  /** The requests that are held back, oldest first. Callers count them as in flight. */
+  /** The requests that wait for a login or a throttle to end, oldest first. Callers count them as in flight. */
   readonly #held: Held[] = []
   #state: 'connecting' | 'logging-in' | 'ready' | 'renewing' = 'connecting'
   #hasResponded = false
@@ -103,7 +103,7 @@ export class Connection {
   #silentSinceMs = systemClock.monotonicMs()
   #checkAtMs = Infinity
   #cancelCheck: (() => void) | undefined
-  /** The connection that asks the broker why it closed this one. */
+  /** A second connection that checks whether the broker closed this one because it requires a login. */
   #probe: Connection | undefined
   #isProbe = false
 
@@ -224,14 +224,14 @@ export class Connection {
     this.#release()
   }
 
-  /** Sends the held requests if nothing prevents it. Otherwise the end of the login or a timer calls it again. */
+  /** Sends the queued requests unless a login or a throttle is in progress. It runs again when either ends. */
   #release (): void {
     const [oldest] = this.#held
     if (oldest === undefined || this.#state !== 'ready') return
     const nowMs = systemClock.monotonicMs()
     if (nowMs < this.#throttledUntilMs) {
       if (nowMs < oldest.deadlineMs) return this.#checkAt(Math.min(this.#throttledUntilMs, oldest.deadlineMs))
-      // All fail together, because a later request must not be sent without those before it.
+      // The oldest queued request has timed out. All fail with it, since none may be sent without those before it.
       const error = throttledError(this.address, this.#throttledUntilMs - nowMs)
       for (const { reject } of this.#held.splice(0)) reject(error)
     } else if (this.#session?.isDue(nowMs) === true) this.#logIn()
@@ -279,7 +279,7 @@ export class Connection {
     return this.#waiting.length > 0 || this.#unwritten > 0 || this.#state === 'connecting'
   }
 
-  /** Returns the deadline of a request that is sent now. */
+  /** Starts the timeouts for a request that is being sent now, and returns its deadline. */
   #beginToWait (): number {
     const nowMs = systemClock.monotonicMs()
     if (!this.#isWaiting) this.#silentSinceMs = nowMs
@@ -308,7 +308,7 @@ export class Connection {
     if (!this.#isWaiting) return
     let nextMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs) + this.#silenceMs
     if (nextMs <= atMs) return this.#break('TIMEOUT')
-    // A large response on a slow link may take longer, as long as its bytes keep coming.
+    // A request whose response is already arriving does not time out, as a large one may be slow to transfer.
     const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
     for (const waiting of this.#waiting) {
       if (waiting === arriving) continue
@@ -410,8 +410,8 @@ export class Connection {
   }
 
   /**
-   * A closed connection could also mean a restart, so only the broker's own word makes a missing login final. RingMQ
-   * gives it in response to a SaslAuthenticate without a handshake. This never rejects.
+   * Fails the connection, after asking the broker on a new one whether it requires a login: a close alone could also
+   * mean a restart. RingMQ says so in response to a SaslAuthenticate without a handshake. This never rejects.
    */
   async #failAfterProbe (failure: ConnectionError): Promise<void> {
     const probe = this.#probe = this.redial({ silenceMs: Math.min(this.#silenceMs, probeMsMax) })

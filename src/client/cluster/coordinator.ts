@@ -16,7 +16,7 @@ const usualRights = { group: 'Read', transaction: 'Write' } as const
 
 /**
  * Looks up the coordinator once, without retries.
- * @param right  the right that the caller's requests need, for the message of a denial
+ * @param right the ACL operation that the caller needs, which the error message names if access is denied
  */
 export async function coordinatorOf (
   cluster: Cluster,

@@ -1,4 +1,4 @@
-/** Sends a request to a single partition, for the extension APIs that share one request and response layout. */
+/** Sends a request to one partition, for those of RingMQ's own APIs that share a request and response layout. */
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Outage } from '../deadlines.ts'
@@ -13,14 +13,14 @@ interface PartitionRequest {
   readonly afterOffset?: number
 }
 
-/** The right on the topic that each API needs, unless it is Write. */
+/** The right on the topic that each API needs, for error messages. APIs that are not listed need Write. */
 const rights: Readonly<Record<string, string>> = {
   delayedQuery: 'Read or Write',
   delayedList: 'Read',
   halfState: 'Read'
 }
 
-/** The feature of each API that is newer than delayed messages. */
+/** The feature to name in the error if a broker lacks an API. Unlisted APIs belong to delayed messages. */
 const features: Readonly<Record<string, OwnFeature>> = { delayedRelease: heldMessages }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Knows how large a request may be. A broker closes the connection at a larger one, which also loses the requests
- * behind it, so the client never tries a size out.
+ * Tracks each broker's maximum request size. A broker closes the connection if a request is larger, which also loses
+ * the requests behind it, so the client asks for the limit instead of risking that.
  *
  * | event | what happens |
  * |---|---|
@@ -25,7 +25,7 @@ interface Limit {
 export class RequestSizes {
   readonly #limits = new WeakMap<Connection, Limit>()
 
-  /** Whether the broker is known to accept a request with a body of this size. If in doubt, it asks for next time. */
+  /** Whether the broker is known to accept a request body of this size. If not, its limit is fetched for later. */
   accepts (connection: Connection, bodyBytes: number): boolean {
     const limit = this.#limitOf(connection)
     if (limit.headerBytes + bodyBytes <= limit.bytes) return true
@@ -33,7 +33,7 @@ export class RequestSizes {
     return false
   }
 
-  /** Asks the broker for its limit, once for each connection. It never rejects. */
+  /** Asks the broker for its maximum request size, once for each connection. It never rejects. */
   learn (connection: Connection): Promise<void> {
     const limit = this.#limitOf(connection)
     limit.asked ??= connection.request(apiVersions, 3, ownSoftware).then(({ requestBytesMax }) => {

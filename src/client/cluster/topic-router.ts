@@ -30,7 +30,10 @@ export class TopicRouter {
   readonly #inFlight = new Map<string, Promise<KnownTopic>>()
   /** Topic names, keyed by the first 8 digits of the topic id. */
   readonly #byPrefix = new Map<string, string>()
-  /** Size limits that may not be read. Brokers audit each denial, so a short `topicAgeMsMax` must not repeat it. */
+  /**
+   * The topics whose size limit this client was not permitted to read. Brokers write each denial to the audit log, so
+   * denials are cached here for the full `ageMsMax`, even if the topic's metadata is refreshed more often.
+   */
   readonly #denied = new Map<string, { readonly limit: SizeLimit, readonly untilMs: number }>()
   #list: Promise<TopicInfo[]> | undefined
 
@@ -60,7 +63,7 @@ export class TopicRouter {
     return await lookup
   }
 
-  /** Like {@link find}, for a caller that needs `operation` on the topic, which a denial then names. */
+  /** Like {@link find}, but an authorization error names `operation` as the permission that the caller needs. */
   async findFor (operation: 'Read' | 'Write' | 'Alter', name: string, create: boolean): Promise<KnownTopic> {
     return await this.find(name, create).catch(error => {
       throw lookupFailure(error, name, operation, this.cluster.username)
@@ -130,7 +133,7 @@ export class TopicRouter {
   /**
    * Returns the connection to a partition's leader.
    * @param isAgain  whether this is a retry, which bypasses the cached metadata
-   * @param isStalled  see {@link Cluster.to}
+   * @param isStalled  whether an earlier attempt timed out at the broker; see {@link Cluster.to}
    */
   async leaderOf (name: string, partition: number, isAgain: boolean, isStalled: boolean): Promise<Route> {
     const topic = (isAgain ? undefined : this.get(name)) ?? await this.find(name, false)
@@ -170,7 +173,7 @@ export class TopicRouter {
   }
 }
 
-/** Whether the broker gave up waiting for a partition. */
+/** Whether the error means that the broker timed out while it waited for a partition to complete the request. */
 export const isStall = (error: unknown): boolean => error instanceof BrokerError && error.code === 'REQUEST_TIMED_OUT'
 
 const isUnknown = (error: unknown): boolean =>

@@ -44,7 +44,7 @@ export interface ProduceOptions {
 
 /**
  * Sends at most one batch to each partition. With acks=0 there is no response, and the result is undefined.
- * @param topics  either all or none have an id, which makes the broker reject the batches for a recreated topic
+ * @param topics  either all or none have a topic id. With ids, the broker rejects batches for a recreated topic.
  */
 export function produceBatches (
   connection: Connection,
@@ -92,7 +92,7 @@ export interface FetchLimits {
   readonly partitionMaxBytes: number
   /** `read-uncommitted` by default. */
   readonly isolation?: Isolation | undefined
-  /** With a rack, a follower serves the fetch, and a leader may redirect it. */
+  /** The client's rack. If it is set, a follower may serve the fetch, and the leader may redirect to one. */
   readonly rackId?: string
 }
 
@@ -125,8 +125,8 @@ export async function fetchBatches (
 }
 
 /**
- * Fetches from partitions of several topics, without a fetch session. The first partition with data returns at least
- * one batch, however large.
+ * Fetches from partitions of several topics, without a fetch session. The first partition that has data returns at
+ * least one batch, even if that batch exceeds the size limits.
  * @param ids  the expected topic ids, which make the broker reject the fetch for a recreated topic
  */
 export async function fetchTopics (

@@ -16,8 +16,8 @@ export class AssignmentOffsets {
   /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
   /**
-   * With manual commits, the last seek in each partition that has had no commit since. After a failure the partition
-   * restarts at this offset instead of the committed one.
+   * With manual commits, the target of each partition's latest seek, kept until the partition's next commit. After a
+   * failure the partition restarts at this offset instead of the committed one.
    */
   readonly #seeks = new Map<string, NextOffset>()
   readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
@@ -47,8 +47,8 @@ export class AssignmentOffsets {
   }
 
   /**
-   * Returns the offset at which each partition resumes, by `TOPIC/PARTITION`. Partitions that the group has never read
-   * are left out.
+   * Returns the offset at which each partition resumes, keyed by `TOPIC/PARTITION`. Partitions that the group has never
+   * read are left out.
    */
   async load (): Promise<Map<string, NextOffset>> {
     const committed = await this.#member.offsets(this.#generation)
@@ -72,7 +72,7 @@ export class AssignmentOffsets {
   async commit (offsets: readonly NextOffset[]): Promise<void> {
     const replaced = offsets.flatMap(next => this.#seeks.get(partitionName(next)) ?? [])
     await this.#member.commit(this.#generation, offsets)
-    // A seek that was carried out during the request is newer than the commit, and stays.
+    // Forget only the seeks from before this commit. A seek made during the request is newer, so it still applies.
     for (const [name, seek] of this.#seeks) if (replaced.includes(seek)) this.#seeks.delete(name)
   }
 

@@ -1,6 +1,6 @@
 /**
- * The assignors that a member offers. A group uses one that all its members offer, so these decide which other clients
- * can share a group with the SDK.
+ * The partition assignors that this SDK offers when it joins a group. A group needs an assignor that all its members
+ * offer, so this list decides which other Kafka clients can share a group with the SDK.
  */
 import type { AssignedTopic } from './assignment.ts'
 import { assignRanges, byName, type Subscriber } from './range-assignor.ts'
@@ -9,7 +9,7 @@ import { assignRanges, byName, type Subscriber } from './range-assignor.ts'
 export const assignors: ReadonlyMap<string, typeof assignRanges> = new Map([
   ['range', assignRanges],
   ['roundrobin', assignRoundRobin],
-  // This is the only assignor that kafkajs offers by default.
+  // This is kafkajs's name for round robin, which is the only assignor that kafkajs offers by default.
   ['RoundRobinAssigner', assignRoundRobin]
 ])
 

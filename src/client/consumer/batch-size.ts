@@ -5,7 +5,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 
-/** The size also doubles after this many slow successes, because a handler may be slow whatever the batch size. */
+/** The batch size doubles after this many slow but successful batches, as a handler may be slow at any size. */
 const slowSuccessesMax = 16
 
 export class BatchSize {
@@ -16,7 +16,8 @@ export class BatchSize {
   #successes = 0
 
   /**
-   * @param limitMs  how long a handler can run before a session, rebalance or transaction timeout may void its result
+   * @param limitMs  how long a handler can run before a session, rebalance or transaction timeout may expire, after
+   *   which its result cannot be committed
    */
   constructor (messagesMax: number, limitMs: number) {
     this.#messagesMax = this.#size = messagesMax

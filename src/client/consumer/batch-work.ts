@@ -36,7 +36,7 @@ export class BatchWork implements ReadingWork {
   readonly #reading: Reading
   readonly #size: BatchSize
   readonly #work: BatchHandler
-  /** The next offset of each partition whose delivered messages the program has not committed. */
+  /** The offset to commit for each partition that has delivered messages which the program has not committed. */
   readonly #delivered: Map<string, NextOffset>
 
   constructor (reading: Reading, size: BatchSize, work: BatchHandler) {

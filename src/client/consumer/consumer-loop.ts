@@ -8,8 +8,8 @@
  *   +--- the generation ended and the batch in flight is done, or a topic was recreated
  * ```
  *
- * A `pause` or `seek` ends the current {@link Reading} just as a rebalance does, and the next one starts in the same
- * generation. So no delivery mode ever has to take back messages that it has queued.
+ * A `pause` or `seek` ends the current pass over the partitions (a {@link Reading}), as a rebalance does. The next pass
+ * starts afresh in the same generation, so no code is needed to withdraw messages already queued for a handler.
  */
 import { setMaxListeners } from 'node:events'
 import { type AssignedPartition, partitionsOf } from './assignment.ts'
@@ -56,7 +56,7 @@ export interface ConsumerLoopOptions extends GroupMemberOptions, FailurePolicyOp
   readonly onRevoked?: ((assignment: Assignment) => void | Promise<void>) | undefined
 }
 
-/** The partitions of one generation, with the member and the tracker that commit their offsets. */
+/** The partitions that a consumer owns in one group generation, and the objects that commit their offsets. */
 export interface Assignment {
   readonly generation: Generation
   readonly member: GroupMember
@@ -93,7 +93,7 @@ export interface Reading extends Assignment {
 }
 
 export interface ReadingWork {
-  /** The maximum size of the next batch, if it is below the consumer's limit. */
+  /** The maximum number of messages in the next batch. If it is absent, the consumer's own limit applies. */
   readonly messagesMax?: number
   /** Processes or queues a batch, and resolves when the caller may pass the next one. */
   process(batch: MessageBatch): Promise<void>
@@ -187,7 +187,8 @@ export class ConsumerLoop {
   }
 
   /**
-   * Finds out how many partitions of each topic start at their end.
+   * For `start: 'latest'`, sets `generation.firstCounts`: how many partitions each topic had when the group began to
+   * read it. Only those partitions start at their end. Partitions added later are read from the beginning.
    * @param present  the ids of the assigned topics that still exist
    */
   async #findFirstCounts (generation: Generation, present: TopicIds): Promise<void> {
@@ -205,7 +206,7 @@ export class ConsumerLoop {
     }
   }
 
-  /** Reads from the committed offsets on. */
+  /** Processes messages from the committed offsets on, until `until` aborts or the program pauses or seeks. */
   async #read (generation: Generation, offsets: AssignmentOffsets, until: AbortSignal): Promise<void> {
     const { isolation, messagesMax, onError, control } = this.#options
     const { expired } = this.#signals
@@ -263,7 +264,8 @@ export class ConsumerLoop {
   }
 
   /**
-   * Pauses and resumes the feed's partitions as the program requests. A new pause or a seek calls `interrupt` instead.
+   * Pauses the partitions that the program has already paused, and resumes them when it asks. If the program pauses
+   * another partition or seeks, this calls `interrupt`, so that the caller restarts reading.
    * @returns a function that stops following these requests
    */
   #followControl (feed: MessageFeed, interrupt: () => void): () => void {

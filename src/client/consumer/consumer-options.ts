@@ -19,8 +19,8 @@ import { UncommittedError } from './failure-policy.ts'
 import { portedOptions, portedToGroup } from '../ported-options.ts'
 import type { TransactionIdOptions } from '../producer/producer-options.ts'
 
-// The listener returns `any`. With another return type, TypeScript cannot infer the type of a consumer whose listener
-// refers to that consumer.
+// The listener below returns `any`. With any other return type, TypeScript cannot infer the type of a consumer variable
+// that is used inside its own listener.
 /** Receives a consumer's partitions. If it returns a promise, the consumer awaits it. */
 export type AssignmentListener = (topics: readonly AssignedTopic[]) => any
 
@@ -106,10 +106,10 @@ const defaultMessagesMax = 1000
 export const defaultRetries = 5
 const defaultSessionMs = 30_000
 export const defaultRebalanceMs = 60_000
-/** The protocol encodes these timeouts as 32-bit integers. */
+/** The longest session or rebalance timeout. The protocol encodes both as 32-bit integers. */
 const timeoutMsMax = 2 ** 31 - 1
 
-/** @throws RingMQError  INVALID_ARGUMENT */
+/** Validates a consumer's options and fills in the defaults. It throws INVALID_ARGUMENT for a bad option. */
 export function loopOptions (
   given: GroupOptions<unknown, unknown>,
   moreNames: readonly string[],

@@ -75,8 +75,8 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   /**
    * Calls the handler for each message, up to `concurrency` at a time, until the signal is aborted, or the client or
    * this consumer is closed. A failed message is retried, and blocks the messages that must stay in order with it.
-   * Offsets are committed up to the first unfinished message. About `maxMessages` after that message, its whole
-   * partition waits, even with `orderBy: 'key'`.
+   * Offsets are committed up to the first unfinished message. Once the consumer is about `maxMessages` messages past an
+   * unfinished one, the whole partition waits for it, even with `orderBy: 'key'`.
    *
    * @example await consumer.forEach(async ({ value }) => await sendMail(value), { concurrency: 20, orderBy: 'key' })
    */
@@ -143,8 +143,8 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   }
 
   /**
-   * Commits the group's offset in a partition, regardless of the `commit` option. If the topic was recreated while this
-   * consumer ran, an offset that it has reached only in the old topic is dropped and reported to `onError`.
+   * Commits the group's offset in a partition, regardless of the `commit` option. If the topic was recreated and this
+   * consumer has reached `offset` only in the old topic, nothing is committed and `onError` is called.
    *
    * @param offset  the offset of the next message to process, which is the last processed offset plus 1
    * @throws RingMQError  NOT_ASSIGNED if the partition now belongs to another consumer, which starts at the last commit

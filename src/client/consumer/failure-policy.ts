@@ -26,8 +26,8 @@ export class FinalFailure {
 }
 
 /**
- * Wraps an error of the consumer itself so that it does not count towards `retries`. The same error would count if a
- * handler threw it.
+ * Marks an error as coming from the consumer's own code, so that it does not count towards `retries`. The same error
+ * would count if the user's handler threw it.
  */
 export class PassingFailure {
   readonly error: unknown

@@ -12,7 +12,7 @@
 import type { AssignedPartition } from './assignment.ts'
 import type { NextOffset } from './consumed-message.ts'
 
-/** `end` is exclusive. */
+/** A range of offsets from `start` up to, but not including, `end`. */
 interface Range {
   readonly start: number
   end: number
@@ -49,7 +49,7 @@ export class FinishedOffsets {
     return this.#ranges.get(partitionName(message))?.some(({ start, end }) => start <= offset && offset < end) === true
   }
 
-  /** @param start  an offset from which there is nothing else to process up to the message */
+  /** Marks as finished the offsets from `start` through `message`, which must include no unfinished message. */
   add (message: NextOffset, start = message.offset): void {
     const name = partitionName(message)
     const ranges = this.#ranges.get(name) ?? []
@@ -62,7 +62,7 @@ export class FinishedOffsets {
     this.#ranges.clear()
   }
 
-  /** Returns `next` with metadata that lists the finished messages beyond it. Those below it are forgotten. */
+  /** Returns `next` with metadata that lists the finished messages after its offset, and forgets earlier ones. */
   listedIn (next: NextOffset): NextOffset {
     const name = partitionName(next)
     const ranges = merged(this.#ranges.get(name) ?? [], next.offset)

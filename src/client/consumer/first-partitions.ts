@@ -7,7 +7,7 @@ import type { NextOffset } from './consumed-message.ts'
 
 const countPattern = /(?:^| )ringmq-partitions=(\d{1,9})(?: |$)/
 
-/** Returns the count that an offset was committed with, or Infinity if it has none. */
+/** Returns the partition count in a committed offset's metadata, or Infinity if the metadata has none. */
 export const firstCountIn = ({ metadata = '' }: NextOffset): number =>
   Number(countPattern.exec(metadata)?.[1] ?? Infinity)
 
@@ -15,7 +15,7 @@ export function withFirstCounts (offsets: readonly NextOffset[], counts?: Readon
   return offsets.map(next => {
     const count = counts?.get(next.topic)
     if (count === undefined) return next
-    // A start mark must stay the first word, and the list of finished messages the last.
+    // Insert the count in the middle: the crash marker of `start-marks.ts` must stay first, and `ringmq-done=` last.
     const metadata = (next.metadata ?? '').replace(/ ?(?=ringmq-done=)|$/, ` ringmq-partitions=${count} `).trim()
     return { ...next, metadata }
   })

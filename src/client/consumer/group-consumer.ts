@@ -17,7 +17,7 @@ export abstract class GroupConsumer {
   protected readonly options: ConsumerLoopOptions
   readonly #runs: Runs
   readonly #load: () => Promise<OpenClient>
-  /** The assignment of each running call that has joined the group. */
+  /** The partition assignment of each consuming call, such as `run` or `forEach`, that has joined the group. */
   readonly #assignments = new Set<Assignment>()
 
   /** @internal */

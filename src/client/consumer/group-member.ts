@@ -50,7 +50,7 @@ export interface Generation extends MemberName {
   readonly topics: readonly AssignedTopic[]
   /** The topic ids at the start of the generation. All offsets of the generation belong to these topics. */
   readonly topicIds: TopicIds
-  /** The counts that commits carry, by topic, which the consumer fills in; see `first-partitions.ts`. */
+  /** Each topic's partition count when the group began to read it. Commits store it; see `first-partitions.ts`. */
   readonly firstCounts: Map<string, number>
   /** Aborted as soon as the member has to rejoin. */
   readonly over: AbortSignal
@@ -133,8 +133,8 @@ export class GroupMember {
   }
 
   /**
-   * Finds the coordinator and joins. Only the lookups are abandoned at the retry deadline, because an abandoned join
-   * would keep running alongside the next one.
+   * Finds the coordinator and joins the group. The retry deadline cuts short the lookups but not the join request,
+   * because an abandoned join would keep running alongside the next attempt.
    */
   async #joinAtCoordinator (stop: AbortSignal): Promise<Joined> {
     const cluster = this.#cluster
@@ -220,7 +220,7 @@ export class GroupMember {
     }
   }
 
-  /** A kafkajs leader divides its own topics among all members, whatever they subscribe to. */
+  /** Warns if an assigned topic is not subscribed to. A kafkajs group leader ignores others' subscriptions. */
   #isSubscribed (topic: string): boolean {
     const { group, topics } = this.#options
     if (topics.includes(topic)) return true
@@ -256,8 +256,8 @@ export class GroupMember {
   async offsets ({ topics, topicIds }: Generation, requireStable = true): Promise<NextOffset[]> {
     const requested = topics.map(({ topic: name, partitions: partitionIndexes }) => ({ name, partitionIndexes }))
     return await this.#coordinator.request(async connection => {
-      // OffsetFetch names topics without ids, so a coordinator with stale metadata would return the offsets of a
-      // deleted topic of the same name.
+      // First check that the coordinator knows the expected topic ids. OffsetFetch uses only names, so a coordinator
+      // with stale metadata would return the offsets of a deleted topic of the same name.
       await deletedTopics(this.#cluster, connection, topicsOf(topics), topicIds)
       const response = await connection.request(offsetFetch, 7, {
         groupId: this.#options.group,

@@ -11,7 +11,7 @@ import { sleep } from '../timers.ts'
 /** The topics that the group leader has assigned. The leader rejoins when one is recreated or grows. */
 export interface Watched {
   readonly names: readonly string[]
-  /** Those that existed at the assignment. */
+  /** The metadata of those topics in `names` that existed when the partitions were assigned. */
   readonly topics: readonly TopicInfo[]
 }
 
@@ -41,7 +41,7 @@ const intervalMsMax = 3000
 const attemptsASession = 3
 /** How often the group leader checks whether partitions were added. */
 const growthCheckMs = 30_000
-/** How often it checks while a topic is missing, which no member fetches from and so none would see return. */
+/** How often the group leader checks for a missing topic. No member fetches it, so none would see it reappear. */
 const absenceCheckMs = 1000
 
 const shapeOf = (topics: readonly TopicInfo[]): string =>
@@ -56,7 +56,7 @@ export class GroupSession {
   readonly #ended = new AbortController()
 
   constructor (cluster: Cluster, name: MemberName, watched: Watched | undefined, options: SessionOptions) {
-    // Brokers respond in order: on a shared connection a slow produce request would hold up the heartbeats.
+    // Heartbeats get their own connections. Brokers respond in order, so a slow produce request would delay them.
     this.#cluster = cluster.apart(Math.ceil(options.sessionMs / attemptsASession))
     this.#name = name
     this.#options = options
@@ -117,7 +117,7 @@ export class GroupSession {
         )
       } catch (error) {
         if (isShutOut(error)) {
-          // The member can no longer keep its partitions. Its next join fails too, unless the cause is gone.
+          // The broker denies access, so the member gives up its partitions. Rejoining fails until access is back.
           if (this.#ended.signal.aborted) return
           this.end()
           this.#lost.abort()
@@ -125,8 +125,8 @@ export class GroupSession {
         }
         if (!(error instanceof BrokerError) || error.canRetry) {
           if (this.over.aborted || systemClock.monotonicMs() - heardAtMs < sessionMs) continue
-          // The partitions may have been reassigned. That is not certain, because a new coordinator restarts all
-          // session timers.
+          // No heartbeat has succeeded for a whole session timeout, so the partitions may have been reassigned. That is
+          // not certain, because a new coordinator restarts all session timers.
           onError(
             new RingMQError(
               'TIMEOUT',

@@ -52,16 +52,14 @@ export class MessageLoop {
   #batch: LoopBatch | undefined
   /** The index in the batch of the message that the program is processing. */
   #at = -1
-  /** The wait for the next batch, while it is in progress. */
+  /** The pending request for the next batch, if there is one. Concurrent `next` calls wait for it. */
   #nextBatch: Promise<LoopBatch | undefined> | undefined
 
   constructor (pull: Pull<LoopBatch>) {
     this.#pull = pull
   }
 
-  /**
-   * Returns the next message if one is buffered. This path is synchronous because a promise costs more than a message.
-   */
+  /** Returns the next buffered message, if any. It is synchronous, as a promise per message would dominate the cost. */
   ready (): ConsumedMessage | undefined {
     return this.#batch === undefined || this.#batch.work.turns.isDue() ? undefined : this.#advance()
   }

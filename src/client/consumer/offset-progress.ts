@@ -14,11 +14,11 @@ import { sleep } from '../timers.ts'
 export interface TrackedMessage {
   readonly message: ConsumedMessage
   readonly partition: PartitionProgress
-  /** The number of messages of the same partition that this tracker took from the feed before this one. */
+  /** The message's sequence number, from 0, among the messages of its partition that this tracker has received. */
   readonly number: number
   isDone: boolean
   next: TrackedMessage | undefined
-  /** The next message that must be processed after this one. Only `OrderedWork` uses it. */
+  /** The next message with the same partition or key, which waits for this one. Only `OrderedWork` uses it. */
   nextInSequence: TrackedMessage | undefined
 }
 
@@ -26,7 +26,7 @@ interface PartitionProgress {
   readonly name: string
   readonly topic: string
   readonly partition: number
-  /** The first unfinished message and the last message taken from the feed. Both are undefined if all are done. */
+  /** The ends of a linked list from the first unfinished message to the newest, or undefined if all are done. */
   first: TrackedMessage | undefined
   last: TrackedMessage | undefined
   /** The number of messages taken from the feed. */
@@ -48,16 +48,13 @@ export class OffsetProgress {
   #committing: Promise<void> | undefined
   #isFinished = false
 
-  /**
-   * @param aheadMax  a partition is paused once it has delivered this many messages, counted from its first unfinished
-   *   one
-   */
+  /** @param aheadMax  how many messages a partition may read past its first unfinished one before it is paused */
   constructor (reading: Reading, aheadMax: number) {
     this.#reading = reading
     this.#aheadMax = aheadMax
   }
 
-  /** The first unfinished message of each partition that is paused until that message is done. */
+  /** Returns the first unfinished message of each partition that is paused for having read too far past it. */
   get pausedHeads (): TrackedMessage[] {
     return [...this.#partitions.values()].flatMap(({ isPaused, first }) => isPaused && first ? [first] : [])
   }

@@ -85,8 +85,8 @@ export class OrderedWork implements ReadingWork {
   }
 
   /**
-   * Returns a name that all messages share which must stay in order with this one. When ordering by key, a message
-   * without a key gets a unique name.
+   * Returns the name of the message's sequence. Messages with the same name are processed in order. When ordering by
+   * key, a message without a key gets a unique name, so it waits for no other.
    */
   #nameOf ({ partition: { name }, message: { offset, key } }: TrackedMessage): string {
     if (this.#options.orderBy === 'partition') return name
@@ -113,7 +113,7 @@ export class OrderedWork implements ReadingWork {
     if (--this.#workers === 0) this.#whenIdle()
   }
 
-  /** Drops the first message of a sequence. @returns the sequence to process next */
+  /** Removes the finished first message from a sequence, and returns the sequence to process next. */
   #nextAfter (sequence: Sequence): Sequence | undefined {
     const { first: done } = sequence
     if (done.nextInSequence === undefined) this.#sequences.delete(sequence.name)

@@ -13,7 +13,7 @@ export class PartitionControl {
   readonly #followed = new Map<string, string>()
   readonly #seeks = new Map<string, NextOffset>()
   readonly recreated = new RecreatedTopics()
-  /** Called after each change. */
+  /** The functions to call after each pause, resume or seek request. */
   readonly listeners = new Set<() => void>()
 
   isPaused ({ topic: read, partition }: AssignedPartition): boolean {
@@ -47,7 +47,7 @@ export class PartitionControl {
     return partitions.flatMap(partition => this.#seeks.get(partitionName(partition)) ?? [])
   }
 
-  /** Forgets these seeks, but not later ones in the same partitions. */
+  /** Removes these seek requests. A newer seek request for the same partition is kept. */
   forget (seeks: readonly NextOffset[]): void {
     for (const next of seeks) if (this.#seeks.get(partitionName(next)) === next) this.#seeks.delete(partitionName(next))
   }

@@ -11,7 +11,7 @@ export type Offer<T> = (value: T, until: AbortSignal) => Promise<Outcome>
 
 type Outcome = typeof notDone | undefined
 
-/** The result of a handler that neither processed its messages nor failed. */
+/** The result when a handler neither processed its messages nor failed, for example as the consumer stopped. */
 export const notDone = Symbol('not done')
 
 export type Follow<T> = (value: T, done: () => Promise<Outcome>) => Promise<Outcome>
@@ -23,7 +23,7 @@ export class Pull<T> {
   #running: Promise<void> | undefined
   /** The resolvers of the waiting {@link take} calls, oldest first. */
   readonly #takers: Array<(value: T | undefined) => void> = []
-  /** Ends the loop's wait for the value that the program is processing. */
+  /** Resolves the promise on which the consumer loop waits while the program processes the current value. */
   #settleCurrent: ((outcome: Outcome) => void) | undefined
   #hasEnded = false
   #wake = (): void => {}
@@ -74,8 +74,8 @@ export class Pull<T> {
   }
 
   /**
-   * Resolves when the program has finished the value. The result is `notDone` if the signal is aborted before the value
-   * is taken, or if the program stops.
+   * Hands a value to the program's next `take` call, and resolves when the program has processed it. The result is
+   * `notDone` if the signal is aborted before the value is taken, or if the program stops.
    */
   async #offer (value: T, until: AbortSignal): ReturnType<Offer<T>> {
     while (this.#takers.length === 0) {

@@ -1,15 +1,15 @@
 /**
- * Tracks how far a consumer has read in each topic, and in deleted topics of the same name. `commitOffset` takes a bare
- * number, and one that the consumer has reached only in a deleted topic was read there.
+ * Tracks how far a consumer has read in each topic, and in deleted topics of the same name. `commitOffset` gets no
+ * topic id, so it uses this to recognize an offset from a deleted topic, which it must not commit to the new one.
  */
 import type { TopicIds } from '../cluster/topic-ids.ts'
 import type { NextOffset } from './consumed-message.ts'
 
 interface Reached {
   readonly id: string
-  /** The highest offset of each partition in the topic with this id. */
+  /** The highest offset that the consumer has reached in each partition of the current topic, which has this id. */
   readonly present: number[]
-  /** The highest offset of each partition in any topic of this name. */
+  /** The highest offset reached in each partition of any topic of this name, including deleted topics. */
   readonly ever: number[]
 }
 

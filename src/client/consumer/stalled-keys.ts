@@ -1,20 +1,20 @@
 /**
- * Warns when one key holds up all other keys of its partition. A consumer runs only so far ahead of an unfinished
- * message, so a program that orders by key would otherwise stand still without a visible reason.
+ * Warns when one key blocks all other keys of its partition. A consumer reads only a limited distance past an
+ * unfinished message, so one slow key can stop the partition, and without a warning the user would not see why.
  */
 import { shown } from '../errors/error.ts'
 import { warn } from '../warnings.ts'
 import type { TrackedMessage } from './offset-progress.ts'
 
 export const stallCheckMs = 500
-/** With a backlog, partitions pause all the time. A message that has not failed counts only after this many checks. */
+/** A slow message must block its partition for this many checks before a warning, as short pauses are normal. */
 const slowChecks = 20
 
 export class StalledKeys {
-  /** The number of earlier checks that have found each message at the head of a paused partition. */
+  /** For each message that blocks a paused partition, the number of earlier checks that found it blocking too. */
   #checks = new Map<TrackedMessage, number>()
   readonly #failed = new WeakSet<TrackedMessage>()
-  /** The subject of each partition's last warning, which is not repeated. */
+  /** The key that each partition's last warning named, so that the same warning is not repeated. */
   readonly #warned = new Map<string, string>()
 
   failed (tracked: TrackedMessage): void {

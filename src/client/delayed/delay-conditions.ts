@@ -14,29 +14,29 @@ export interface DelayConditions {
   readonly idempotencyKey?: string | undefined
   /** @prefer idempotencyKey */
   readonly ownId?: string | undefined
-  /** Cancels the pending message with the same `idempotencyKey`, if there is one, instead of being rejected. */
+  /** If true, a pending message with the same `idempotencyKey` is cancelled, instead of this one being rejected. */
   readonly replace?: boolean | undefined
   /**
    * Holds the message until it is released, for at most this long; then it ends as `expired`. Its delay counts from the
    * release. It needs an `idempotencyKey`.
    */
   readonly hold?: Duration | undefined
-  /** Cancels the message with this idempotency key when this one is delivered, and selects its partition. */
+  /** The idempotency key of a message to cancel when this one is delivered. The key also selects the partition. */
   readonly cancel?: string | undefined
-  /** Releases the held message with this idempotency key when this one is delivered, and selects its partition. */
+  /** The idempotency key of a held message to release when this one is delivered. It also selects the partition. */
   readonly release?: string | undefined
-  /** Among the due messages of a partition, the smallest priority is delivered first. The default is 1024. */
+  /** When several messages of a partition are due, the lowest number is delivered first. The default is 1024. */
   readonly priority?: number | undefined
   /**
-   * A text that selects the partition as a message's key does, in place of `idempotencyKey`, `cancel` and `release`. A
-   * message acts only on its own partition, so all links of a chain need the same text, as do calls that name them by
-   * `idempotencyKey`.
+   * A string that is hashed to select the partition, in place of `idempotencyKey`, `cancel` or `release`. A message can
+   * cancel or release only messages in its own partition, so messages that refer to each other need the same
+   * `partitionBy`. Calls that look them up by `idempotencyKey` need it too.
    */
   readonly partitionBy?: string | undefined
 }
 
 export interface Delay extends Omit<DelayConditions, 'idempotencyKey'> {
-  /** The header that sets the delivery time, or that names the transaction of a half message. */
+  /** The header that sets the delivery time or, for a message that awaits a commit, names its transaction. */
   readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
   readonly value: number | string
 }
@@ -51,7 +51,7 @@ export const conditionNames = [
   'partitionBy'
 ] as const satisfies ReadonlyArray<keyof DelayConditions>
 
-/** The same conditions as fields of a message. */
+/** The names of the conditions when they are set on a message, where `ownId` is called `idempotencyKey`. */
 export const conditionFields: readonly string[] = conditionNames.map(name => name === 'ownId' ? 'idempotencyKey' : name)
 
 /** The options that select the partition, in the order of their precedence. */
@@ -71,7 +71,7 @@ const conflict = (text: string): RingMQError => new RingMQError('INVALID_ARGUMEN
 
 /**
  * Combines the delivery time of a message with its conditions.
- * @param ownId  the idempotency key under its other name, in the calls that have it
+ * @param ownId  the idempotency key, if the caller passed it under the alias `ownId`
  * @throws RingMQError  INVALID_ARGUMENT
  */
 export function checkedDelay (
@@ -97,7 +97,7 @@ export function checkedDelay (
 }
 
 /**
- * @param isAtMoment  whether the message is sent for a moment, and not with a delay
+ * @param isAtMoment  whether the message has an absolute delivery time rather than a relative delay
  * @param keyName     what the caller calls the idempotency key
  */
 export function conditionsProblem (
@@ -124,13 +124,13 @@ export function conditionsProblem (
   }
   if (hold !== undefined && isAtMoment) return conflict('a held message needs a delay, which counts from its release')
   if (cancel !== undefined && release !== undefined) return conflict('a message can cancel or release, but not both')
-  // Otherwise the chain would work only where both keys happen to select the same partition.
+  // Without partitionBy the two keys may hash to different partitions, and the cancel or release would miss.
   return ownId !== undefined && (cancel ?? release ?? ownId) !== ownId && partitionBy === undefined
     ? conflict(`a message with an ${keyName} that cancels or releases another needs partitionBy, the same for both`)
     : undefined
 }
 
-/** Returns the text that selects the message's partition, or undefined if its key or `partition` does. */
+/** Returns the string to hash for the partition, or undefined if the message's `key` or `partition` decides. */
 export const partitionKeyOf = ({ partitionBy, ownId, cancel, release }: DelayConditions): string | undefined =>
   partitionBy ?? ownId ?? cancel ?? release
 

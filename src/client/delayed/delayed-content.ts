@@ -5,16 +5,16 @@ import { messageOf } from '../reader/message-feed.ts'
 import type { DelayedContent } from './delayed-message.ts'
 
 export interface RowContent {
-  /** A batch with one record. */
+  /** The message's key, value and headers, encoded as a record batch with one record. */
   readonly content?: Uint8Array | null
   readonly contentError?: number
 }
 
 export function contentOf ({ content, contentError }: RowContent): DelayedContent {
-  // An earlier version ignores the request for the content.
+  // An older broker ignores the request for the content, so it returns neither content nor an error.
   if (!content) return { contentError: contentError ? errorName(contentError) : 'UNSUPPORTED_VERSION' }
   const [record] = messagesIn({ partition: 0, offset: 0, end: Infinity, bytes: Buffer.from(content) })
-  // The last header is `ringmq-created-at`, which the broker has added.
+  // Drop the last header, `ringmq-created-at`, because the broker added it and the producer did not send it.
   const sent = { ...record!, headers: record!.headers.slice(0, -1) }
   const { key, value, headers, repeatedHeaders } = messageOf({ topic: '', partition: 0 }, sent)
   return { key, value, headers, ...repeatedHeaders && { repeatedHeaders } }

@@ -24,10 +24,10 @@ export interface DueRange {
 
 interface Listing {
   readonly partition: number
-  /** Where the next page begins. */
+  /** The due time at which this partition's next page begins. `afterOffset` breaks ties. */
   fromMs: number
   afterOffset: number
-  /** The rows of the latest page that have not been yielded yet, sorted by due time. */
+  /** The messages of the latest page that have not been yielded yet, sorted by due time. */
   rows: PendingRow[]
   isLast: boolean
 }
@@ -37,7 +37,7 @@ const listedMax = 10_000
 const pageMin = 10
 const pageMax = 1000
 
-/** Lists and counts delayed messages for a client. Each step counts as a call in flight, so `close` waits for it. */
+/** Lists and counts delayed messages. The client's `close` waits for a count or iteration step in progress. */
 export class DelayedReports {
   readonly #router: TopicRouter
   readonly #admission: Admission
@@ -51,7 +51,8 @@ export class DelayedReports {
     const router = this.#router
     let messages: ReturnType<typeof listDelayed> | undefined
     for (;;) {
-      // The program may stop iterating at any message, so `close` must wait only for a step and not for the whole list.
+      // Register each step as its own call in flight. The program may abandon the iterator, which must not block
+      // `close`.
       const { done, value } = await this.#admit(async () => {
         messages ??= listDelayed(router, router.get(name) ?? await router.find(name, false), range)
         return await messages.next()
@@ -101,7 +102,7 @@ async function delayedStats (router: TopicRouter, name: string | undefined): Pro
     try {
       totals.push(await partitionTotals(router, await router.find(each, false)))
     } catch (error) {
-      // A topic that was deleted since the list was made has no messages.
+      // When counting all topics, skip one that was deleted after the topics were listed.
       if (name !== undefined || !(error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')) {
         throw error
       }
@@ -126,7 +127,7 @@ async function delayedStats (router: TopicRouter, name: string | undefined): Pro
 
 /**
  * Yields the messages by due time, then by partition, then by offset.
- * @param after  the last message of an earlier listing, which was due at `fromMs`
+ * @param after  the message to continue after: the last one of an earlier listing, whose due time is `fromMs`
  */
 export async function* listDelayed (
   router: TopicRouter,
@@ -159,7 +160,7 @@ export async function* listDelayed (
         if (last !== undefined) [listing.fromMs, listing.afterOffset] = [last.dueMs, last.offset]
       })
     )
-    // No later page can contain a message that is due before this time.
+    // No page still to be fetched has a message due before this time, so earlier messages can be yielded in order.
     const knownMs = open.reduce((least, { fromMs, isLast }) => isLast ? least : Math.min(least, fromMs), Infinity)
     const slowest = open.find(({ fromMs, isLast }) => !isLast && fromMs === knownMs)?.partition ?? Infinity
     const known = open.flatMap(listing => {

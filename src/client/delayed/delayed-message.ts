@@ -15,7 +15,7 @@ export interface OwnName extends Omit<KeyedName, 'idempotencyKey'> {
 /** Identifies a delayed message, either by its id or by its topic and idempotency key. */
 export type MessageName = string | KeyedName | OwnName
 
-/** The content of a message, which only `query` returns, and only until the message has ended. */
+/** The key, value and headers of a delayed message. Only `query` returns them, while the message is pending. */
 export interface DelayedContent {
   readonly key?: Buffer | null
   readonly value?: Buffer | null
@@ -24,14 +24,14 @@ export interface DelayedContent {
   /** All values of the headers that occur more than once, in order. */
   readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Buffer | null>>>
   /**
-   * Why the content is missing: `TOPIC_AUTHORIZATION_FAILED` without Read on the topic, `UNSUPPORTED_VERSION` from an
-   * earlier broker, `KAFKA_STORAGE_ERROR` if the broker cannot read it, or `THROTTLING_QUOTA_EXCEEDED` if the contents
-   * of other queries have used up `timeout`.
+   * Why the content is missing: `TOPIC_AUTHORIZATION_FAILED` without Read permission on the topic,
+   * `UNSUPPORTED_VERSION` from an older broker, `KAFKA_STORAGE_ERROR` if the broker cannot read it, or
+   * `THROTTLING_QUOTA_EXCEEDED` if other queries' contents filled every response until `timeout` passed.
    */
   readonly contentError?: string
 }
 
-/** The state of a delayed or half message, as the broker reports it. */
+/** The state of a delayed message, or of a half message (one that awaits a commit), as the broker reports it. */
 export interface DelayedMessage extends DelayedContent {
   /** The message id, or null if no message has the requested idempotency key. */
   readonly id: string | null
@@ -47,7 +47,7 @@ export interface DelayedMessage extends DelayedContent {
    * `inDoubt` (waiting for an operator) or `rolledBack` (dropped).
    */
   readonly state: keyof typeof PendingStatus
-  /** When the message will be delivered or, if it is held, when it expires; null if it has ended. */
+  /** When the message will be delivered or, if it awaits a release, expire. It is null if no longer pending. */
   readonly due: Date | null
   /** The size of the key, value and headers, or 0 if it is no longer known. */
   readonly bytes: number
@@ -56,15 +56,15 @@ export interface DelayedMessage extends DelayedContent {
    * has since forgotten the offset.
    */
   readonly deliveredOffset: number | null
-  /** This and the following fields are present only while a pending message has them. */
+  /** The delivery priority. Like the fields below, it is present only if it is set and the message is pending. */
   readonly priority?: number
-  /** The delay of a held message in milliseconds, which counts from its release. */
+  /** For a message sent with `hold`, the time in milliseconds between its release and its delivery. */
   readonly afterReleaseMs?: number
   /** The idempotency key of the message that this one cancels when it is delivered. */
   readonly cancels?: string
   /** The idempotency key of the message that this one releases when it is delivered. */
   readonly releases?: string
-  /** A cancel, release or replacement names the message, and is undecided until an open transaction ends. */
+  /** Set if a request to cancel, release or replace this message is waiting for an open transaction to end. */
   readonly awaitsTransaction?: true
 }
 
@@ -76,9 +76,9 @@ export interface DelayedOutcome {
   readonly topic: string
   readonly partition: number
   /**
-   * A held message that was not released in time is `expired`. `ended` and `unknown` mean that the message no longer
-   * waits, but that the broker cannot say whether it was delivered: it has forgotten the outcome, or the topic was
-   * deleted.
+   * The final state. `expired` means that a message sent with `hold` was not released in time. `ended` and `unknown`
+   * mean that the message no longer waits, but that the broker cannot say whether it was delivered: it has forgotten
+   * the outcome, or the topic was deleted.
    */
   readonly state: 'delivered' | 'cancelled' | 'replaced' | 'expired' | 'ended' | 'unknown'
   /** The offset at which consumers find the message, or null if it is not known to be delivered. */
@@ -92,12 +92,12 @@ export type OutcomeListener = (outcome: DelayedOutcome) => unknown
 export interface DelayedStats {
   /** The sum of `pending`, `delivered` and `cancelled`. */
   readonly total: number
-  /** The number of messages that are waiting for delivery, including held ones. */
+  /** The number of messages that are waiting for delivery, including those that are held until a release. */
   readonly pending: number
-  /** The total size of the waiting messages and of undecided half messages. */
+  /** The total size of the waiting messages, and of the half messages that still await a commit or rollback. */
   readonly pendingBytes: number
   readonly delivered: number
-  /** Includes replaced and expired messages. */
+  /** The number of cancelled messages, including those that were replaced or expired. */
   readonly cancelled: number
   /** The number of delivery attempts that failed. The broker retries them. */
   readonly failed: number

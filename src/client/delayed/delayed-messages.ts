@@ -1,6 +1,6 @@
 /**
- * Queries and changes delayed and half messages. Calls for the same partition in one turn of the event loop are batched
- * into one request.
+ * Queries and changes delayed messages and half messages (which are delivered only once committed). Calls for the same
+ * partition in one turn of the event loop are batched into one request.
  */
 import { systemClock } from '../../base/clock.ts'
 import { AppendProblem, appendProblemText } from '../../domain/append-problem.ts'
@@ -25,7 +25,7 @@ import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 const apis = {
   query: delayedQuery,
-  /** A query that also returns the content. */
+  /** A query that also returns the message's key, value and headers. */
   read: delayedQuery,
   cancel: delayedCancel,
   reschedule: delayedReschedule,
@@ -83,7 +83,7 @@ export class DelayedMessages {
       const index = batch.push(target) - 1
       let row = (await response)[index]
       if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
-      // A response has room for only so many contents.
+      // This error means that other messages filled the response and left no room for this content, so ask again.
       while (row?.contentError === ErrorCode.THROTTLING_QUOTA_EXCEEDED && hasTimeToRetry(deadlineMs)) {
         row = await this.#retry(action, topic, partition, target)
       }
@@ -172,7 +172,7 @@ function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): 
   }
 }
 
-/** Converts a row of a response to the public {@link DelayedMessage}. */
+/** Converts one message's entry in a broker response to the public {@link DelayedMessage}. */
 export function describe (
   { id, name }: KnownTopic,
   partition: number,

@@ -74,9 +74,9 @@ export type DelayLevel =
 /** Options of `client.delayedProducer`. */
 export interface DelayedProducerOptions<Key = Bytes, Value = Bytes> extends SerializerOptions<Key, Value> {
   /**
-   * Called once for each message that this producer has stored, when the message has been delivered or has ended
-   * otherwise. The client remembers the messages in its memory, so calls end when it is closed. Work that must not be
-   * missed belongs in a consumer.
+   * Called once for each message that this producer has sent, when it is delivered or ends otherwise, for example by
+   * being cancelled. The client tracks these messages only in memory, so the calls stop when it is closed. Work that
+   * must not be missed belongs in a consumer.
    */
   readonly onOutcome?: OutcomeListener | undefined
 }
@@ -120,7 +120,7 @@ export interface DelayedParts {
   readonly outcomes: OutcomeWatch
 }
 
-/** Manages the messages that wait for later delivery, and schedules. Every failure is a `RingMQError`. */
+/** Manages delayed messages, and schedules that send a message repeatedly. Every failure is a `RingMQError`. */
 export class DelayedProducer<Key = Bytes, Value = Bytes> {
   readonly #parts: LazyParts<DelayedParts>
   readonly #serializers: AnySerializers | undefined
@@ -208,8 +208,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Returns the current state of a message. Until it has ended, a client that may read the topic also gets its key,
-   * value and headers.
+   * Returns the current state of a message. While the message is pending, a client that may read the topic also gets
+   * its key, value and headers.
    *
    * @param message  the message's id, or its topic and `idempotencyKey`
    *
@@ -233,7 +233,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /**
    * Changes a message's delivery time. The returned state is `waiting` on success, and otherwise says how the message
-   * had already ended. A held message stays unchanged.
+   * had already ended. A message that was sent with `hold` and is not yet released stays unchanged.
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */
@@ -244,8 +244,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Releases a held message, whose delay counts from now. The returned state is `waiting` on success, also if the
-   * message was released before, and otherwise says how it had already ended.
+   * Releases a message that was sent with `hold`, so that its delay starts now. The returned state is `waiting` on
+   * success, even if the message was released before, and otherwise says how it had already ended.
    *
    * @example const { state, due } = await delayed.release({ topic: 'orders', idempotencyKey: 'order-17' })
    */
@@ -292,8 +292,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /**
    * Creates or replaces a schedule, which delivers the message once in each run, with the headers `ringmq-schedule`
-   * (the name) and `ringmq-tick` (milliseconds since 1970). If its timing is unchanged, no run is lost or repeated, so
-   * every instance of a program may call this when it starts.
+   * (the name) and `ringmq-tick` (the run's time in milliseconds since 1970). If its timing is unchanged, no run is
+   * lost or repeated, so every instance of a program may call this when it starts.
    *
    * The schedule and its messages are in partition 0, whatever the key, unless the message names a `partition`.
    *
@@ -340,7 +340,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Pauses a schedule. The runs during a pause are skipped, and a schedule that is set again stays paused.
+   * Pauses a schedule. Runs that fall due during the pause are skipped. Calling `setSchedule` does not resume it.
    * @throws RingMQError  NOT_FOUND
    *
    * @example await delayed.pauseSchedule({ topic: 'reports', name: 'report' })
@@ -360,7 +360,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Sends a schedule's message now, even if the schedule is paused. Its next run stays.
+   * Sends a schedule's message now, even if the schedule is paused. The time of its next run does not change.
    * @returns the message's offset in each partition that has the schedule
    * @throws RingMQError  NOT_FOUND
    *
@@ -400,7 +400,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return await unlessAborted(options?.signal, () => this.#parts.use(({ schedules }) => call(schedules)))
   }
 
-  /** This method is not async, to save a promise on a path that may run 100,000 times a second. */
+  /** Validates and sends a message. It is not async, to save a promise on a path run up to 100,000 times a second. */
   #put (
     given: ProduceMessage<Key, Value, HeaderValue>,
     header: Delay['header'],

@@ -1,6 +1,6 @@
 /**
- * Writes delayed and half messages to any topic. It batches them by partition, and uses sequence numbers so that a
- * retry stores no duplicates.
+ * Writes delayed messages and half messages (which are delivered only once committed) to any topic. It batches them by
+ * partition, and uses sequence numbers so that a retry stores no duplicates.
  */
 import { bytesOrNull } from '../../base/buffers.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -46,14 +46,14 @@ interface Stored extends Pick<Sent, 'idPrefix' | 'baseOffset'> {
   readonly results?: ReadonlyArray<BrokerError | number>
 }
 
-/** Larger batches are not faster. */
+/** The maximum size of a batch. Larger batches would not improve throughput. */
 const batchBytesMax = 1_000_000
 /**
  * The maximum number of idempotency keys in a batch. One duplicate key causes the rest of the batch to be resent, and
  * this bound keeps that cheap.
  */
 const ownIdsMax = 500
-/** The maximum number of times that a message is sent while other messages cause its batch to be rejected. */
+/** The maximum number of times that a batch is sent. Each resend leaves out one message that the broker rejected. */
 const roundsMax = 2 * ownIdsMax
 
 export class DelayedWriter {
@@ -108,11 +108,11 @@ export class DelayedWriter {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
     try {
-      // An idempotency key overrides the requested partition, because duplicate checks, lookups and signals use only
-      // the partition that the key hashes to.
+      // An idempotency key overrides the requested partition, because duplicate checks, lookups, cancels and releases
+      // search only the partition that the key hashes to.
       const named = partitionKeyOf(delay) === undefined ? namedPartition(message, this.#partitioner) : undefined
       let topic = this.#router.get(message.topic)
-      // If the cached metadata lacks the partition, it may have been added since.
+      // Refresh the metadata if it lacks the requested partition, which may have been added since it was cached.
       if (topic === undefined || (named ?? 0) >= topic.partitions.length) {
         topic = await this.#router.findFor('Write', message.topic, true)
       }
@@ -221,8 +221,8 @@ export class DelayedWriter {
 }
 
 /**
- * Resends a rejected batch without its bad messages. This precedes the partition's next batch, or an older replacement
- * could overtake a newer one.
+ * Resends a rejected batch without its bad messages. The partition's next batch waits for this, because otherwise an
+ * older message with `replace` could arrive after a newer one and replace it.
  */
 async function resend (
   rejected: BatchBuilder,

@@ -9,8 +9,8 @@
  *  periodically                         it may be cancelled, released or rescheduled, or the clocks may differ
  * ```
  *
- * The period grows with the square root of the number of messages: 1 s for 100, and 100 s for a million. It cannot grow
- * faster, because a partition remembers only its recent outcomes.
+ * The interval of the periodic queries grows with the square root of the number of messages: 1 s for 100, and 100 s for
+ * a million. It must not grow faster, because a partition remembers only its recent outcomes.
  */
 import { systemClock } from '../../base/clock.ts'
 import { Heap } from '../../base/collections/heap.ts'
@@ -33,9 +33,9 @@ import { formatMessageId, parseMessageId } from './message-id.ts'
 interface Watched {
   /** The message's offset. */
   readonly id: number
-  /** When the message is queried next. */
+  /** The monotonic time at which the message is queried next. The heap is ordered by this field. */
   rank: number
-  /** How many queries have found it overdue. */
+  /** The number of consecutive queries that found the message still pending after its due time. */
   overdueCount: number
   readonly ownId: string | null
   readonly listener: OutcomeListener
@@ -48,28 +48,28 @@ interface Partition {
   readonly index: number
   readonly messages: Heap<Watched>
   topic: KnownTopic | undefined
-  /** Since when the cluster says that the topic does not exist, or Infinity. */
+  /** The time at which the cluster first reported the topic as missing, or Infinity if the topic exists. */
   goneSinceMs: number
-  /** When the timer fires, or -Infinity while a request is in flight. */
+  /** The time at which this partition is next polled, or -Infinity while a request is in flight. */
   wakeMs: number
   cancelTimer: (() => void) | undefined
 }
 
 const watchedBytesMax = 256 * 2 ** 20
-/** The memory that a message takes, without its idempotency key. */
+/** The estimated memory needed to track one message, not counting its idempotency key. */
 const messageBytes = 100
-/** A leader delivers up to 2,000 messages between two requests, so a smaller batch would fall behind a backlog. */
+/** The most messages per query. A leader delivers up to 2,000 between two queries, and the client must keep up. */
 const queriedMax = 5000
-/** The pause after a request that has left no work behind, and the time that a message waits for others to join it. */
+/** The pause between queries if there is no backlog. New messages wait as long, so that they share a query. */
 const pauseMs = 100
 const failurePauseMs = 1000
-/** The pause after an error that only an operator can fix, such as a revoked right. */
+/** The pause after an error that only an operator can fix, such as a revoked permission. */
 const refusalPauseMs = 10_000
-/** A broker that has just started may not know a topic yet, so one response does not prove that it was deleted. */
+/** How long a topic must be missing to count as deleted. A broker that has just started may not know it yet. */
 const goneMsMin = 3000
 /**
- * An overdue message keeps its place for this many queries. In a backlog, the client thus follows the deliveries in
- * their order, and reads each outcome before the partition forgets it.
+ * An overdue message stays at the front of the query order for this many queries. If the broker has a backlog, the
+ * client thus queries messages in delivery order, and reads each outcome before the partition forgets it.
  */
 const overdueQueriesMax = 30
 const periodMsMin = 1000
@@ -81,7 +81,7 @@ export class OutcomeWatch {
   readonly #partitions = new Map<string, Partition>()
   #count = 0
   #bytes = 0
-  /** The wall time minus the monotonic time. It follows only large steps, so that equal due times get equal ranks. */
+  /** Wall time minus monotonic time. Small drift is ignored, so that equal due times convert to equal query times. */
   #wallOffsetMs = 0
 
   /**
@@ -99,8 +99,8 @@ export class OutcomeWatch {
   }
 
   /**
-   * Sends a message, and watches it once it is stored.
-   * @throws RingMQError  TOO_MANY_WAITING, before anything is sent; the errors of the writer
+   * Sends a message and, once it is stored, polls for its outcome in order to call `listener`.
+   * @throws RingMQError  TOO_MANY_WAITING before anything is sent, or any error of `writer.put`
    */
   async follow (
     writer: DelayedWriter,
@@ -165,7 +165,7 @@ export class OutcomeWatch {
 
   async #poll (partition: Partition): Promise<void> {
     const { messages } = partition
-    // A timer may fire a fraction of a millisecond early.
+    // A timer may fire a fraction of a millisecond early, so use at least the time that it was set for.
     const untilMs = Math.max(partition.wakeMs, systemClock.monotonicMs())
     partition.wakeMs = -Infinity
     const batch: Watched[] = []
@@ -184,7 +184,7 @@ export class OutcomeWatch {
     else this.#wakeAt(partition, Math.max(messages.first!.rank, systemClock.monotonicMs() + waitMs))
   }
 
-  /** @returns a row for each message, or undefined if the topic was deleted */
+  /** Asks the partition's leader for the state of each message. It returns undefined if the topic was deleted. */
   async #query (partition: Partition, batch: readonly Watched[]): Promise<readonly PendingRow[] | undefined> {
     const { topicPrefix, index } = partition
     const router = this.#router
@@ -196,7 +196,7 @@ export class OutcomeWatch {
     return rows ?? (nowMs - partition.goneSinceMs < goneMsMin ? [] : undefined)
   }
 
-  /** Reports the messages that have ended, and puts the others back. @returns the pause before the next request */
+  /** Reports the messages that have ended, requeues the others, and returns the pause before the next query. */
   #settle (partition: Partition, batch: readonly Watched[], rows: readonly PendingRow[] | undefined): number {
     const nowMs = systemClock.monotonicMs()
     const wallOffsetMs = systemClock.wallMs() - nowMs
@@ -224,7 +224,10 @@ export class OutcomeWatch {
     return rows?.length === 0 ? failurePauseMs : movedCount > queriedMax / 2 ? 0 : pauseMs
   }
 
-  /** Periodic queries fall on a common grid, so that they share requests: about ten a second for all partitions. */
+  /**
+   * Returns the time of the next periodic query. It is rounded up to a common interval, so that messages share requests
+   * and all partitions together need about ten requests a second.
+   */
   #periodEndMs (nowMs: number): number {
     const gridMs = Math.max(periodMsMin, pauseMs * this.#partitions.size)
     return Math.ceil((nowMs + pauseMs * Math.sqrt(this.#count)) / gridMs) * gridMs

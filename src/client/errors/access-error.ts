@@ -19,5 +19,5 @@ export class AccessError extends RingMQError {
   }
 }
 
-/** Whether the client cannot get in, or lacks a right. Only an operator can change that. */
+/** Whether the error is a TLS, login or authorization failure, which only an operator can fix. */
 export const isShutOut = (error: unknown): error is RingMQError => error instanceof AccessError || isDenial(error)

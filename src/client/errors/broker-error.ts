@@ -2,7 +2,7 @@ import { clusterResource, tubeResource } from '../../domain/acl.ts'
 import { ErrorCode, errorName, isRetriable } from '../../domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
-/** The errors that persist while a cluster has no majority. */
+/** The error codes that a client keeps getting while a majority of the brokers is down. */
 const outages = new Set(['NOT_LEADER_OR_FOLLOWER', 'LEADER_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE'])
 
 /** An error that a broker returned. Its code is Kafka's name for the error, or the number if the name is unknown. */
@@ -21,7 +21,7 @@ export class BrokerError extends RingMQError {
 
 type Right = readonly [operation: string, name: string]
 
-/** The rights that a request needs. A broker that denies it says only which type of resource was the reason. */
+/** The permissions that a request needs, for error messages. A broker's denial names only the type of resource. */
 export interface Needs {
   readonly topic?: Right
   readonly tube?: Right
@@ -32,14 +32,14 @@ export interface Needs {
   readonly user?: string | undefined
 }
 
-/** A right as an ACL names it. */
+/** A permission that the client lacks, described by the fields of the ACL that would grant it. */
 export interface MissingRight {
   readonly operation: string
   readonly resourceType: string
   readonly resourceName: string
 }
 
-/** Returns the right that the code denies, if it is one of these, with a text such as `topic "orders"`. */
+/** Returns the permission in `needs` that the error code denies, if any, and a label such as `topic "orders"`. */
 function deniedRight (errorCode: number, needs: Needs): [right: MissingRight, resource: string] | undefined {
   const named = (resourceType: string, word: string, right: Right | undefined, prefix = '') =>
     right && [
@@ -62,7 +62,7 @@ function deniedRight (errorCode: number, needs: Needs): [right: MissingRight, re
   }
 }
 
-/** Creates the error for a response. If the request was denied, the message names the missing right. */
+/** Creates the error for a response. If the request was denied, the message names the missing permission. */
 export function brokerError (errorCode: number, detail: string | null, needs: Needs): BrokerError {
   const [missingRight, resource] = deniedRight(errorCode, needs) ?? []
   if (missingRight === undefined) return new BrokerError(errorCode, detail)
@@ -80,7 +80,7 @@ export const isDenial = (error: unknown): error is BrokerError =>
  * Creates an error about one topic. It adds the topic's name, unless the broker's message already names the topic or a
  * setting.
  *
- * @param operation  the right on the topic that the request needs
+ * @param operation  the permission on the topic that the request needs
  */
 export function topicError (
   topic: string,
@@ -89,7 +89,7 @@ export function topicError (
   operation?: string,
   user?: string
 ): BrokerError {
-  // A denied claim lacks rights on other resources, which the broker's message names.
+  // Setting `ringmq.retry.of` needs permissions on other resources. Keep the broker's message, which names them.
   const isClaim = detail?.includes('ringmq.retry.of') === true
   if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined && !isClaim) {
     return brokerError(errorCode, detail, { topic: [operation, topic], user })
@@ -111,7 +111,7 @@ export function checkTopic (
   if (errorCode !== ErrorCode.NONE) throw topicError(topic, errorCode, detail, operation, user)
 }
 
-/** Any right on a topic allows its lookup. This replaces that denial with one that names the right the caller needs. */
+/** If a topic's metadata lookup was denied, returns an error that names `operation` as the missing permission. */
 export function lookupFailure (error: unknown, topic: string, operation: string, user: string | undefined): unknown {
   return isDenial(error) ? topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, operation, user) : error
 }

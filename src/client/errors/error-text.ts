@@ -18,7 +18,7 @@ export function errorText (error: unknown, bytesMax: number): string {
 /** Returns the stack traces of an error and its causes in at most `bytesMax` bytes, or '' if it has none. */
 export function errorStack (error: unknown, bytesMax: number): string {
   if (framesOf(error) === '') return ''
-  // A long message is cut first, or it would leave no space for the frames.
+  // Limit each message to a quarter of the space, so that a long message leaves room for the stack frames.
   const parts = chainOf(error).map((link, i) =>
     (i === 0 ? '' : '\ncaused by ') +
     cutText(withoutSecrets(textOf(link, i > 0).slice(0, searchedLengthMax)), bytesMax / 4) + framesOf(link)
@@ -37,7 +37,7 @@ function framesOf (error: unknown): string {
 }
 
 function joinedWithin (parts: string[], bytesMax: number): string {
-  // The shortest parts take their share first, and leave the unused bytes to the longer ones.
+  // Each part gets an equal share of the bytes left. Short parts go first, so longer ones get what they do not use.
   const byLength = [...parts.keys()].sort((a, b) => parts[a]!.length - parts[b]!.length)
   let leftBytes = bytesMax
   for (const [rank, i] of byLength.entries()) {

@@ -111,7 +111,7 @@ export class RingMQError extends Error {
     this.canRetry = canRetry
   }
 
-  /** Whether the brokers have denied the call for lack of a right, also if `code` is `STORAGE_FAILED`. */
+  /** Whether the brokers denied the call for lack of a permission, even if `STORAGE_FAILED` wraps the denial. */
   get isDenied (): boolean {
     return this.code.endsWith('_AUTHORIZATION_FAILED') || (this.cause instanceof RingMQError && this.cause.isDenied)
   }

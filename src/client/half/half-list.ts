@@ -1,4 +1,4 @@
-/** Lists undecided half messages, one partition after another, in the order in which they were stored. */
+/** Lists the half messages that still await a commit or rollback, by partition and then in the order of storage. */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { halfState } from '../../protocol/apis/half-state.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
@@ -7,7 +7,7 @@ import { stateNames } from '../delayed/delayed-message.ts'
 import { messageIdPrefix } from '../delayed/message-id.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
-/** A half message whose transaction is open, as far as the broker knows. */
+/** A message that is stored but not delivered, because the broker has seen no commit or rollback for it yet. */
 export interface HalfMessage {
   readonly id: string
   /** The producer group. */
@@ -21,8 +21,8 @@ export interface HalfMessage {
    */
   readonly state: 'prepared' | 'inDoubt'
   /**
-   * When the next check is due; it happens later if no producer is connected. For a message in doubt, this is roughly
-   * when it entered that state.
+   * When the broker will next ask the producer group for the outcome, or later if no producer is connected. For a
+   * message in the state `inDoubt`, this is roughly when it entered that state.
    */
   readonly due: Date
   /** The number of times that the broker has asked the producer group for the outcome. */

@@ -47,7 +47,7 @@ const waitShare = 0.5
  * one after another, and the broker repeats a check if it gets no decision in time.
  */
 const messagesMax = 100
-/** The pause after a rejected login or a denial. The checks go on, because undecided messages would be rolled back. */
+/** The pause after a login or permission failure. Polling goes on, since unanswered checks end in a rollback. */
 const shutOutPauseMs = 5000
 
 export class TransactionChecks {
@@ -58,7 +58,7 @@ export class TransactionChecks {
   /** A dedicated connection to each leader, because a long poll blocks all later responses on its connection. */
   readonly #connections = new Map<number, Connection>()
   #problem = ''
-  /** Whether the current round failed because of the client's credentials or rights. */
+  /** Whether the current round of polls failed because of the client's credentials or permissions. */
   #isShutOut = false
 
   constructor (cluster: Cluster, handlers: Handlers, options: CheckOptions) {
@@ -98,7 +98,7 @@ export class TransactionChecks {
   }
 
   /**
-   * Polls one broker until the round ends.
+   * Polls one broker for overdue half messages until `endMs`, and asks the program to decide each of them.
    * @returns false if a request failed or a partition returned an error, for example after a leader change
    */
   async #pollBroker (
@@ -157,10 +157,10 @@ export class TransactionChecks {
     if (records === null) return
     const { check, decide } = this.#options
     const received = [...messagesIn({ partition, offset: 0, end: Infinity, bytes: records })]
-    // The decisions are awaited together, so that they can share a request.
+    // The commits and rollbacks are awaited together after the loop, so that they can be batched into one request.
     const decisions: Array<Promise<void>> = []
     for (const [i, { offset, ownId, attempts: checks }] of messages.entries()) {
-      // The broker will repeat the remaining checks.
+      // Stop if the client is closing. The broker will ask about the remaining messages again.
       if (this.#handlers.draining.aborted) break
       const { offset: _, timestamp: __, ...content } = messageOf({ topic: topic.name, partition }, received[i]!)
       const messageId = messageIdPrefix(topic.id, partition) + offset
@@ -174,7 +174,7 @@ export class TransactionChecks {
     await Promise.all(decisions)
   }
 
-  /** Runs one step and only reports a failure, because the broker repeats the check. */
+  /** Runs `work`, and reports a failure instead of throwing. No retry is needed, as the broker will ask again. */
   async #attempt (work: () => Promise<unknown>): Promise<void> {
     try {
       await work()

@@ -1,4 +1,4 @@
-/** The implementation of a TransactionProducer: it stores half messages, decides them, and serves checks. */
+/** Implements TransactionProducer: stores half messages, commits or rolls them back, and answers broker checks. */
 import { halfPrepare } from '../../protocol/apis/half-prepare.ts'
 import type { Admission } from '../admission.ts'
 import type { RawMessage } from '../arguments.ts'
@@ -28,7 +28,7 @@ export class TransactionParts {
   /**
    * Resolves when the half message is stored.
    * @param transaction   `GROUP/TRANSACTION`
-   * @param checkAfterMs  the delay before the first check; undefined uses the topic's setting
+   * @param checkAfterMs  how long the broker waits before it asks for the outcome; the topic's setting if undefined
    */
   async prepare (message: RawMessage, transaction: string, checkAfterMs: number | undefined): Promise<{ id: string }> {
     const headers = checkAfterMs === undefined
@@ -40,12 +40,12 @@ export class TransactionParts {
     )
   }
 
-  /** @param messageId  must be valid for {@link parseMessageId} */
+  /** Commits or rolls back a half message. The caller must have validated the id with {@link parseMessageId}. */
   async decide (messageId: string, decision: Decision): Promise<DelayedMessage> {
     return await this.#messages.request(decision, parseMessageId(messageId)!)
   }
 
-  /** Resolves when the client begins to close and the running checks have ended. */
+  /** Answers the brokers' questions about undecided transactions, until the client closes and running checks end. */
   async serveChecks (options: Omit<CheckOptions, 'decide'>): Promise<void> {
     const checks = new TransactionChecks(this.#router.cluster, this.handlers, {
       ...options,

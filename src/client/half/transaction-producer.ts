@@ -35,8 +35,8 @@ export type DecidedMessage = Pick<DelayedMessage, 'id' | 'topic' | 'partition' |
 /** The callbacks that run your local transactions and report their outcomes. */
 export interface TransactionListener {
   /**
-   * Runs the local transaction that belongs to a message. If it throws, the outcome is unknown, and the broker checks
-   * with the group later.
+   * Runs the local transaction that belongs to a message. If it throws, the outcome is unknown, and the broker later
+   * asks a producer of the group for it through `checkLocalTransaction`.
    * @param messageId  the id of the half message, which is already stored
    * @param message    the message as it was sent. If you send lists as header values, declare it with `HeaderValue`
    */
@@ -65,15 +65,15 @@ export interface TransactionOptions {
    */
   readonly group: string
   /**
-   * The topics that this producer may send to. It serves checks for them from the moment it is created, even if it
-   * sends nothing.
+   * The topics that this producer may send to. From the moment it is created, it also answers the broker's checks of
+   * undecided transactions in these topics, even if it sends nothing.
    */
   readonly topics: readonly string[]
   /** The callbacks that run local transactions and report their outcomes. */
   readonly listener: TransactionListener
   /**
-   * Called when polling for checks fails or a check throws. Both are retried. By default the error is emitted as a
-   * process warning.
+   * Called when polling the brokers for undecided transactions fails, or `checkLocalTransaction` throws. Both are
+   * retried. By default the error is emitted as a process warning.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }
@@ -83,8 +83,8 @@ export interface SendOptions extends CallOptions {
   /** An id that is unique within the group while the transaction is open; random by default. */
   readonly transactionId?: string | undefined
   /**
-   * How long the broker waits for a decision before it checks with the group; the topic's `ringmq.half.timeout.ms` by
-   * default.
+   * How long the broker waits for a commit or rollback before it asks the producer group for the outcome; the topic's
+   * `ringmq.half.timeout.ms` by default.
    */
   readonly checkAfter?: Duration | undefined
 }
@@ -132,7 +132,7 @@ export class TransactionProducer {
     this.#parts = load()
     const check: CheckOptions['check'] = async (transactionId, messageId, message) =>
       await this.#check(transactionId, messageId, message)
-    // If loading fails, the producer's methods report the error.
+    // A failure to load the implementation is ignored here, because the producer's methods report it when called.
     this.#parts.then(async parts => await parts.serveChecks({ ...options, check })).catch(() => {})
   }
 
@@ -181,8 +181,8 @@ export class TransactionProducer {
     this.#open.add(transactionId)
     try {
       const parts = await this.#parts
-      // `close` waits until the message is stored, the listener has run and the decision is sent. The listener can use
-      // the client meanwhile.
+      // Track the whole call, so that the client's `close` waits until the message is stored, the listener has run and
+      // the commit or rollback is sent. The listener can still use the client meanwhile.
       return await parts.handlers.track(async () => {
         const { id: messageId } = await unlessAborted(
           signal,
@@ -234,7 +234,7 @@ export class TransactionProducer {
 }
 
 /**
- * Sends the decision and returns the message's offset, or null if it has none or the broker was unreachable.
+ * Commits or rolls back, and returns the delivered offset, or null if there is none or the broker was unreachable.
  * @throws RingMQError  DECIDED_OTHERWISE if the opposite decision was made earlier
  */
 async function decide (parts: TransactionParts, messageId: string, decision: Decision): Promise<number | null> {

@@ -1,4 +1,4 @@
-/** The states of a half message's transaction, and the message that a check asks about. */
+/** The types for a transaction's outcome, and for the message that `checkLocalTransaction` receives. */
 
 /** The outcome of a local transaction. */
 export const TransactionState = {
@@ -20,6 +20,6 @@ export interface CheckedMessage {
   readonly headers: Readonly<Record<string, Uint8Array | null>>
   /** All values of the headers that are repeated, if there are any; `headers` has the last of each. */
   readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Uint8Array | null>>>
-  /** The number of checks for this message, including the current one. */
+  /** How many times the broker has asked for the outcome of this message's transaction, including this time. */
   readonly checks: number
 }

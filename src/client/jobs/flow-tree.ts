@@ -1,4 +1,4 @@
-/** Turns a flow that a user has written as a tree into the list of a put: children first, and the root last. */
+/** Flattens a flow (a tree of dependent jobs) into the list for a put request: children first, and the root last. */
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { type JobOptions, problemOfJobs } from '../../domain/job-options.ts'
 
@@ -13,9 +13,9 @@ export interface FlowNode<Job> {
 }
 
 export interface FlowReader<Job> {
-  /** Validates one job of the tree. @param path  its place for errors: '' or, for example, `children[2].` */
+  /** Validates one job of the tree. `path` locates it in error messages: '' for the root, or e.g. `children[2].` */
   read(node: unknown, path: string): FlowNode<Job>
-  /** Returns the error for a flow that cannot be put. */
+  /** Creates the error to throw for an invalid flow. */
   errorOf(problem: string): Error
 }
 
@@ -23,10 +23,10 @@ export function flattenFlow<Job extends FlowJob> (
   root: unknown,
   reader: FlowReader<Job>
 ): Array<Job & Pick<JobOptions, 'parent'>> {
-  // The walk checks these two bounds itself, because a program's objects may form a cycle or share their children.
+  // Check depth and size during the walk, not after it, as the caller's objects may form a cycle or share children.
   const { flowDepthMax, flowJobsMax } = jobBounds
   const jobs: Job[] = []
-  /** Returns the index of the job. */
+  /** Appends a node's descendants and then its own job to `jobs`, and returns the index of that job. */
   const add = (node: unknown, path: string, depth: number): number => {
     if (depth > flowDepthMax) throw reader.errorOf(`a flow is more than ${flowDepthMax} jobs deep; split it`)
     const { job, children } = reader.read(node, path)

@@ -1,8 +1,8 @@
 /**
  * The client of a cluster's job queue. Requests go to the queue's leader, and are retried after a leader change or a
- * lost response. A retry token makes a change take effect once. It costs a row, so a put has one only if it is
- * debounced or all its jobs have idempotency keys. Other puts, and the kick of a tube, are not retried once they may
- * have taken effect.
+ * lost response. A retry token lets the leader recognize a retry and apply the change only once. The leader must store
+ * each token, so a put has one only if it is debounced or all its jobs have idempotency keys. Other puts, and `kick`,
+ * are not retried once they may have taken effect.
  */
 import { systemClock } from '../../base/clock.ts'
 import { Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
@@ -66,18 +66,18 @@ export interface ClaimedJob {
   readonly tube: string
   readonly priority: number
   readonly ttrMs: number
-  /** The number of reservations, including this one. */
+  /** How many times the job has been reserved, including this time. */
   readonly attempts: number
   /**
    * The number of reservations that ended because the time to run expired or the worker was lost. It is always 0 below
    * feature level 8.
    */
   readonly crashes: number
-  /** The tenant that the job belongs to, or ''. */
+  /** The job's fairness key, which names the tenant that it belongs to, or ''. */
   readonly key: string
-  /** Whether the broker would store a result. */
+  /** Whether the broker will store the job's result if the worker sends one. */
   readonly keepsResult: boolean
-  /** `NAME@TICK` if a schedule has put the job, or ''. */
+  /** For a job that a schedule created, the schedule's name and the time of the run, as `NAME@TIME`; otherwise ''. */
   readonly runKey: string
   /** The trace context that the job was put with, or ''. */
   readonly trace: string
@@ -89,7 +89,7 @@ export interface SeenJob
 {
   readonly state: JobState
   readonly outcome: JobOutcome | undefined
-  /** Undefined if the job is in no flow. */
+  /** The policy for when a child job fails. It is undefined if the job is not part of a flow (a tree of jobs). */
   readonly onChildFailure: JobOptions['onChildFailure']
 }
 
@@ -128,20 +128,20 @@ export interface JobToFinish {
   /** Why the job is released or buried. */
   readonly error?: string | undefined
   readonly stack?: string | undefined
-  /** Whether a deletion without a token completes the job, as a worker has done it after its reservation ended. */
+  /** Set if the worker finished the job after its reservation ended, so that the deletion counts as a completion. */
   readonly isLate?: boolean | undefined
-  /** The result of a job that is `deleted` with its token, or the progress of one that is `extended`. */
+  /** The job's result if its worker completes it (`to` is `deleted`), or its progress if `to` is `extended`. */
   readonly value?: Uint8Array | undefined
-  /** Whether the job has a result that cannot be sent. */
+  /** Whether the handler returned a result that is left out because it cannot be sent, e.g. as it is too large. */
   readonly resultDropped?: boolean | undefined
 }
 
 export interface SearchStep {
   /** The text that a job's body or last error must contain, in upper or lower case. */
   readonly text: string
-  /** `delayed` includes the blocked and failed jobs. */
+  /** Searches only jobs in this state. `delayed` also matches blocked and failed jobs. */
   readonly state?: JobState | undefined
-  /** The cursor that the previous step has returned. */
+  /** Where to continue the search: the cursor that the previous `search` call returned. */
   readonly cursor?: string | undefined
 }
 
@@ -172,7 +172,7 @@ export class JobClient {
   }
 
   /**
-   * Adds jobs and flows atomically.
+   * Adds jobs and flows (trees of dependent jobs) atomically.
    * @returns their ids in the same order, with `isNew` false for jobs that already existed. The descendants of such a
    *   job are not stored, and have the id 0
    */
@@ -192,7 +192,8 @@ export class JobClient {
       debounceId: job.debounceId,
       keepFailedMs: job.keepFailedMs
     }))
-    // Brokers that can debounce know retry tokens. Older ones need keys, and that of a root covers its descendants.
+    // A retry must add no duplicates. Brokers that support debouncing recognize it by its retry token. Older brokers
+    // need an idempotency key on each job, but the key of a flow's root job also covers its descendants.
     const canRepeat = jobs.some(({ debounceId }) => debounceId !== undefined) ||
       jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
     const tokens = canRepeat ? this.#retryTokens() : undefined
@@ -266,12 +267,13 @@ export class JobClient {
     const done: Finished[] = []
     let open = [...jobs.keys()]
     let attempts = 0
-    // The leader remembers the reservation that has completed a job, and a touch may take effect twice.
+    // Two actions need no retry token to be repeated safely. Extending a reservation twice is harmless, and the leader
+    // recognizes a repeated completion by its reservation token.
     const tokens = jobs.map(({ token, to }) =>
       to === 'extended' || (to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
     )
     await this.#requests.send(jobFinish, isRetry => {
-      // On a retry, `isRepeated` may refer to an earlier attempt of this call, so only the first attempt reports it.
+      // Count attempts, as `isRepeated` is passed on only for the first. On a retry this call may have caused it.
       attempts++
       return {
         jobs: open.map(index => {
@@ -307,8 +309,8 @@ export class JobClient {
   }
 
   /**
-   * Finds out whether {@link finish} changed nothing because the client lacks a right. The leader treats such a job as
-   * absent, because ids are easy to guess.
+   * Throws if {@link finish} changed nothing because the client lacks a permission. This takes a separate request: job
+   * ids are easy to guess, so the leader reports a forbidden job as missing rather than reveal that it exists.
    *
    * @throws BrokerError  TOPIC_AUTHORIZATION_FAILED
    */
@@ -322,7 +324,7 @@ export class JobClient {
       resourceName: tubeResource(tube),
       operation: Operation[right]
     }
-    // The job's result is known, so a failure of this question must not replace it.
+    // This request only explains the result of `finish`. Ignore its failure, so the caller still gets that result.
     const answer = await this.#cluster.any()
       .then(async connection => await requestExtension(connection, explainAccess, question, securityFeature))
       .catch(() => undefined)
@@ -335,7 +337,7 @@ export class JobClient {
   }
 
   /**
-   * Cancels an unfinished job in any state, and the jobs of its flow that a deletion would reach.
+   * Cancels an unfinished job in any state. If it is in a flow, this affects the same related jobs as deleting it.
    * @throws BrokerError  TOPIC_AUTHORIZATION_FAILED if the client may see the job, but not delete it
    */
   async cancel (id: number): Promise<typeof cancellations[number]> {
@@ -345,7 +347,7 @@ export class JobClient {
     return cancellations[found]!
   }
 
-  /** Returns the id of the job that holds an idempotency key, which may be done. */
+  /** Returns the id of the tube's job with this idempotency key, even if that job is already done. */
   async findId (tube: string, uniqueId: string): Promise<number | undefined> {
     if (uniqueId === '') return undefined
     const request = { tube, ownId: uniqueId, allStates: true }
@@ -353,7 +355,7 @@ export class JobClient {
   }
 
   /**
-   * Examines some of a tube's unfinished jobs. A search may return a job twice, because a new leader starts it again.
+   * Searches the next part of a tube's unfinished jobs. A new leader restarts the search, so a job may appear twice.
    * @returns the matches, which may be none, and a cursor unless the search has ended
    */
   async search (
@@ -370,7 +372,7 @@ export class JobClient {
     return this.#cluster.isSecured
   }
 
-  /** Returns a job without reserving it. Its body needs the right Read, and the rest only Describe. */
+  /** Returns a job without reserving it. The body needs the Read permission, and the other fields only Describe. */
   async find (id: number, withBody = true): Promise<SeenJob | undefined> {
     return (await this.#requests.send(jobFind, () => ({ id, withBody, allStates: true }))).jobs.map(seen)[0]
   }
@@ -385,7 +387,7 @@ export class JobClient {
     return (await this.#requests.send(jobFind, () => request, { needsLevel })).jobs.map(seen)
   }
 
-  /** Returns the statuses of jobs, in the order of their ids here. */
+  /** Returns the statuses of jobs, in the same order as `ids`. */
   async statuses (ids: readonly number[]): Promise<JobStatus[]> {
     const found: JobStatus[] = []
     while (found.length < ids.length) {
@@ -398,8 +400,8 @@ export class JobClient {
   }
 
   /**
-   * Waits until a job is no longer pending, through changes of the leader. It holds up no other call, and any number of
-   * waits share one connection.
+   * Waits until a job is no longer pending, even across leader changes. Waiting does not block other calls, and any
+   * number of waits share one connection.
    * @returns undefined if the signal is aborted first
    */
   wait (id: number, signal: AbortSignal): Promise<JobStatus | undefined> {
@@ -434,12 +436,12 @@ export class JobClient {
     return tubes.map(tube => ({ ...tube, heldBy: tubeHolds[tube.heldBy] }))
   }
 
-  /** Resolves when the queue has a leader that responds. It needs no right on any tube. */
+  /** Resolves when the queue has a leader that responds. It needs no permission on any tube. */
   async reach (): Promise<void> {
     await this.#requests.send(jobTubes, () => ({ limit: 1 }))
   }
 
-  /** Makes buried jobs ready. An older broker kicks delayed ones if none is buried. @returns how many */
+  /** Makes buried jobs ready, and returns how many. If none is buried, an older broker makes delayed jobs ready. */
   async kick (tube: string, limit: number): Promise<number> {
     return (await this.#requests.send(jobTubes, () => ({ tube, kick: limit, buriedOnly: true }), {
       right: 'Alter',
@@ -449,7 +451,7 @@ export class JobClient {
   }
 
   /**
-   * Stops handing out a tube's jobs for `pauseMs`; 0 ends a pause. With Infinity, the tube need not exist.
+   * Stops handing out a tube's jobs for `pauseMs`; 0 ends a pause. Infinity works even before the tube exists.
    * @returns false if the tube does not exist
    */
   async pause (tube: string, pauseMs: number): Promise<boolean> {
@@ -468,7 +470,7 @@ export class JobClient {
     }
   }
 
-  /** Replaces all limits of a tube. Those that are left out or 0 no longer apply. A rate without a burst is strict. */
+  /** Replaces all limits of a tube. Omitted or 0 means no limit. `isStrict` defaults to true if there is no `burst`. */
   async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube' | 'retry'>): Promise<void> {
     const { perMs = 0, burst = 0, isStrict = burst === 0 } = limits
     const tokens = this.#retryTokens()
@@ -479,7 +481,7 @@ export class JobClient {
     })
   }
 
-  /** Fails all calls with CLOSED, and closes the connections of its waits. The cluster stays open. */
+  /** Fails all calls with CLOSED, and closes the long-poll connections. The shared `Cluster` stays open. */
   close (): void {
     this.#requests.close()
     this.#waits.close()

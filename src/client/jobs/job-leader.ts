@@ -83,7 +83,7 @@ export class JobLeader {
     const [topic] = await this.#cluster.existingTopics([jobsTopic.name])
     const partition = topic?.partitions[0]
     if (partition !== undefined && partition.leader !== noLeader) return this.#follow(partition)
-    // The first job request to any broker creates the queue's topic.
+    // The queue's topic does not exist yet. Any job request to any broker creates it, so send a harmless one.
     if (topic === undefined) {
       const { errorCode, errorMessage } = await requestExtension(await this.#cluster.any(), jobTubes, {}, jobsFeature)
       check(errorCode, errorMessage)
@@ -108,7 +108,7 @@ export class JobLeader {
     if (slow.length === 0 || others.length === 0) return
     const node = others[this.#checks++ % others.length]!
     this.#inFlight.add(node)
-    // A failed probe says nothing about the leader, and the requests have their own deadlines.
+    // Ignore a failed probe: it says nothing about the leader, and the slow requests time out by themselves.
     this.#probeReplica(node).catch(() => {}).finally(() => this.#inFlight.delete(node))
   }
 
@@ -118,7 +118,7 @@ export class JobLeader {
     if (partition === undefined || partition.leader === noLeader) return
     if (partition.leaderEpoch < this.#partition!.leaderEpoch) return
     const leader = this.#follow(partition)
-    // Fail only slow requests. A leader that hands over cleanly still responds to recent ones.
+    // Fail only the slow requests to a former leader. After a clean handover it will still answer the recent ones.
     for (const { node, isSlow, fail } of this.#watched) {
       if (!isSlow || node === leader) continue
       fail(

@@ -21,13 +21,13 @@ const rejectionCodes: ReadonlySet<string> = new Set([
   ErrorCode.KAFKA_STORAGE_ERROR
 ].map(errorName))
 const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have taken effect'
-/** A request can name several tubes, so the message of a denial ends with the one that is the reason. */
+/** Extracts the denied tube from the end of the broker's error message, as a request can name several tubes. */
 const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 
 interface StepOptions {
-  /** Whether the request uses results, flows or limits, which older brokers lack. It is sent in its last version. */
+  /** Whether the request uses results, flows or limits, and so needs their feature level and its newest version. */
   readonly needsLevel?: boolean
-  /** The same for the control of jobs, which came later. */
+  /** Like `needsLevel`, but for the later feature level that added job control, such as cancel and search. */
   readonly needsControl?: boolean
   /** Whether to retry even if the request may have taken effect; true by default. */
   readonly canRepeat?: boolean
@@ -39,7 +39,7 @@ interface StepOptions {
 }
 
 interface RequestOptions<A extends AnyApi> extends StepOptions {
-  /** The right on the tubes that the request needs, for the message of a denial; Read by default. */
+  /** The permission that the request needs on its tubes, which an access error names; Read by default. */
   readonly right?: string
   /** Processes the response, and throws if part of the request must be retried. */
   readonly take?: (response: ResponseToRead<A>) => void
@@ -64,7 +64,7 @@ export class JobRequests {
     this.#leader.close()
   }
 
-  /** @param request  builds the request for each attempt */
+  /** Sends a request to the queue's leader, with retries. It calls `request` to build each attempt. */
   send<A extends AnyApi> (
     api: A,
     request: (isRetry: boolean) => RequestToWrite<A>,
@@ -95,7 +95,7 @@ export class JobRequests {
 
   /**
    * Runs `step` on a connection to the leader, until it succeeds or the cluster's timeout has passed.
-   * @param take  sees only the result of the current attempt, whereas an abandoned step keeps running
+   * @param take  processes the result of `step`. It is not called for an abandoned attempt that finishes late.
    */
   async withLeader<T> (
     step: (connection: Connection, isRetry: boolean) => Promise<T>,
@@ -115,14 +115,14 @@ export class JobRequests {
         const node = await inTime(leader.find())
         try {
           const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
-          // Every request waits for a probe in flight, or it would overtake the one that has started the probe.
+          // A probe asks for the broker's feature level. All requests wait for one in flight, to stay in order.
           const probe = level > 0 ? this.#probes.start(connection, level) : this.#probes.inFlight(connection)
           if (probe !== undefined) await inTime(leader.watch(node, probe))
           if (level > 0) this.#probes.check(connection, level)
           isSent = true
           const inFlight = leader.watch(node, step(connection, isRetry))
-          // Only a repeatable request that is not a long poll is abandoned at the deadline. An abandoned call fails
-          // with the error of its previous attempt, and that of a full disk would promise that nothing was stored.
+          // Stop waiting at the deadline only for a repeatable request that is not a long poll. Keep waiting after a
+          // full-disk error too: giving up would rethrow that error, which promises that nothing was stored.
           const result = await (canRepeat && connect === undefined && !wasFull ? inTime(inFlight) : inFlight)
           take?.(result)
           return result

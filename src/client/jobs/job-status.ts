@@ -9,15 +9,15 @@ export type Verdict = 'pending' | 'done' | 'buried' | 'failed' | 'cancelled' | '
 
 export interface JobStatus {
   readonly id: number
-  /** Empty if the job is unknown. */
+  /** The name of the job's tube, or '' if the job is unknown. */
   readonly tube: string
-  /** A job is `unknown` if it never existed, has ended without being kept, has expired, or may not be read. */
+  /** A job is `unknown` if it never existed, was removed when it ended, has expired, or the client may not read it. */
   readonly state: JobState | 'unknown'
   readonly verdict: Verdict
   /** Undefined if the job has no result, or an empty one. */
   readonly result: Uint8Array | undefined
   readonly resultDropped: boolean
-  /** Whether the job has ended during a wait without being kept, so that any result of it is lost. */
+  /** Whether the job ended while the client waited for it and was removed at once, so that any result is lost. */
   readonly isGone: boolean
   readonly progress: Uint8Array | undefined
   readonly lastError: string | undefined

@@ -27,7 +27,7 @@ export class JobWaits {
   }
 
   /**
-   * Lends a connection for the duration of `run`.
+   * Calls `run` with exclusive use of one pooled connection, which returns to the pool afterwards.
    * @param run  receives a connect function, which returns the same connection to a broker for as long as it stays open
    * @throws RingMQError  TOO_MANY_WAITING
    */
@@ -47,12 +47,12 @@ export class JobWaits {
         const attempt = ++attempts
         const opened = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
         if (!isOver && attempt === attempts) return (pooled = opened).connection
-        // The caller has abandoned this attempt, and must not mistake this connection for that of its current request.
+        // The caller gave up on this attempt while it was connecting. Close the connection, so it cannot be used.
         opened.connection.close()
         throw new ClosedError()
       })
     } catch (error) {
-      // The request may still be waiting at the broker, where it would reserve jobs that no worker receives.
+      // Close the connection, or a long poll still waiting at the broker could reserve jobs that no worker receives.
       pooled?.connection.close()
       throw error
     } finally {

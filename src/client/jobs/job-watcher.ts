@@ -1,7 +1,7 @@
 /**
- * Waits for any number of jobs to settle, over one connection of its own. The leader keeps the awaited ids under a
- * token, so each id is sent once. A request that adds ids also makes the leader respond to the one before it, so at
- * most two are in flight. After any failure the connection is closed, and all ids are sent again with a new token.
+ * Waits for the outcomes of any number of jobs, with long polls on one dedicated connection. The leader stores the
+ * awaited job ids under a token, so each id is sent once. A request that adds ids ends the previous poll, so at most
+ * two are in flight. After any failure the connection is closed, and all ids are sent again with a new token.
  */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
@@ -14,7 +14,7 @@ import type { JobRequests } from './job-requests.ts'
 import { type JobStatus, statusOf } from './job-status.ts'
 import { JobWaits } from './job-waits.ts'
 
-/** The leader forgets an idle token after twice this time. */
+/** After this long without a request, the client resends all job ids. The leader forgets them after twice as long. */
 const idleMsMax = 5000
 
 interface Waiter {
@@ -22,15 +22,15 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** The state that the leader shares under one token. */
+/** The client's side of one set of awaited job ids, which the leader stores under `token`. */
 interface Watch {
   readonly connection: Connection
   readonly token: number
   isNew: boolean
-  /** The changes that the leader has not been sent yet. */
+  /** The job ids that were added to or removed from the awaited set, and are not yet sent to the leader. */
   readonly added: Set<number>
   readonly removed: Set<number>
-  /** The oldest request comes first. One that has failed stays, so that the next round reports its error. */
+  /** The requests in flight, oldest first. A failed request stays in the list, so that `#round` reports its error. */
   readonly inFlight: Array<Promise<void>>
   respondedMs: number
 }
@@ -38,7 +38,7 @@ interface Watch {
 export class JobWatcher {
   readonly #cluster: Cluster
   readonly #requests: JobRequests
-  /** Reserves have a separate pool, because this connection may be returned with a request in flight. */
+  /** This pool is not shared with `reserve` calls, as the watcher may return a connection with a poll in flight. */
   readonly #connections: JobWaits
   readonly #waiters = new Map<number, Set<Waiter>>()
   #watch: Watch | undefined
@@ -51,7 +51,7 @@ export class JobWatcher {
     this.#connections = new JobWaits(cluster)
   }
 
-  /** Resolves with the status of the settled job, or with undefined once the signal is aborted. */
+  /** Resolves with the job's status once it is no longer pending, or with undefined if the signal is aborted. */
   wait (id: number, signal: AbortSignal): Promise<JobStatus | undefined> {
     return new Promise((resolve, reject) => {
       if (signal.aborted) return resolve(undefined)
@@ -84,7 +84,7 @@ export class JobWatcher {
     if (others !== undefined) return
     this.#watch?.added.add(id)
     if (this.#isFlushDue) return
-    // All ids of this turn share a request.
+    // Defer the request, so that all job ids added in this event loop turn are sent together.
     this.#isFlushDue = true
     setImmediate(() => {
       this.#isFlushDue = false
@@ -93,7 +93,7 @@ export class JobWatcher {
     })
   }
 
-  /** The removal goes to the leader with the next request, and does not cause one. */
+  /** Removes a waiter. If it was the job's last, the leader is told with the next request that is sent anyway. */
   #leave (id: number, waiter: Waiter): void {
     const waiters = this.#waiters.get(id)!
     waiters.delete(waiter)
@@ -120,7 +120,7 @@ export class JobWatcher {
     this.#isRunning = false
   }
 
-  /** Resolves when the oldest request has its response. */
+  /** Makes sure that a long poll is in flight, and resolves when the oldest request gets its response. */
   #round (connection: Connection): Promise<void> {
     let watch = this.#watch
     const isExpired = watch?.inFlight.length === 0 && systemClock.monotonicMs() - watch.respondedMs > idleMsMax
@@ -142,7 +142,7 @@ export class JobWatcher {
     const { connection, token, isNew, inFlight } = watch
     watch.isNew = false
     const removedIds = takeFrom(watch.removed)
-    // An id may be in both sets, and its removal must not come second.
+    // Send additions only once no removal is left. If an id was removed and re-added, a late removal would drop it.
     const ids = watch.removed.size === 0 ? takeFrom(watch.added) : []
     // Each poll is shorter than the response timeout, so that only a frozen broker causes a timeout.
     const maxWaitMs = Math.ceil(Math.min(this.#cluster.responseTimeoutMs / 2, 60_000))
@@ -162,7 +162,7 @@ export class JobWatcher {
   }
 }
 
-/** Removes as many ids as fit into a request. */
+/** Removes from the set, and returns, as many ids as fit into one request. */
 function takeFrom (ids: Set<number>): number[] {
   const taken = ids.values().take(requestJobsMax).toArray()
   if (taken.length === ids.size) ids.clear()

@@ -17,7 +17,7 @@ export class LevelProbes {
     return this.#inFlight.get(connection)
   }
 
-  /** Returns undefined if the level is known to suffice. A lower one is asked for again, as an upgrade raises it. */
+  /** Asks for the feature level, unless it is known to suffice. A low one is rechecked, as an upgrade can raise it. */
   start (connection: Connection, level: number): Promise<void> | undefined {
     if ((this.#levels.get(connection) ?? 0) >= level) return undefined
     const probe = this.#inFlight.get(connection) ??
@@ -26,7 +26,7 @@ export class LevelProbes {
     return probe
   }
 
-  /** @throws BrokerError  UNSUPPORTED_VERSION */
+  /** Throws UNSUPPORTED_VERSION if the feature level that this connection's broker reported is below `level`. */
   check (connection: Connection, level: number): void {
     const problem = (level > schedulesLevel ? controlLevelProblem : jobLevelProblem)(this.#levels.get(connection) ?? 0)
     if (problem !== undefined) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, problem)

@@ -1,6 +1,6 @@
 /**
- * Gives each call that the client may repeat an identity, so that it takes effect once. All clients of a thread share
- * one sequence, from which the leader also learns the order of their debounced puts.
+ * Creates the tokens by which the job queue's leader recognizes a retried call and applies it only once. All clients of
+ * a thread share one sequence counter, which also tells the leader the order of their debounced puts.
  */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
@@ -12,7 +12,7 @@ let lastSequence = 0
 /** Returns the token for an attempt of one call. */
 export type RetryTokens = (isRetry: boolean) => { sender: string, sequence: number, ageMs: number, timeoutMs: number }
 
-/** Call it when the call begins. */
+/** Creates the token source for one call. Use it when the call begins, as the tokens' age counts from then. */
 export function retryTokens (timeoutMs: number): RetryTokens {
   const sequence = ++lastSequence
   const startMs = systemClock.monotonicMs()

@@ -1,8 +1,8 @@
-/** Takes several steps of a search, because one step examines few jobs and often finds none. */
+/** Repeats job search requests until enough jobs match, as one request examines few jobs and often finds none. */
 import type { JobClient, SearchStep, SeenJob } from './job-client.ts'
 
 export interface SearchBounds {
-  /** The search pauses after the step that reaches this many matches, so it can return more. */
+  /** The number of matches to stop at. All matches of the last request are kept, so the result may have more. */
   readonly count: number
   readonly stepsMax?: number
 }
@@ -10,7 +10,7 @@ export interface SearchBounds {
 const bodiesBytesMax = 16 * 2 ** 20
 
 /**
- * Unlike a single step, this does not count blocked and failed jobs as delayed.
+ * Searches a tube. Unlike in `client.search`, the state `delayed` does not match blocked and failed jobs.
  * @returns the matches by ascending id, and a cursor unless the search has ended
  */
 export async function searchSteps (

@@ -14,7 +14,7 @@ export function limitsAsText (
   ].filter(Boolean).join(', ')
 }
 
-/** Returns the limit that holds the tube's ready jobs back, or undefined if none does. */
+/** Describes the limit that keeps the tube's ready jobs from workers, or returns undefined if none does. */
 export function holdAsText ({ heldBy, limits }: TubeCounts): string | undefined {
   if (limits === null) return undefined
   switch (heldBy) {

@@ -2,7 +2,7 @@
 import { spanAsText } from '../../base/text/span.ts'
 import type { SeenJob } from './job-client.ts'
 
-/** @param job  the job as it is now */
+/** Explains why a request to finish a job had no effect, from the job's current state. */
 export function whyUnchanged (id: number, job: SeenJob | undefined, token: number): string {
   if (job === undefined) return `there is no job ${id}${token === 0 ? '' : ': it was cancelled, or has finished'}`
   if (job.state === 'done') {

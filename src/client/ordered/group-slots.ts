@@ -1,13 +1,13 @@
 /**
- * Maps message groups to partitions. A group's name hashes to a slot, and the cluster assigns each slot to a partition.
- * A cached slot resolves synchronously. The others are looked up with one request per topic and turn of the event loop.
- * Messages that wait for a slot stay in order and do not block other slots, so groups that have had messages before
- * keep working while the cluster has no active controller. The others each wait for `timeoutMs`. There is no fallback
- * to a hash, because a producer that reaches the controller could give the same group another partition.
+ * Maps message groups to partitions. A group's name hashes to a slot, and the controller assigns each slot to a
+ * partition. A cached slot resolves synchronously. The others are looked up with one request per topic and turn of the
+ * event loop. Messages that wait for a slot stay in order and do not block other slots. So while the cluster has no
+ * active controller, assigned slots keep working, and messages for unassigned slots wait for up to `timeoutMs`. The
+ * client never picks a partition itself, because the controller could give another producer a different one.
  *
- * After an operator has released the slots, partitions reject batches that name the cached generation. All messages of
- * the topic then wait until none is in flight, and the rejected ones are routed again ahead of the later ones. The
- * same happens when the topic was recreated, which shows because batches name the topic by its id.
+ * When an operator releases the slots for reassignment, their generation number rises, and partitions reject batches
+ * with the old number. All messages of the topic then wait until none is in flight, and the rejected ones are routed
+ * again ahead of later ones. The same happens if a batch's topic id shows that the topic was recreated.
  */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -20,9 +20,9 @@ import { fillingShare, hasTimeToRetry, inTimeFor, isRetriable, type Outage, retr
 import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
-/** A message that waits for the partition of its slot. Exactly one of the two methods is called, once. */
+/** A message that waits for the lookup of its group's partition. Exactly one of the methods is called, once. */
 export interface Waiter {
-  /** The message's place in call order. */
+  /** The message's position in the order in which the program sent its messages. */
   readonly ordinal: number
   found(partition: number): void
   failed(error: unknown): void
@@ -36,20 +36,20 @@ export interface TopicSlots {
   readonly name: string
   /** The id of the topic that the slots belong to. A recreated topic has the same name but different slots. */
   id: string | undefined
-  /** The partition of each slot, or {@link unknown}. */
+  /** The partition of each slot (a hash bucket of message groups), or {@link unknown} if it is not cached. */
   readonly partitions: Uint16Array
   /**
    * The messages that wait for each slot's partition, in call order. The client's memory limit for calls in flight
    * bounds their number.
    */
   readonly waiting: Map<number, TimedWaiter[]>
-  /** The slots to include in the next request. */
+  /** The slots whose partitions the next lookup request will ask for. */
   toRequest: number[]
-  /** The generation of the oldest cached slot. While none is cached, it is the lowest one that is acceptable. */
+  /** The version of the slot table that the oldest cached slot came from or, if none, the lowest version to accept. */
   generation: number
-  /** `stale` lasts from the first rejected batch until no call is in flight. */
+  /** The cache is `stale` from when a batch is rejected for outdated slots until no send is in flight. */
   cache: 'empty' | 'filled' | 'stale'
-  /** The number of calls whose messages have their partitions and no outcome yet. */
+  /** The number of send calls whose messages are routed to partitions, but have not succeeded or failed yet. */
   inFlight: number
 }
 
@@ -104,17 +104,17 @@ export class GroupSlots {
     if (slots.toRequest.push(slot) === 1) this.#requestSoon(slots)
   }
 
-  /** Returns the generation that the topic's batches must name. It does not change while a call is in flight. */
+  /** Returns the slot table version to stamp on the topic's batches. It does not change while a send is in flight. */
   generationOf (topic: string): number {
     return this.#current(topic)?.generation ?? 0
   }
 
-  /** Returns the topic id that batches must name. It does not change while a call is in flight either. */
+  /** Returns the id of the topic that the cached slots belong to. It does not change while a send is in flight. */
   routedId (topic: string): string | undefined {
     return this.#current(topic)?.id?.replaceAll('-', '')
   }
 
-  /** @throws BrokerError  the error of released slots if the topic was recreated, so that messages are routed again */
+  /** Returns the topic's cached slots. If it was recreated, throws the error that makes callers reroute messages. */
   #current (topic: string): TopicSlots | undefined {
     const slots = this.#topics.get(topic)
     if (slots === undefined || !this.#isReplaced(slots)) return slots
@@ -125,14 +125,14 @@ export class GroupSlots {
     return id !== undefined && (this.#router.get(name)?.id ?? id) !== id
   }
 
-  /** Counts a call whose messages have just got their partitions, until {@link leave}. */
+  /** Counts a send call as in flight, from when its messages get their partitions until {@link leave}. */
   enter (topic: string): TopicSlots {
     const slots = this.#topics.get(topic) ?? this.#of(topic)
     slots.inFlight++
     return slots
   }
 
-  /** Drops the cached slots, because a partition has rejected their generation. */
+  /** Drops the cached slot-to-partition table, because a partition has rejected a batch routed by it as outdated. */
   outdate (slots: TopicSlots): void {
     if (slots.cache !== 'stale') slots.partitions.fill(unknown)
     slots.cache = 'stale'
@@ -147,7 +147,7 @@ export class GroupSlots {
 
   #requestSoon (slots: TopicSlots): void {
     setImmediate(() => {
-      // Errors are passed to the waiters.
+      // The rejection can be ignored here, because `#request` passes errors to the waiting messages.
       if (slots.cache !== 'stale' && slots.toRequest.length > 0) {
         this.#request(slots, slots.toRequest.splice(0)).catch(() => {})
       }
@@ -161,7 +161,7 @@ export class GroupSlots {
       return waiters.sort((a, b) => a.ordinal - b.ordinal)
     }
     try {
-      // The first refusal for lack of a controller ends the retries, so that the assigned slots can go ahead.
+      // If there is no controller, stop retrying at once, so that `#requestAgain` can split off the assigned slots.
       const canRetry = (error: unknown): boolean =>
         isRetriable(error) && (outage !== undefined || !lacksController(error))
       const { id, generation, partitions } = await this.#partitionsOf(slots, requested, canRetry, outage)
@@ -184,7 +184,7 @@ export class GroupSlots {
     }
   }
 
-  /** Fails the messages whose time is up, and keeps asking for the slots of those that were sent later. */
+  /** After a failed lookup, fails the messages that have timed out, and repeats the lookup for the others. */
   async #requestAgain (slots: TopicSlots, requested: readonly number[], failure: unknown): Promise<void> {
     const sharedMs = fillingShare * this.#router.cluster.timeoutMs
     for (const slot of requested) {
@@ -195,7 +195,8 @@ export class GroupSlots {
     }
     const left = requested.filter(slot => slots.waiting.has(slot))
     const outage = { failure, deadlineMs: Math.min(...left.map(slot => slots.waiting.get(slot)![0]!.deadlineMs)) }
-    // A broker serves assigned slots by itself, but not in one request with others. The whole table tells them apart.
+    // Without a controller, one unassigned slot fails a whole lookup. So fetch the full slot table to see which slots
+    // already have a partition, and request those separately.
     const table = left.length > 1 && lacksController(failure)
       ? await inTimeFor(outage)(this.#partitionsOf(slots, [], () => false)).catch(() => undefined)
       : undefined

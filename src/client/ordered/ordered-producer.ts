@@ -149,7 +149,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   }
 }
 
-/** @throws RingMQError  INVALID_ARGUMENT */
+/** Validates an ordered producer's options, or throws INVALID_ARGUMENT, and converts them to producer options. */
 export function orderedOptions (options: OrderedProducerOptions<never, never> = {}): ProducerOptions<never, never> {
   requireObject('options', options, "{ compression: 'zstd' }")
   const problem = optionsProblem(options, optionNames)

@@ -20,7 +20,7 @@ export class OrderedWriter {
   readonly #admission: Admission
   readonly #slots: GroupSlots
   readonly #writer: ProducerWriter
-  /** The number of messages so far. */
+  /** The number of messages accepted so far. It numbers the messages, so that rerouted ones keep their order. */
   #count = 0
 
   constructor (router: TopicRouter, admission: Admission, settings: ProducerSettings, closing: AbortSignal) {
@@ -57,11 +57,11 @@ export class OrderedWriter {
     }
   }
 
-  /** Stores a message that has its partition. @param isPart  see {@link Admission.enter} */
+  /** Stores a message whose partition is already known. For `isPart`, see {@link Admission.enter}. */
   async #store (message: GroupedMessage, ordinal: number, isPart: boolean): Promise<SentMessage> {
     const slots = this.#slots.enter(message.topic)
     let again: Promise<SentMessage>
-    // The client must not close between a rejection and the second attempt.
+    // Make `close` wait, so that a message that is rejected for outdated routing can still be sent again.
     this.#admission.hold()
     try {
       return await this.#writer.messages.send(message, isPart)
@@ -96,7 +96,7 @@ export class OrderedWriter {
   /** Stores a message once the partition of its group is known. */
   #storeLater (message: GroupedMessage, ordinal: number): Promise<SentMessage> {
     return new Promise((resolve, reject) => {
-      // The lookup runs in the async context of the first waiter. Binding lets each message keep its own trace.
+      // The callback would run in the async context of the message that began the lookup. Bind it to keep this trace.
       const found = AsyncLocalStorage.bind((partition: number): void => {
         message.partition = partition
         resolve(this.#store(message, ordinal, true))

@@ -5,7 +5,7 @@ import { check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 
-/** How the message groups of a topic are spread. */
+/** How the message groups of a topic are spread over its partitions. */
 export interface OrderedTopic {
   readonly topic: string
   /**
@@ -18,7 +18,7 @@ export interface OrderedTopic {
 export interface PlacedGroup {
   readonly messageGroup: string
   readonly slot: number
-  /** The group's partition, or null if its slot has had no message yet. */
+  /** The group's partition, or null if the slot that the group hashes to has had no message yet. */
   readonly partition: number | null
 }
 

@@ -1,10 +1,10 @@
 /**
- * Frees the slots of a topic, so that added partitions get their share of the message groups.
+ * Clears a topic's mapping from slots (hash buckets of message groups) to partitions, so added partitions get used.
  *
- * A group may change its partition only if no consumer can meet one of its earlier messages after a later one. So the
- * partitions first reject producers that still route by the old table. Then no message may be waiting, every consumer
- * group must have read to the end, and the messages must be gone, or a consumer group that starts later would read the
- * old and the new partition side by side. Whichever step fails, all slots keep their partitions.
+ * A message group may move to another partition only if no consumer can then read its messages out of order. So the
+ * partitions first reject producers that use the old mapping. Then no delayed or half message may be pending, every
+ * consumer group must have read to the end, and the messages must be deleted, or a consumer group that starts later
+ * would read the old and the new partition side by side. If any step fails, all slots keep their partitions.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { schedulesLevel } from '../../base/versions.ts'
@@ -22,18 +22,18 @@ import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 
 /** Options of `admin.releaseSlots`. */
 export interface ReleaseSlotsOptions {
-  /** Deletes the messages, which all consumer groups have read. Without it, the topic must have no messages. */
+  /** Deletes the topic's messages if all consumer groups have read them. If unset, the topic must be empty. */
   readonly deleteMessages?: boolean | undefined
   /**
-   * States that no ordered producer of an earlier version, or of another library, is still running. These keep their
-   * slots for ever, and brokers cannot stop them. It is needed once after such a producer has used the topic.
+   * Confirms that no ordered producer of an earlier version, or of another library, is still running. Such producers
+   * never refresh their routing, and brokers cannot stop them. It is needed once after one has used the topic.
    */
   readonly oldProducersStopped?: boolean | undefined
 }
 
 /** The result of `admin.releaseSlots`. */
 export interface ReleasedSlots {
-  /** The number of slots that were freed. */
+  /** The number of slots (hash buckets of message groups) that were freed to be assigned to a partition anew. */
   readonly freed: number
   /** The number of slots that keep their partitions, because producers used them during the release. */
   readonly kept: number
@@ -67,7 +67,7 @@ class SlotRelease {
   async run (): Promise<ReleasedSlots> {
     const { name } = this.#topic
     const oldProducersStopped = this.#options.oldProducersStopped === true
-    // A first check without a fence spares the producers a release that is bound to fail.
+    // Do a dry run with generation 0, which rejects no producer, so that a release bound to fail disturbs nobody.
     await this.#check(0, this.#topic.partitions.length)
     const { generation, partitions, slots } = await this.#askController({
       step: ReleaseStep.begin,
@@ -83,7 +83,10 @@ class SlotRelease {
     return { freed: Math.max(0, slots - kept), kept }
   }
 
-  /** Fences the partitions. Returns the end offsets of those with messages, and the groups that have read them. */
+  /**
+   * Makes the partitions reject batches routed before `generation`, and throws if releasing the slots is unsafe. It
+   * returns the end offsets of the partitions that have messages, and the consumer groups that have read them.
+   */
   async #check (generation: number, count: number): Promise<{ ends: Map<number, number>, groups: Set<string> }> {
     const logs = await this.#fence(generation, count)
     const readers = await this.#readers()
@@ -131,7 +134,7 @@ class SlotRelease {
     return logs
   }
 
-  /** Returns the committed offsets by partition of each group that has one in the topic, or a member that reads it. */
+  /** Returns the committed offsets, by partition, of each consumer group that reads the topic or has offsets in it. */
   async #readers (): Promise<Map<string, Map<number, number | null>>> {
     const admin = new GroupAdmin(this.#router.cluster)
     const readers = new Map<string, Map<number, number | null>>()
@@ -145,7 +148,7 @@ class SlotRelease {
     return readers
   }
 
-  /** Retries until every coordinator has responded, because a group that is left out would lose its unread messages. */
+  /** Lists all consumer groups. Every coordinator must respond, as a missed group would lose its unread messages. */
   async #allGroups (): Promise<Set<string>> {
     const { cluster } = this.#router
     const ask = async ({ id }: BrokerInfo): Promise<Response> =>
@@ -160,7 +163,7 @@ class SlotRelease {
     })
   }
 
-  /** Both steps may be repeated: a second `begin` only starts another generation. */
+  /** Sends the `begin` or `finish` step. Both are safe to retry: a second `begin` only starts another generation. */
   async #askController (step: Step): Promise<Response> {
     const { cluster } = this.#router
     return await retrying(

@@ -80,7 +80,7 @@ export class SerialAccumulator<Batch, Result> implements Accumulator<Batch, Resu
     this.#filling = this.#fillingTimer = undefined
   }
 
-  /** @param failure  the error of the previous batch, if it failed because of an outage */
+  /** Sends the next queued batch. `failure` is the previous batch's error, if an outage made it fail. */
   #sendNext (failure?: unknown): void {
     const queued = this.#queue.shift()
     if (queued === undefined) {
@@ -106,10 +106,7 @@ export class Accumulators<Batch, Result, L extends Accumulator<Batch, Result> = 
   readonly #dropped: () => void
   #count = 0
 
-  /**
-   * @param dropped  called after idle accumulators were dropped, together with any state they had, such as sequence
-   *   numbers
-   */
+  /** @param dropped  called after idle accumulators are evicted, which loses state such as sequence numbers */
   constructor (dropped: () => void = () => {}) {
     this.#dropped = dropped
   }

@@ -30,7 +30,7 @@ const transactionalFlag = 0x10
  */
 const timestampDeltaMax = 2 ** 30
 
-/** Every header is assembled here and then copied, which is much cheaper than a Buffer's checked writes. */
+/** Scratch space for a batch header. Filling and copying it is much cheaper than Buffer's bounds-checked writes. */
 const headerBytes = new Uint8Array(batchHeaderBytes)
 const header = new DataView(headerBytes.buffer)
 
@@ -39,7 +39,7 @@ function setInt64 (at: number, value: number): void {
   header.setUint32(at + 4, value >>> 0)
 }
 
-/** Changes the header of an encoded batch, outside its checksum, before it is sent. */
+/** A hook that edits an encoded batch before it is sent. It may change only header bytes outside the checksum. */
 export type MarkBatch = (topic: string, batch: Uint8Array) => void
 
 export class BatchBuilder {
@@ -109,7 +109,7 @@ export class BatchBuilder {
     return this.#divide(index => index < count)
   }
 
-  /** Returns a new batch with all records but one. */
+  /** Returns a new batch with all records except the one at `index`. */
   without (index: number): BatchBuilder {
     return this.#divide(other => other !== index)[0]
   }

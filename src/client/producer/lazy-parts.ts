@@ -1,9 +1,6 @@
 /** Loads a producer's implementation on its first call. Calls reach the implementation in their original order. */
 export class LazyParts<Parts> {
-  /**
-   * The implementation, once it is loaded and no earlier call waits for it. Hot paths use it directly to save a
-   * promise.
-   */
+  /** The implementation, once it is loaded and no earlier call awaits it. Hot paths read it to save a promise. */
   loaded: Parts | undefined
   readonly #load: () => Promise<Parts>
   #loading: Promise<Parts> | undefined
@@ -12,11 +9,11 @@ export class LazyParts<Parts> {
     this.#load = load
   }
 
-  /** Calls `use` at once if the parts are loaded, and otherwise after the earlier calls that wait for them. */
+  /** Calls `use` with the implementation: at once if it is loaded, and otherwise after loading, in call order. */
   use<T> (use: (parts: Parts) => Promise<T>): Promise<T> {
     if (this.loaded !== undefined) return use(this.loaded)
     this.#loading ??= this.#load().then(parts => {
-      // `loaded` is set in a later turn, so that new calls cannot overtake those that are still waiting.
+      // `loaded` is set in a later event loop turn, so that new calls cannot overtake those that are still waiting.
       setImmediate(() => {
         this.loaded = parts
       })

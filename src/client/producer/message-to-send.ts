@@ -28,7 +28,7 @@ export interface MessageToSend<Key = Bytes, Value = Bytes, Header extends Header
   readonly delay?: Duration | undefined
 }
 
-/** The field of a {@link RawSend} that holds its checked delay and conditions, which override `delay`. */
+/** The key under which a {@link RawSend} holds its validated delay and delay options, which override `delay`. */
 export const delivery = Symbol('delivery')
 
 /** A serialized message for `send`, whose header values may be lists. */
@@ -110,7 +110,7 @@ export function messageToSendProblem (
 }
 
 function warnOfField (message: object, name: string, fields: readonly string[]): void {
-  // A consumed message has fields that only describe where it was read.
+  // Do not warn about a forwarded message, recognized by its `offset`: its extra fields only say where it was read.
   if (!isNewWarning(name) || 'offset' in message || message[name as keyof object] === undefined) return
   const hint = conditionFields.includes(name) ? '; it needs producer.send with a delay' : suggestion(name, fields)
   warnOnce(`the field ${name} of a message has no effect in this call${hint}`, name)

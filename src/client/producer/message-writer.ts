@@ -31,7 +31,7 @@ interface Placed {
 export interface MessageWriterOptions {
   readonly settings: BatchSettings
   readonly accumulatorOf: (topic: KnownTopic, partition: number) => MessageAccumulator
-  /** Whether sends are steps of a call that was admitted earlier; see {@link Admission.enter}. */
+  /** Whether sends are part of a larger call, and so are allowed during `close`; see {@link Admission.enter}. */
   readonly isPart: boolean
   /** Sends the messages that have a `delay`. */
   readonly sendDelayed: (message: RawSend, isPart: boolean) => Promise<SentMessage>
@@ -73,7 +73,7 @@ export class MessageWriter {
     return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
   }
 
-  /** This is not an async function, because suspending one for each message costs more than two callbacks. */
+  /** Sends one message. It uses promise callbacks, because an async function would cost more for each message. */
   #send (message: RawSend, isPart: boolean): Promise<SentMessage> {
     const bytes = sizeOf(message)
     try {
@@ -99,7 +99,7 @@ export class MessageWriter {
     )
   }
 
-  /** Completes a message's result, and gives back the bytes with which it was admitted. */
+  /** Sets the message's offset once its batch is stored, and releases its bytes from the client's memory limit. */
   #whenStored (stored: Promise<BatchResponse>, sent: Placed['sent'], bytes: number): Promise<SentMessage> {
     return stored.then(response => {
       if (typeof response !== 'number') {
@@ -131,7 +131,7 @@ export class MessageWriter {
     let bytes = 0
     let hasDelays = false
     for (const message of messages) {
-      // The writer of delayed messages counts their bytes itself.
+      // Leave delayed messages out of the sum, because their own writer counts them against the memory limit.
       if (message.delay === undefined) bytes += sizeOf(message) + placedBytes
       else hasDelays = true
     }
@@ -235,8 +235,8 @@ export class MessageWriter {
 
   #check (message: RawSend, topic: KnownTopic): void {
     const { bytesMax } = topic
-    // Skip the exact count if the message fits even at three UTF-8 bytes per code unit, the maximum. Also skip it with
-    // compression, which may make an oversized message fit.
+    // Skip measuring the exact size if the message fits even at the UTF-8 worst case of three bytes per code unit. Also
+    // skip it with compression, which may make an oversized message fit.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
     if (bytes > bytesMax) throw tooLargeFor(topic, bytes)

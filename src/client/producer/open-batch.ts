@@ -20,7 +20,7 @@ export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
   result: BatchResponse | undefined
   /** Whether the batch is closed to further records. */
   isFull = false
-  /** Whether the batch has finished lingering. */
+  /** Whether the batch's linger time, during which it waits for more messages, is over. */
   isDue = false
   /** The encoded batch, or undefined until it has been given sequence numbers. */
   records: Buffer | undefined
@@ -34,7 +34,7 @@ export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
   /** Whether a failed attempt may have stored the batch. */
   mayBeStored = false
   hasNewEpoch = false
-  /** It is created on demand, because a call with many batches usually waits for only one of each request. */
+  /** The promise behind `response`. It is created on demand, as most batches of a large send are never awaited. */
   #waiting: PromiseWithResolvers<BatchResponse> | undefined
 
   constructor (batch: BatchBuilder) {
@@ -81,8 +81,9 @@ export function canRepeat ({ deadlineMs = Infinity }: OpenBatch, failure: unknow
 }
 
 /**
- * Whether an ordered batch was rejected because its slots were released. No earlier attempt has stored it either: the
- * partition recognises a retry before it checks the fence, and the fence rejects attempts that arrive late.
+ * Whether a batch of ordered messages was rejected because its routing (the slot table) is outdated. No earlier attempt
+ * has stored it either: the partition would have recognised this one as a duplicate before checking the routing, and an
+ * earlier attempt that arrives late is rejected in the same way.
  */
 export const isFenced = (failure: unknown): boolean =>
   failure instanceof BrokerError && failure.code === 'STALE_MEMBER_EPOCH'

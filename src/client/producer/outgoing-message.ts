@@ -21,9 +21,9 @@ export interface OutgoingMessage<Key = Bytes, Value = Bytes>
   /** Delays delivery by a duration, counted from the message's arrival at the broker, or until a date. */
   readonly delay?: Duration | Date | undefined
   /**
-   * A name of 1 to 255 bytes by which the broker recognises a repeated message. With a `delay`, it selects the
-   * partition, and a repeat fails with `DUPLICATE_RESOURCE` while the first message waits. Without one, it is the
-   * default for `key`, and only a topic with `ringmq.dedup=id` drops the repeat.
+   * A name of 1 to 255 bytes by which the broker recognises a duplicate message. With a `delay`, it selects the
+   * partition, and a duplicate fails with `DUPLICATE_RESOURCE` while the first message waits. Without a `delay`, it is
+   * the default for `key`, and the duplicate is dropped only if the topic has `ringmq.dedup=id`.
    */
   readonly idempotencyKey?: string | undefined
 }
@@ -32,7 +32,7 @@ const immediateFields = [...sendFields, 'idempotencyKey']
 const delayedFields = [...sendFields, ...conditionFields]
 
 /**
- * Returns the message in the form that the writers take. An ordinary message is not copied.
+ * Validates a message and converts it for the writers. It is copied only if it has a delay or an idempotency key.
  * @throws RingMQError  INVALID_ARGUMENT
  */
 export function checkedMessage (given: OutgoingMessage, partitioner: Partitioner): RawSend {
@@ -43,7 +43,7 @@ export function checkedMessage (given: OutgoingMessage, partitioner: Partitioner
     optionalKeyProblem('idempotencyKey', id)
   if (problem !== undefined) throw problem
   if (id === undefined) return message
-  // Each partition deduplicates by itself, so a repeat needs a key to reach the same one.
+  // Deduplication is per partition. `key` defaults to the idempotency key, so that duplicates share a partition.
   return { ...fieldsOf(message), key: message.key ?? id, headers: { ...message.headers, 'ringmq-id': id } }
 }
 

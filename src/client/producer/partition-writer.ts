@@ -57,13 +57,13 @@ export interface PartitionWriterOptions {
   /** Receives the number of messages that the topic's deduplication dropped from a batch. */
   readonly onDuplicates?: (count: number) => void
   readonly mark?: MarkBatch | undefined
-  /** Returns the id of the topic for which the partition was chosen, or throws if that topic is known to be gone. */
+  /** Returns the id that the topic had when the partition was chosen. It throws if the topic was since recreated. */
   readonly routedId?: (topic: string) => string | undefined
 }
 
 /** The maximum number of batches in flight. A partition recognises retries of only this many batches per producer. */
 const inFlightMax = 5
-/** The fraction of the topic's batch size limit that is used, because compression can make a batch larger. */
+/** Batches are filled only to this fraction of the topic's size limit, because compression can enlarge them. */
 const usableShare = 0.95
 /**
  * Returns the result to assume when the broker sent none. With acks=0 that means success. Otherwise the response
@@ -98,11 +98,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   /** The number of batches at the front of the queue that are in flight on the current connection. */
   #inFlight = 0
   #connection: Connection | undefined
-  /** The last route, unless it has failed. An idle writer resumes on it without a lookup. */
+  /** The last leader connection and its metadata, unless it failed. An idle writer reuses it to skip a lookup. */
   #route: Route | undefined
-  /** Whether a batch has timed out in the broker since one was last stored. */
+  /** Whether the broker has answered with a timeout since this partition last stored a batch. */
   #isStalled = false
-  /** A shared request is no larger than a full batch, which the link must be able to take anyway. */
+  /** The size limit for a request shared with other partitions: one full batch, which must get through anyway. */
   #sharedBytesMax = 0
   #hasFailed = false
   /** The number of failed attempts since a batch was last stored. */
@@ -111,7 +111,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #isRunning = false
   /** The linger timer of the filling batch. It is cleared when the writer goes idle, so that the process can exit. */
   #lingering: NodeJS.Timeout | undefined
-  /** The identity with which the sequence began. Only a writer with acks=all has one. */
+  /** The producer id and epoch that this writer got from the session. Only a writer with acks=all has them. */
   #identity: ProducerIdentity | undefined
   readonly #sequence = new ProducerSequence()
   /** Builders for reuse. While the writer is idle they are held only weakly, so that they can be garbage-collected. */
@@ -203,7 +203,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #resume (): void {
     this.#isRunning = true
     const route = this.#route
-    // With acks=0 a closed connection is the only sign of a new leader, so it must count as a failure.
+    // With acks=0, keep even a closed connection, so that `#send` fails on it. Nothing else signals a new leader.
     const isKept = route !== undefined && (route.connection.isOpen || this.#session.acks === 0)
     if (isKept && route.topic === this.#router.get(this.#options.topic)) {
       this.#connection = route.connection
@@ -245,13 +245,14 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const { topic, partition } = this.#options
     if (this.#session.acks === -1 && this.#sequence.producer === undefined) {
       const identity = await this.#session.identity(topic, this.#identity)
-      // An attempt that was abandoned at its deadline must not replace the identity that a later one uses.
+      // Check again: this attempt may have timed out meanwhile, and must not replace a later attempt's producer id.
       if (this.#sequence.producer === undefined) this.#sequence.producer = this.#identity = identity
     }
-    // A recreated topic may lack this partition, so that waiting for its leader is pointless.
+    // This throws if the topic was recreated. It may then lack this partition, and no leader would ever be found.
     this.#options.routedId?.(topic)
     const route = await this.#router.leaderOf(topic, partition, isAgain, this.#isStalled)
-    // If the client closed with this response still due, the socket would be reset and drop the batches in its buffer.
+    // With acks=0, wait for the broker's request size limit before sending. If the client closed with that response
+    // still due, the socket would be reset and drop the batches in its buffer.
     if (this.#session.acks === 0) await this.#router.sizes.learn(route.connection)
     return route
   }
@@ -260,7 +261,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #send (): void {
     const connection = this.#connection
     if (connection === undefined) return
-    // Without sequence numbers, a batch could overtake an earlier one that is being retried.
+    // Only acks=all has sequence numbers. Without them, send one batch at a time, or a retry could be overtaken.
     const most = this.#session.acks === -1 ? inFlightMax : 1
     while (!this.#hasFailed && this.#route !== undefined && this.#inFlight < most) {
       const batch = this.#batches[this.#inFlight]
@@ -328,7 +329,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   #onStored (batch: OpenBatch, baseOffset: number): void {
     this.#failures = 0
-    // A partition that has recovered leaves the connection of the stalled ones.
+    // Partitions that time out use a separate connection. This one has recovered, so reconnect to the normal one.
     if (this.#isStalled) this.#route = undefined
     this.#isStalled = false
     if (this.#batches[0] === batch) this.#batches.shift()
@@ -348,7 +349,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     this.#send()
   }
 
-  /** Handles a failure once no batch is in flight. */
+  /** Decides from the oldest batch's error whether to retry, split or fail it. No batch may be in flight. */
   #handleFailure (): void {
     const [first] = this.#batches
     if (first?.failure === undefined) return
@@ -377,7 +378,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   /**
    * Fails batches permanently. The rest continue with new sequence numbers, unless `stopsAtFailure` is set.
-   * @param batches  a prefix of the queue
+   * @param batches  the batches to fail, which must be the oldest ones in the queue
    */
   #giveUp (batches: readonly OpenBatch[], failure: unknown): void {
     const [first] = batches
@@ -386,7 +387,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const given = new Set(this.#options.stopsAtFailure === true ? this.#batches : batches)
     for (const batch of given) {
       if (!batch.mayBeStored) batch.reject(failure)
-      // A broker closes the connections of a deleted user, and only the next login shows why.
+      // Report the access error as the cause. A deleted user first sees just a closed connection, then a failed login.
       else if (isShutOut(failure)) batch.failure = failure
     }
     this.#batches = this.#batches.filter(batch => batch.mayBeStored || !given.has(batch))
@@ -396,7 +397,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   /**
    * Makes all batches take new sequence numbers. A batch that may have been stored could then be duplicated, so it
    * fails with OUTCOME_UNKNOWN instead.
-   * @param isNewEpoch  whether to move to the next epoch in any case
+   * @param isNewEpoch  whether to move to the next producer epoch even if no batch may have been stored
    */
   #renumber (isNewEpoch = false): void {
     const maybeStored = this.#batches.filter(({ mayBeStored }) => mayBeStored)

@@ -6,7 +6,7 @@ import type { Partitioner } from './producer-options.ts'
 
 type Partitions = Pick<TopicInfo, 'partitions'>
 
-/** A topic's rotation over its partitions. */
+/** The round-robin state for choosing among one topic's partitions. */
 interface Rotation {
   readonly topic: Partitions
   count: number

@@ -102,12 +102,12 @@ const allowedTimeout = "milliseconds, or a text such as '500ms', '90s' or '15m';
   "from 1 ms to the brokers' limit, which is an hour by default"
 const timerMsMax = 2 ** 31 - 1
 const lingerMsMax = 60_000
-/** Larger batches are not faster. */
+/** The default size at which a batch is full. Larger batches would not improve throughput. */
 const defaultBatchBytes = 1_000_000
 const batchBytesMax = 2 ** 30
 const defaultThreshold = 1024
 
-/** @throws RingMQError  INVALID_ARGUMENT */
+/** Validates a producer's options and fills in the defaults. It throws INVALID_ARGUMENT for a bad option. */
 export function producerSettings (options: ProducerOptions<never, never> = {}): ProducerSettings {
   requireObject('options', options, "{ compression: 'zstd' }")
   const problem = optionsProblem(options, optionNames)
@@ -129,7 +129,7 @@ export function producerSettings (options: ProducerOptions<never, never> = {}): 
   }
 }
 
-/** @throws RingMQError  INVALID_ARGUMENT */
+/** Returns the transaction timeout in milliseconds. It throws INVALID_ARGUMENT for a bad id or timeout. */
 export function transactionMsOf ({ transactionalId, timeout = defaultTransactionMs }: TransactionIdOptions): number {
   if (
     transactionalId !== undefined &&

@@ -29,9 +29,7 @@ export class ProducerSequence {
     this.producer = producer
   }
 
-  /**
-   * Encodes a batch with the next sequence numbers. Later batches get the same numbers until {@link advance} is called.
-   */
+  /** Encodes a batch with the next sequence numbers. It does not use them up: call {@link advance} for that. */
   stamp (batch: BatchBuilder, codec: Codec, isTransactional = false): Buffer {
     return batch.finish(codec, this.producer, this.next, isTransactional)
   }
@@ -41,7 +39,7 @@ export class ProducerSequence {
     this.next = (baseSequence + count) % sequenceEnd
   }
 
-  /** Restarts at 0 in the next epoch, which fences late batches. After the last epoch a new producer id is needed. */
+  /** Restarts at 0 in the next epoch, so late batches are rejected. After the last epoch, drops the producer id. */
   bumpEpoch (): void {
     if (this.producer === undefined) return
     const { producerId, epoch } = this.producer

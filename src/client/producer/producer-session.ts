@@ -1,7 +1,7 @@
 /**
- * What the partition writers of one producer share: their requests, and one producer id. A partition keeps its own
- * epoch and sequence numbers for an id, so one writer's new epoch does not concern the others. But no partition may
- * start twice with the same id, or it would take new batches for retries.
+ * Holds what a producer's partition writers share: their requests, and one producer id. Each partition tracks its own
+ * epoch and sequence numbers for an id, so one writer's new epoch does not affect the others. But a new writer must not
+ * reuse an id that its partition has seen, or the partition would drop its batches as duplicates.
  */
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -15,7 +15,7 @@ export class ProducerSession {
   readonly acks: -1 | 0 | 1
   readonly requests: SharedRequests<ProduceResult>
   #identity: ProducerIdentity | undefined
-  /** The requests for an id that are in flight. Each topic has its own, because a denial names the topic. */
+  /** The producer id requests in flight. There is one per topic, so that an access error names the right topic. */
   readonly #lookups = new Map<string, Promise<ProducerIdentity>>()
 
   constructor (router: TopicRouter, acks: -1 | 0 | 1, countsDuplicates = false) {
@@ -28,7 +28,7 @@ export class ProducerSession {
     )
   }
 
-  /** @param spent  the identity that the caller got last time, and whose epochs it has used up */
+  /** Returns the shared producer id. It gets a new one if the current id is `spent`, whose epochs are used up. */
   async identity (topic: string, spent: ProducerIdentity | undefined): Promise<ProducerIdentity> {
     if (this.#identity === spent) this.forgetIdentity()
     if (this.#identity !== undefined) return this.#identity
@@ -37,7 +37,7 @@ export class ProducerSession {
     return await lookup
   }
 
-  /** Makes later writers start with a new id. It must be called when a writer is dropped with its sequence numbers. */
+  /** Makes later writers use a new producer id. Call it when discarding a writer, as its sequence is then lost. */
   forgetIdentity (): void {
     this.#identity = undefined
   }

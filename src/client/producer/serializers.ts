@@ -22,7 +22,7 @@ export type AnySerializers = Serializers<never, never>
 
 const names = ['key', 'value'] as const
 
-/** @throws RingMQError  INVALID_ARGUMENT */
+/** Returns the serializers if they are valid, and throws INVALID_ARGUMENT otherwise. */
 export function checkSerializers (serializers: AnySerializers): AnySerializers {
   const isObject = typeof serializers === 'object' && serializers !== null
   if (!isObject || names.some(name => serializers[name] !== undefined && typeof serializers[name] !== 'function')) {

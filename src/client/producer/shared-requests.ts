@@ -1,6 +1,6 @@
 /**
- * Puts the batches of one writer that are ready for the same broker into one request. Each batch gets its own result,
- * so sequence numbers, retries and deadlines remain a matter of its partition.
+ * Combines a writer's batches for the same broker into one request. Each batch gets its own result, so sequence
+ * numbers, retries and deadlines are still handled separately for each partition.
  *
  * | event | what happens |
  * |---|---|
@@ -27,11 +27,11 @@ export interface ReadyBatch {
   /** The number of the partition. */
   readonly index: number
   readonly records: Uint8Array
-  /** The size of the largest request that the batch may share; with 0 it is sent alone and at once. */
+  /** The size limit for a request that combines this batch with others. With 0 it is sent alone and at once. */
   readonly sharedBytesMax: number
 }
 
-/** Exactly one of the callbacks is called, and never from within `add`. They must not throw. */
+/** A batch and its result callbacks. Exactly one is called, never from within `add`, and it must not throw. */
 interface Entry<Result> extends ReadyBatch {
   /** Receives undefined if there is no response, or if it omits the partition. */
   readonly resolve: (result: Result | undefined) => void
@@ -53,11 +53,11 @@ interface OpenRequest<Result> {
   bytesMax: number
 }
 
-/** A broker handles all batches of a request in one turn of its event loop. */
+/** The maximum number of batches per request, since a broker handles them all in one turn of its event loop. */
 const batchesMax = 1000
-/** Larger requests are not faster. */
+/** The maximum size of a request that combines batches. Larger requests would not improve throughput. */
 const requestBytesMax = 1_000_000
-/** Upper bounds for the fields around the transactional id, around a topic's name and around a batch. */
+/** The most bytes that the protocol adds per request, topic and batch, not counting names, ids and records. */
 const [requestOverhead, topicOverhead, batchOverhead] = [20, 5, 10]
 
 export class SharedRequests<Result extends { readonly index: number }> {
@@ -65,7 +65,7 @@ export class SharedRequests<Result extends { readonly index: number }> {
   readonly #send: Send<Result>
   readonly #overhead: number
   readonly #open = new Map<Connection, OpenRequest<Result>>()
-  /** What runs at the end of this turn of the event loop, or undefined if that is not scheduled. */
+  /** The callbacks to run at the end of this event loop turn, or undefined if no send is scheduled for then. */
   #steps: Array<() => void> | undefined
 
   constructor (sizes: RequestSizes, send: Send<Result>, transactionalId = '') {
@@ -97,7 +97,7 @@ export class SharedRequests<Result extends { readonly index: number }> {
     partitions.set(index, entry)
     request.bytes += added
     request.bytesMax = bytesMax
-    // A request without space for another such batch has nothing to wait for.
+    // Send the request now if it has no room for another batch of this size. Otherwise wait for more batches.
     if (++request.count === batchesMax || request.bytes + added > bytesMax) this.#dispatch(connection, request)
     else this.#schedule()
   }
@@ -138,7 +138,7 @@ export class SharedRequests<Result extends { readonly index: number }> {
       topics.push({ name: request.isById ? '' : topic, topicId, partitions })
     }
     this.#send(connection, topics).then(response => {
-      // The batches that these results release leave before the callers resume, so that the broker works meanwhile.
+      // These results let writers add more batches. Send those before the callers resume, to keep the broker busy.
       Promise.resolve().then(this.#dispatchAll)
       if (request.count === 1) topics[0]!.partitions[0]!.resolve(response?.topics[0]?.partitions[0])
       else distribute(request, response?.topics ?? [])

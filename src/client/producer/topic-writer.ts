@@ -43,11 +43,11 @@ interface BatchTally {
 interface PartitionSlot {
   readonly partition: number
   readonly writer: PartitionWriter
-  /** The tally of the partition's newest batch. */
+  /** The message count and other statistics of the partition's newest batch. */
   tally: BatchTally | undefined
 }
 
-/** Larger batches are not faster. */
+/** The size at which a batch is full. Larger batches would not improve throughput. */
 const batchBytes = 1_000_000
 /**
  * The maximum number of unacknowledged batches per partition. One fills while the other is in flight, so batches grow

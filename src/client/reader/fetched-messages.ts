@@ -33,7 +33,7 @@ export interface ReceivedMessage {
 /** The maximum decompressed size of a batch. It is far above what producers send, but safe for a command-line tool. */
 let unpackedBytesMax = 2 ** 30
 
-/** Lowers the limit for this whole process, whose memory it protects. A larger batch then counts as damaged. */
+/** Sets the maximum decompressed batch size for the whole process, to bound memory. Larger ones count as damaged. */
 export function limitUnpackedBytes (bytes: number): void {
   unpackedBytesMax = bytes
 }
@@ -66,8 +66,8 @@ export interface DamagedBatch {
  * Yields the messages of fetched batches from the requested offset on. Control batches are skipped.
  *
  * @param onDamage  called for each batch with damaged records, which is then skipped
- * @param isWanted  gets the decompressed records of each batch, and can spare the work of decoding them
- * @param onFailure  called before any other error is thrown, after which the generator looks as if it were complete
+ * @param isWanted  gets the decompressed records of each batch, and returns false to skip it without decoding
+ * @param onFailure  called before any other error is thrown, since later `next` calls would just report `done`
  * @throws RecordError or CompressionError for a damaged batch if there is no `onDamage`
  */
 export function* messagesIn (

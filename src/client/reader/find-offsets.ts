@@ -11,7 +11,7 @@ import { isOutage } from '../consumer/failure-policy.ts'
  */
 export type Place = 'earliest' | 'latest' | { readonly time: number }
 
-/** The special timestamps of ListOffsets. */
+/** The special timestamps with which ListOffsets asks for a partition's first offset and its end offset. */
 const [firstOffset, endOffset] = [-2, -1]
 
 /** Returns the offset for each partition. After a leader change or during an outage it retries until the timeout. */
@@ -35,8 +35,9 @@ export async function findOffsets (
 }
 
 /**
- * Whether a position above the end offset is valid all the same, because only the broker's own entries lie in between.
- * Earlier versions left consumers at such positions, and a waiting message has one as its offset.
+ * Whether a position beyond the reported end offset is still valid, because only internal entries that consumers never
+ * see lie in between. Earlier versions left consumers at such positions, and a pending delayed message can have such an
+ * offset.
  */
 export async function isReached (cluster: Cluster, topic: string, position: FetchPosition): Promise<boolean> {
   const { leader } = (await cluster.topics([topic]))[0]!.partitions[position.partition]!

@@ -8,7 +8,7 @@
  * | the follower lags | its end is below the leader's end at an earlier check | the leader, for a minute |
  * | the leader is deposed, and keeps serving as a follower | a check finds another leader | that leader's choice |
  *
- * The checks are needed because a follower that lags looks like a partition without new messages.
+ * The client checks the leader periodically, because a lagging follower looks like a partition with no new messages.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
@@ -17,17 +17,17 @@ import type { AssignedPartition } from '../consumer/assignment.ts'
 
 const checkMs = 2500
 const stayAtLeaderMs = 60_000
-/** The special timestamp of ListOffsets. */
+/** The special timestamp with which ListOffsets asks for a partition's end offset. */
 const endOffset = -1
 
 interface Route {
   readonly isRedirected: boolean
-  /** Until this time, fetches name no rack. A leader that redirects returns no records, so it must not be asked to. */
+  /** Until this time, fetches omit the rack, so that the leader returns records instead of redirecting again. */
   readonly staysUntilMs: number
   /** The leader and its end offset at the last check. */
   leader?: number
   leaderEnd?: number | undefined
-  /** The leader's end offset at the check before, which the follower must have reached by now. */
+  /** The leader's end offset at the second-to-last check. A follower that has not reached it counts as lagging. */
   dueEnd?: number | undefined
 }
 
@@ -35,7 +35,7 @@ export class FollowerReads {
   readonly #cluster: Cluster
   readonly #rack: string
   readonly #isolation: Isolation
-  /** A move replaces the partition's route, so that a check in flight cannot apply to the new broker. */
+  /** A partition gets a new Route object when it changes broker, so a check in flight updates only the old one. */
   readonly #routes = new Map<AssignedPartition, Route>()
   #checkAtMs = systemClock.monotonicMs() + checkMs
 
@@ -45,7 +45,7 @@ export class FollowerReads {
     this.#isolation = isolation
   }
 
-  /** Returns the rack to name in a fetch of these partitions, or '' for none. It also starts a check that is due. */
+  /** Returns the rack to send in a fetch of these partitions, or ''. It also starts the lag check if that is due. */
   beginFetch (partitions: readonly AssignedPartition[]): string {
     const nowMs = systemClock.monotonicMs()
     if (nowMs >= this.#checkAtMs) this.#check()
@@ -58,7 +58,7 @@ export class FollowerReads {
     return this.#routes.get(partition)!.isRedirected
   }
 
-  /** Notes that the partition is read from another broker now: a follower, or else its leader. */
+  /** Records that the partition is now read from another broker: a follower if `isRedirected`, or else its leader. */
   moved (partition: AssignedPartition, isRedirected: boolean): void {
     const before = this.#routes.get(partition)
     const staysUntilMs = before?.isRedirected ? systemClock.monotonicMs() + stayAtLeaderMs : before?.staysUntilMs ?? 0
@@ -71,7 +71,7 @@ export class FollowerReads {
     return isRedirected ? readableEnd < dueEnd : leader !== node
   }
 
-  /** A failed check is ignored, because without a leader there is no better broker to read from. */
+  /** Refreshes the leaders and their end offsets. Failures are ignored, as there is then no leader to go back to. */
   async #check (): Promise<void> {
     this.#checkAtMs = Infinity
     for (const route of this.#routes.values()) route.dueEnd = route.leaderEnd

@@ -44,7 +44,7 @@ export interface Source extends AssignedPartition {
   /** The total size of the partition's buffered chunks. */
   bytes: number
   broker: Broker | undefined
-  /** When the partition's current run of failures began. */
+  /** When the first of the partition's consecutive failures happened, or undefined if it is not failing. */
   failingSinceMs: number | undefined
   /** Consecutive failures, for the back-off. */
   failures: number
@@ -59,8 +59,8 @@ export interface Source extends AssignedPartition {
 interface Broker {
   readonly node: number
   /**
-   * The broker's partitions, in the order in which they are requested. Only the first partition with data in a response
-   * may exceed the size limit. So one that returns data moves to the end, and each gets its turn to be first.
+   * The broker's partitions, in request order. A batch above the size limit is returned only for the first partition
+   * with data. So a partition that returns data moves to the end, and each gets a chance to be first.
    */
   readonly sources: Set<Source>
   isRequested: boolean
@@ -98,12 +98,12 @@ export interface FetcherOptions {
   readonly rack?: string | undefined
 }
 
-/** The special timestamps of ListOffsets. */
+/** The special timestamps with which ListOffsets asks for a partition's first offset and its end offset. */
 const [firstOffset, endOffset] = [-2, -1]
 const maxWaitMs = 500
 /**
- * The response timeout for fetches, far above their wait at the broker. A broker that is silent for this long is
- * frozen, and its partitions may have new leaders.
+ * The response timeout for fetches, far above the `maxWaitMs` for which a broker may delay them. A broker that is
+ * silent for this long is frozen, and its partitions may have new leaders.
  */
 export const fetchTimeoutMs = 10_000
 /**
@@ -348,7 +348,7 @@ export class PartitionFetcher {
 
   /**
    * Detaches a partition from its leader after a failure, so that the leader is looked up again.
-   * @throws the error if the partition has been failing for longer than the timeout and `onOutage` does not take it
+   * @throws the error if the partition has been failing for longer than the timeout, unless `onOutage` handles it
    */
   #detach (source: Source, error: unknown): void {
     const nowMs = systemClock.monotonicMs()
@@ -430,7 +430,7 @@ export class PartitionFetcher {
   #reroutes (source: Source, { node }: Broker, { errorCode, readReplica, readableEnd }: FetchedPartition): boolean {
     const followers = this.#followers
     if (followers === undefined) return false
-    // Only the leader's errors count. A follower may lack offsets that the leader still has.
+    // On any error from a follower, go back to the leader, which may still have offsets that the follower lacks.
     const returns = errorCode === ErrorCode.NONE
       ? followers.isOutdated(source, node, readableEnd)
       : followers.isRedirected(source)
@@ -440,8 +440,8 @@ export class PartitionFetcher {
   }
 
   /**
-   * Whether the partition ends before the source does, because an upgrade has lowered its end offset. A fetch cannot
-   * prove that, since a new leader may not know its end yet.
+   * Whether the partition ends before the requested `source.end`, because a broker upgrade has lowered its end offset.
+   * This is confirmed with ListOffsets, since a fetch may reach a new leader that does not know its end yet.
    */
   async #endsEarly (
     { topic, partition, next }: Source,
@@ -471,7 +471,7 @@ export class PartitionFetcher {
     const isAtEnd = end >= readableEnd
     if (isAtEnd) source.atEndMs = sentAtMs
     if (end === offset) return
-    // Copy a small slice, so that a paused partition does not keep the whole response in memory.
+    // If the records are a small part of the response, copy them, so a paused partition does not retain all of it.
     const bytes = records.length < records.buffer.byteLength / 4 ? Buffer.from(records) : records
     source.next = end
     source.bytes += bytes.length

@@ -29,8 +29,8 @@ export interface ReaderOptions<Key = Buffer, Value = Buffer> extends Deserialize
   /** Which transactional messages the reader sees. With `read-committed`, the default, it sees only committed ones. */
   readonly isolation?: Isolation | undefined
   /**
-   * Called with each error that a loop recovers from, for example during an outage. By default the error is emitted as
-   * a process warning.
+   * Called with each error that a `for await` loop over the reader recovers from, for example during an outage. By
+   * default the error is emitted as a process warning.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }
@@ -66,8 +66,8 @@ const defaultFetchBytes = 2 ** 20
 /**
  * Reads a topic without a consumer group. No offsets are committed, so you choose where to start.
  *
- * Loops wait out an outage of any length. Every other failure is a `RingMQError`. After any error except
- * `DESERIALIZER_FAILED`, the next call continues at the same position.
+ * A `for await` loop over the reader waits out an outage of any length. Every other failure is a `RingMQError`. After
+ * any error except `DESERIALIZER_FAILED`, the next call continues at the same position.
  */
 export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<ConsumedMessage<Key, Value>> {
   readonly #options: TopicReadingOptions
@@ -110,7 +110,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     return await (this.#client ??= this.#load())
   }
 
-  /** Runs a call that the client finishes before it closes. */
+  /** Runs `call`, and makes the client's `close` wait until it has finished. */
   async #call<T> (call: (reading: TopicReading) => Promise<T>): Promise<T> {
     return await (await this.#load()).handlers.track(async () => await call(await this.#get()))
   }
@@ -140,8 +140,8 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     let reading: TopicReading | undefined
     let endRun: (() => void) | undefined
     const next = async (): Promise<ConsumedMessage | undefined> => {
-      // `close` lets running handlers finish. So a loop inside a handler must keep going after `close` was called,
-      // while any other loop ends.
+      // The client's `close` lets running message handlers finish. So a `for await` loop inside such a handler must
+      // keep going after `close` was called, while any other loop ends.
       const { draining, isWithinHandler } = this.#clientRuns
       if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun()
       if (stop === undefined) {

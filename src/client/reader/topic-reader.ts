@@ -52,7 +52,7 @@ export async function* readBatches (
     while (open > 0 && !signal.aborted) {
       const chunk = fetcher.first()
       if (chunk === undefined) {
-        // Node 22.15 can collect a timeout that only AbortSignal.any refers to, which then never fires.
+        // Avoid AbortSignal.any: Node 22.15 can garbage-collect a timeout signal inside it, which then never fires.
         await untilAborted(fetcher.arrival(growthMs === Infinity ? signal : AbortSignal.timeout(growthMs)), signal)
       } else {
         const { source, offset, bytes } = chunk

@@ -37,12 +37,12 @@ export class TopicReading {
   readonly #options: TopicReadingOptions
   readonly #stop: AbortSignal
   readonly #turns = new EventLoopTurns()
-  /** The offset at which the next feed starts in each partition. */
+  /** The offset in each partition at which fetching starts when the next MessageFeed is opened. */
   readonly #offsets = new Map<number, number>()
   readonly #paused = new Set<number>()
-  /** Whether partitions that are added start paused. */
+  /** Whether partitions that are added to the topic later start paused, because the whole reader is paused. */
   #pausesAdded = false
-  /** The topic that the offsets belong to. */
+  /** The metadata of the topic that the offsets belong to. Its id is used to detect that the topic was recreated. */
   #topic: TopicInfo
   /** The current feed and its dedicated connections, or undefined until the program requests messages. */
   #open: { readonly feed: MessageFeed, readonly cluster: Cluster } | undefined
@@ -55,7 +55,7 @@ export class TopicReading {
     this.#stop = AbortSignal.any([options.signal, admission.closing])
   }
 
-  /** @throws RingMQError  if the topic or a partition does not exist */
+  /** Looks up the topic and the start offsets. It throws a RingMQError if the topic or a partition does not exist. */
   static async begin (router: TopicRouter, admission: Admission, options: TopicReadingOptions): Promise<TopicReading> {
     const topic = await router.findFor('Read', options.topic, false)
     const reading = new TopicReading(router, admission, options, topic)
@@ -124,7 +124,7 @@ export class TopicReading {
     return this.#open.feed
   }
 
-  /** Saves the partitions' positions and closes the feed. Callers that wait on this feed continue with the next one. */
+  /** Saves the partitions' positions and stops fetching. Waiting `next` calls open a new feed at these positions. */
   #closeFeed (): void {
     if (this.#open === undefined) return
     const { feed, cluster } = this.#open

@@ -46,7 +46,7 @@ export class BacklogCommits {
     return this.#running !== undefined
   }
 
-  /** The error after which nothing more is committed, because that could pass over failures that were not stored. */
+  /** The error that stopped all commits. A further commit could skip failed messages that were never stored. */
   get failure (): { readonly error: unknown } | undefined {
     return this.#failure
   }
@@ -61,7 +61,7 @@ export class BacklogCommits {
     if (this.#dueAtMs === Infinity) this.startWithin(commitMs)
   }
 
-  /** Makes sure that a commit starts within this time. While one is running, `onChange` has to ask again. */
+  /** Schedules a commit within `ms`. It does nothing while a commit is running, so `onChange` must call it again. */
   startWithin (ms: number): void {
     if (this.isRunning || this.#moved.size === 0 || this.#reading.over.aborted) return
     if (ms === 0) return this.#start()
@@ -72,14 +72,14 @@ export class BacklogCommits {
     this.#timer = setTimeout(() => this.startWithin(0), ms)
   }
 
-  /** Commits the progress of all partitions that are not held. It never rejects; see {@link failure}. */
+  /** Commits all partitions except those retrying a failed commit. Errors go to {@link failure} and are not thrown. */
   async flush (): Promise<void> {
     await this.#running
     this.#start()
     await this.#running
   }
 
-  /** Commits what is left, after the reading has ended. */
+  /** Commits the remaining progress, after the consumer has stopped reading the partitions. */
   async finish (): Promise<void> {
     await this.flush()
     await Promise.all(this.#retries)
@@ -104,7 +104,7 @@ export class BacklogCommits {
     this.#onChange(backlogs)
   }
 
-  /** Stores the failures and commits the offsets. If that fails, the partitions are held until a retry succeeds. */
+  /** Stores the failed messages and commits the offsets. On an error, the partitions pause until a retry succeeds. */
   async #commit (backlogs: readonly PartitionBacklog[]): Promise<void> {
     const { over, generation, member, offsets } = this.#reading
     const { store, marks } = this.#options
@@ -114,7 +114,8 @@ export class BacklogCommits {
     try {
       await store.store(progress, generation, member)
     } catch (error) {
-      // A list of finished messages that is cut off would not show whether the failures were stored after all.
+      // A retry uses the committed list of finished messages to tell whether this attempt succeeded after all. A final
+      // commit may truncate that list, so it is not retried if it has failed messages beyond its offset.
       if (!this.#mayStoreLater(error) || (isEnding && progress.some(each => each.hasLaterFailures))) throw error
       // Retry each partition separately, so that one whose messages cannot be stored does not hold up the others.
       if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
@@ -155,7 +156,7 @@ export class BacklogCommits {
   }
 }
 
-/** Whether the error means that this progress can never be stored. */
+/** Whether retrying the commit is pointless: the partitions are lost, the topic is gone, or the error is fatal. */
 const endsReading = (error: unknown): boolean =>
   isGenerationError(error) || isFinal(error) || error instanceof InputDeletedError
 

@@ -67,7 +67,7 @@ export async function consumeRetrying (
   )
 }
 
-/** A retrying consumer needs many rights, which an operator would otherwise learn one denial at a time. */
+/** Adds the role to grant to an access error, so that operators need not find its many permissions one by one. */
 function withRole (error: unknown): unknown {
   if (!isDenial(error)) return error
   const message = `${error.message}. The role retrying-consumer has all rights that this consumer needs`

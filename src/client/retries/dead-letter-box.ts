@@ -1,11 +1,11 @@
 /**
- * Reads a group's dead-letter topic and settles its letters, which means redriving or dropping them. Each letter is
- * redriven only once, however many callers request it. No letter is lost or redriven twice in these cases:
+ * Reads a group's dead-letter topic and settles its messages ("letters"), which means redriving (resending) or dropping
+ * them. No letter is lost or redriven twice, however many callers request it, even in these cases:
  *
  * - Two programs settle letters concurrently. Both use the same transactional id, so the later one fences the earlier
  *   one, and then reads what that one has committed.
- * - A program crashes midway. The redriven letters and the note that marks them as settled share one transaction, so
- *   the next call finds all unsettled letters.
+ * - A program crashes midway. A note, which is a record in the same topic that lists settled offsets, is written in one
+ *   transaction with the redriven letters. So the next call finds all unsettled letters.
  * - The response to a commit is lost. The notes are read again to learn the outcome.
  * - The topic is truncated while it is being read. Only records before the first unsettled letter are deleted.
  */
@@ -60,7 +60,7 @@ export class DeadLetterBox {
     }
   }
 
-  /** Redrives or drops the chosen letters. @returns the number of letters settled */
+  /** Redrives (resends to the group) or drops the chosen dead letters, and returns how many. */
   async settle (settlement: Settlement, isChosen: Choice, signal: AbortSignal = never): Promise<number> {
     const { router, runTransactions } = this.#client
     if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
@@ -72,7 +72,7 @@ export class DeadLetterBox {
       transactionalId: settlementIdOf(this.#names),
       transactionMs
     }, failureSettings)
-    // The empty transaction fences all other users of this id, and makes their earlier commits readable.
+    // An empty transaction fences other programs with this transactional id, and makes their earlier commits readable.
     await transactions.run(() => {}, signal)
     const ranges = (await this.#ranges())!
     const settled = await SettledLetters.among(this.#read(ranges, signal))
@@ -91,7 +91,7 @@ export class DeadLetterBox {
       batch = new SettlementBatch(settlement, this.#names)
     }
     count += await this.#store(batch, transactions, signal)
-    // Truncation is optional: the letters are already settled, and the next call tries again.
+    // Ignore a failed truncation: the letters are already marked as redriven or dropped, and the next call retries.
     await this.#truncate(ranges, firstLeft, signal).catch(() => {})
     return count
   }
@@ -138,7 +138,7 @@ export class DeadLetterBox {
         return signal.throwIfAborted()
       } catch (error) {
         if (!(error instanceof BrokerError) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error
-        // Another caller has deleted settled letters, or retention has removed some.
+        // Retention or another caller has deleted the oldest records, so continue at the new start offsets.
         for (const [partition, { start }] of await this.#ranges() ?? []) {
           next.set(partition, Math.max(start, next.get(partition) ?? 0))
         }
@@ -223,9 +223,7 @@ class SettlementBatch {
     note.add(offset)
   }
 
-  /**
-   * Skips a dead letter that stays in the topic, so that no range of offsets that is recorded as settled includes it.
-   */
+  /** Skips a dead letter that was not chosen. It ends the current range of offsets to mark as redriven or dropped. */
   leave ({ partition }: ConsumedMessage): void {
     this.#notes.get(partition)?.interrupt()
   }

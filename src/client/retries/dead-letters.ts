@@ -142,7 +142,7 @@ export class DeadLetters {
     return await this.#call(async ({ handler }) => await handler.handle(message, failure, options.transaction))
   }
 
-  /** Runs a call of several steps, which the client finishes before it closes. */
+  /** Runs `call`, and makes the client's `close` wait until all of its requests have finished. */
   async #call<T> (call: (opened: Opened) => Promise<T>): Promise<T> {
     return await (await this.#load()).handlers.track(async () => await call(await this.#open()))
   }
@@ -172,7 +172,7 @@ function explicitChoice (choice: DeadLetterChoice): Choice {
   return isChosen
 }
 
-/** @throws RingMQError  INVALID_ARGUMENT */
+/** Turns a filter into a predicate on dead letters. It throws INVALID_ARGUMENT if the filter is invalid. */
 export function choiceOf (filter: DeadLetterFilter): Choice {
   requireObject('filter', filter, "{ ids: ['0-17'] } or { error: 'no connection' }")
   const problem = optionsProblem(filter, filterNames)

@@ -10,9 +10,9 @@
  * | `error` | the last error with its causes, at most 1 KiB |
  * | `first-failure`, `last-failure` | milliseconds since 1970 |
  *
- * These headers are trusted only in these two topics. A copy of a dead letter that is sent to the original topic starts
- * again at its first attempt. The original topic is always the one that the two belong to, or their writers could pass
- * a message off as one of another topic that the group reads.
+ * These headers are trusted only in these two topics, so a copy of a dead letter that is sent to the original topic
+ * starts again at its first attempt. The value of the `topic` header is never trusted. Otherwise anyone who may write
+ * to these two topics could make a message appear to come from another topic that the group reads.
  */
 import type { PointInTime, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
@@ -79,8 +79,8 @@ export const deliverAtHeader = 'ringmq-deliver-at'
 const createdHeader = 'ringmq-created-at'
 const errorBytesMax = 1024
 /**
- * A larger message becomes a dead letter without retries. Brokers do not delay a batch of more than 24 MiB, however
- * well it compresses.
+ * A failed message above this size becomes a dead letter without retries. A retry is a delayed message, and brokers do
+ * not delay a batch of more than 24 MiB, however well it compresses.
  */
 const retryBytesMax = 23 * 2 ** 20
 

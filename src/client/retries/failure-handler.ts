@@ -1,4 +1,4 @@
-/** Stores the failed messages of other kinds of consumers in the retry topic or the dead-letter topic. */
+/** Stores failed messages in the retry or dead-letter topic, for consumers other than `RetryingConsumer`. */
 import { systemClock } from '../../base/clock.ts'
 import { allowedMoment, momentMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -33,7 +33,7 @@ export class FailureHandler {
     this.#policy = policy
   }
 
-  /** See `DeadLetters.handleFailedMessage`. */
+  /** Stores a failed message, and returns the time of its next attempt, or null if it became a dead letter. */
   async handle (
     message: FailedMessage,
     failure: Error | FailureInfo,

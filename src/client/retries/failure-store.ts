@@ -18,8 +18,8 @@ export interface Progress {
   next: NextOffset
   readonly failures: Failure[]
   /**
-   * Whether some failed messages are at or beyond the offset `next`. If so, only the list of finished messages shows
-   * whether they were stored.
+   * Whether some failed messages are at or beyond the offset `next`. The committed offset then cannot show whether they
+   * were stored. Only the list of finished messages in the commit's metadata can.
    */
   readonly hasLaterFailures: boolean
 }

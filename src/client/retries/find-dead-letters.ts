@@ -32,7 +32,7 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
       check(errorCode, errorMessage)
       const [claim, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
       const of = parseClaim(claim ?? '')
-      // A retry topic has the same setting, but also has delays enabled.
+      // Retry topics have `ringmq.retry.of` too. Leave them out: unlike dead-letter topics, they have delays enabled.
       if (of !== undefined && delay !== 'true') found.push({ ...retryNames(of.topic, of.group), deadLetters })
     }
   }
@@ -42,8 +42,8 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
 }
 
 /**
- * Chooses among the topics that claim one group's letters, and puts the default name first. Earlier brokers have let
- * anybody make a claim, so one under a foreign name must not displace the topic that the group's consumers write to.
+ * Chooses among topics whose `ringmq.retry.of` names the same topic and group. Older brokers let anybody set it, so
+ * topics named after that topic and group win, as the consumers write there. The default suffix comes first.
  */
 function preferOwn (rivals: RetryNames[]): RetryNames[] {
   const own = rivals.filter(names => isDerivedName(names.deadLetters, names))

@@ -1,4 +1,4 @@
-/** The messages that a retrying consumer has taken from one partition, until their outcomes are committed. */
+/** Holds the messages that a retrying consumer has fetched from one partition, until their outcomes are committed. */
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { FinishedOffsets } from '../consumer/finished-offsets.ts'
@@ -8,18 +8,18 @@ import type { Progress } from './failure-store.ts'
 export interface TakenMessage {
   readonly message: ConsumedMessage
   readonly backlog: PartitionBacklog
-  /** The offset after the previous message. There is nothing to process between it and this message. */
+  /** The offset after the previous message. Any offsets from there up to this message hold nothing to process. */
   readonly start: number
   /** Whether the message has crashed the process, and must not be processed again. */
   readonly isGivenUp: boolean
   isDone: boolean
   failure: Failure | undefined
-  /** In `wait` mode, what the handler gets when it is called again. */
+  /** In the retry mode `wait`, which retries in place, the message to pass to the handler at its next attempt. */
   retry: RetriedMessage | undefined
   nextInSequence: TakenMessage | undefined
 }
 
-/** The number of runs of finished messages after which no more are listed, so that the list fits the metadata. */
+/** The most ranges of finished messages to list in an offset commit, so that the list fits into its metadata. */
 const runsMax = 150
 
 const sizeOf = ({ key, value }: ConsumedMessage): number => (key?.length ?? 0) + (value?.length ?? 0)
@@ -28,15 +28,15 @@ export class PartitionBacklog implements AssignedPartition {
   readonly topic: string
   readonly partition: number
   messages: TakenMessage[] = []
-  /** The size of their keys and values. */
+  /** The total size of the keys and values in `messages`. */
   bytes = 0
-  /** The offset that the feed has reached. Transaction markers may follow the last message. */
+  /** The offset that reading has reached. It may lie past transaction markers that follow the last message. */
   end = 0
-  /** Whether the last progress is not stored yet. Until it is, no message may start and nothing may be committed. */
+  /** Whether a failed commit is being retried. Until it succeeds, no message may start and no other commit may run. */
   isHeld = false
   readonly #finished: FinishedOffsets
   #lastOffset = -1
-  /** Whether the log has lost its tail, so that an offset may stand for two messages. */
+  /** Whether offsets went backwards because the log lost its tail, so that two messages may share an offset. */
   #isRewound = false
 
   constructor ({ topic, partition }: AssignedPartition, finished: FinishedOffsets) {
@@ -67,9 +67,9 @@ export class PartitionBacklog implements AssignedPartition {
   }
 
   /**
-   * Removes the finished messages, and returns what must be committed for them. Those that follow an unfinished one are
-   * added to the finished offsets.
-   * @param isEnding  whether to remove them even if the list of finished offsets may be cut off
+   * Removes the finished messages, and returns the offset to commit and the failures to store. Finished messages after
+   * an unfinished one lie beyond that offset, so they are recorded in `#finished` for the commit's metadata.
+   * @param isEnding  whether this is a final commit, which records them even if the metadata may be truncated
    */
   settle (isEnding: boolean): Progress {
     const open: TakenMessage[] = []
@@ -80,7 +80,7 @@ export class PartitionBacklog implements AssignedPartition {
       const { message, start, isDone, failure } = taken
       const before = open.at(-1)
       if (!isDone || (before !== undefined && (this.#isRewound || (runs >= runsMax && !isEnding)))) {
-        // Any gap may be a run, because the feed skips what an earlier owner has listed.
+        // Count any offset gap as a finished range: it may hold messages that the partition's previous owner finished.
         if (before !== undefined && before.message.offset + 1 < message.offset) runs++
         open.push(taken)
         continue

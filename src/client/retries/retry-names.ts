@@ -23,5 +23,5 @@ export function retryNames (topic: string, group: string, deadSuffix = defaultDe
  */
 export const settlementIdOf = ({ deadLetters }: RetryNames): string => `ringmq-dead-letters-${deadLetters}`
 
-/** Returns the value of the setting `ringmq.retry.of`. */
+/** Returns the value of `ringmq.retry.of`, which ties a retry or dead-letter topic to its topic and group. */
 export const retryOf = ({ topic, group }: Pick<RetryNames, 'topic' | 'group'>): string => `${topic}/${group}`.trim()

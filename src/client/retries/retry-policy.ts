@@ -50,7 +50,7 @@ const retriesMax = 1000
 /** The longest retry delay. It is below a topic's default limit (`ringmq.delay.max`), to allow for clock skew. */
 const delayMsMax = 30 * 86_400_000
 
-/** @throws RingMQError  INVALID_ARGUMENT */
+/** Validates a retry policy and fills in the defaults. It throws INVALID_ARGUMENT for a bad option. */
 export function checkedPolicy (policy: RetryPolicy = {}, retries = 3): CheckedPolicy {
   if (typeof policy !== 'object' || policy === null) {
     throw invalidArgument('retry', policy, "an object such as { initialDelay: '5s' }")

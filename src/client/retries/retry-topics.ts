@@ -38,7 +38,7 @@ export const failureSettings = producerSettings({ compression: 'gzip', compressi
 
 type Settings = Readonly<Record<string, string>>
 
-/** Creates or checks both topics. @throws RingMQError  INVALID_CONFIG if one of them exists for another purpose */
+/** Creates or checks the retry and dead-letter topics. It throws INVALID_CONFIG if one serves another purpose. */
 export async function openRetryTopics (router: TopicRouter, names: RetryNames): Promise<void> {
   const origin = await router.findFor('Read', names.topic, true)
   const shared = {
@@ -106,7 +106,7 @@ async function checkTopic (cluster: Cluster, name: string, wanted: Settings): Pr
       }; if nothing else uses it, delete it or correct these settings`
     )
   }
-  // The original topic's size limit may have been raised since.
+  // Raise this topic's size limit if the original topic's limit has grown since this topic was created.
   const bytes = wanted[bytesSetting]
   if (bytes !== undefined && Number(found.get(bytesSetting) ?? 0) < Number(bytes)) {
     await cluster.alterTopicSettings(name, [{ name: bytesSetting, value: bytes }])
@@ -119,7 +119,7 @@ export async function checkDeadLetters (cluster: Cluster, names: RetryNames): Pr
 }
 
 /**
- * Whether the target of a redrive exists. Another team may have a topic of that name, and must not get the letters.
+ * Whether the retry topic exists. Its settings are checked, so an unrelated topic of that name gets no dead letters.
  * @throws RingMQError  INVALID_CONFIG if it exists for another purpose
  */
 export async function hasRetryTopic (cluster: Cluster, names: RetryNames): Promise<boolean> {
@@ -127,7 +127,7 @@ export async function hasRetryTopic (cluster: Cluster, names: RetryNames): Promi
   try {
     await checkTopic(cluster, names.retries, { [ofSetting]: retryOf(names) })
   } catch (error) {
-    // Write on that very topic is enough for a redrive.
+    // Skip the check if the client may not read the settings. A redrive needs only Write permission on this topic.
     if (!isDenial(error)) throw error
   }
   return true

@@ -25,7 +25,7 @@ import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-pol
 export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value> {
   /** How often a failed message is retried before it becomes a dead letter, from 0 to 1,000; 3 by default. */
   readonly retries?: number | undefined
-  /** When a failed message is retried. */
+  /** The retry policy, which sets the delays between the attempts of a failed message. */
   readonly retry?: RetryPolicy | undefined
   /**
    * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over
@@ -44,8 +44,8 @@ export interface RetryingRunOptions extends CallOptions {
 }
 
 /**
- * The timeout of the transactions that store failures. They contain no handler calls, only data that is already in
- * memory. A transaction that takes longer is aborted and retried.
+ * The timeout of the transactions that store failed messages. It can be short, because they call no handler and only
+ * write data that is already in memory. A transaction that takes longer is aborted and retried.
  */
 const transactionMs = 20_000
 
@@ -60,7 +60,7 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
 
   /** Get an instance from `client.retryingConsumer()`. @internal */
   constructor (options: RetryingConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
-    // The loop keeps its default `retries`, which count the failures of the consumer itself.
+    // The user's `retries` option is for messages. For its own failures, the consumer loop keeps the default limit.
     const loop = { ...loopOptions(options, ['retry', 'transactionalId']), retries: defaultRetries }
     const { transactionalId, retry, retries } = options
     transactionMsOf({ transactionalId }) // validates the id

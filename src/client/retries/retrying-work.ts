@@ -46,7 +46,7 @@ export interface RetryingWorkOptions extends BacklogCommitsOptions {
   readonly concurrency: number
   /** The maximum number of messages in one batch. */
   readonly messagesMax: number
-  /** The topic names, keyed by both the original topic and its retry topic. */
+  /** The names of the retry and dead-letter topics, keyed by both the original topic and its retry topic. */
   readonly names: ReadonlyMap<string, RetryNames>
 }
 
@@ -57,7 +57,7 @@ interface Sequence {
   last: TakenMessage
 }
 
-/** While only some workers are busy, progress is accumulated for this long before a commit. */
+/** While only some workers are busy, a commit is delayed for this long, so that it covers more finished messages. */
 const gatherMs = 100
 /** A partition with this many uncommitted bytes is paused, because idle workers would read ever further ahead. */
 const backlogBytesMax = 16 * 2 ** 20
@@ -68,14 +68,14 @@ export class RetryingWork implements ReadingWork {
   readonly #commits: BacklogCommits
   readonly #backlogs = new Map<string, PartitionBacklog>()
   readonly #sequences = new Map<string, Sequence>()
-  /** The sequences that wait for a worker. */
+  /** The message sequences, one for each partition or key, that are waiting for a free worker. */
   readonly #ready = new Set<Sequence>()
-  /** The sequences that wait because their partition is held. */
+  /** The message sequences that must wait until their partition's failed messages have been stored. */
   readonly #held: Sequence[] = []
   #workers = 0
   /** Whether a message is being processed on its own, to detect a crash (see `start-marks.ts`). */
   #isIsolating = false
-  /** The latest commit that sets or removes that message's mark. No other commit may overtake it. */
+  /** The latest commit that sets or removes the crash marker of an isolated message. No commit may overtake it. */
   #marking: Promise<void> | undefined
   #wake = (): void => {}
 
@@ -141,7 +141,7 @@ export class RetryingWork implements ReadingWork {
     return backlog
   }
 
-  /** Pauses a partition while it cannot go on or has too many messages in memory. */
+  /** Pauses a partition that has too much in memory, or waits to retry or store a failure. Otherwise resumes it. */
   #pace (backlog: PartitionBacklog): void {
     const { isHeld, messages } = backlog
     if (this.#isFull(backlog) || isHeld || messages[0]?.retry !== undefined) this.#reading.feed.pause(backlog)
@@ -172,14 +172,14 @@ export class RetryingWork implements ReadingWork {
     return partitionName(message) + (key === null ? `/${offset}` : `:${key.toString('latin1')}`)
   }
 
-  /** Starts the workers and the commit that are due. */
+  /** Starts workers for waiting messages, up to the concurrency limit, and schedules a commit if a worker is idle. */
   #dispatch (): void {
     const { marks, concurrency } = this.#options
     if (marks.isOneAtATime && this.#workers === 0) this.#commits.startWithin(0)
     for (const sequence of this.#ready) {
       if (this.#isOver || this.#isIsolating || this.#workers >= concurrency) break
       const { backlog } = sequence.first
-      // A mark commits the offset of its message, so all earlier outcomes must be stored.
+      // Marking a message as in progress commits its offset, so the outcomes of earlier messages must be stored first.
       if (marks.isOneAtATime && !backlog.isHeld) {
         if (this.#workers > 0 || this.#commits.isRunning) break
         if (sequence.first !== backlog.messages[0]) continue
@@ -216,7 +216,8 @@ export class RetryingWork implements ReadingWork {
       const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken)
       if (failure !== undefined) {
         if (context.signal.aborted) return
-        // Storing the failure may take long, and meanwhile the mark would tell the next owner of a crash.
+        // Remove the in-progress mark now. Storing the failure may take long, and if the partition moved meanwhile, its
+        // next owner would take the mark for a crash.
         if (isMarked && !this.#isOver) await (this.#marking = marks.unmark(message, this.#reading))
         if (this.#isTriedInPlace(failure)) return this.#waitFor(sequence, failure)
       }
@@ -276,7 +277,7 @@ export class RetryingWork implements ReadingWork {
     })
   }
 
-  /** Has the next commit remove the mark that counts crashes, because the partition's messages have caused none. */
+  /** Makes the next commit reset the partition's crash counter, because its messages have not crashed the process. */
   #noteSurvival (backlog: PartitionBacklog): void {
     this.#options.marks.forget(backlog)
     this.#commits.note(backlog)

@@ -34,7 +34,7 @@ export class SettledNote {
     this.#isInterrupted = false
   }
 
-  /** Ends the current range, because the next letter stays unsettled. */
+  /** Ends the current range of offsets, because the next dead letter is neither redriven nor dropped. */
   interrupt (): void {
     this.#isInterrupted = true
   }
@@ -45,7 +45,7 @@ export class SettledNote {
 }
 
 export class SettledLetters {
-  /** The settled ranges of each partition, sorted and disjoint. */
+  /** The offset ranges of the redriven or dropped dead letters in each partition, sorted and disjoint. */
   readonly #ranges = new Map<number, Range[]>()
 
   /** Collects the offsets of redriven and dropped letters from the records of a dead-letter topic. */
@@ -78,7 +78,7 @@ export class SettledLetters {
 
 export const isNote = ({ headers }: ConsumedMessage): boolean => Object.hasOwn(headers, noteHeader)
 
-/** Sorts and merges ranges. One range may contain another if it spans letters that were settled earlier. */
+/** Sorts and merges offset ranges. They can overlap, as a range may span dead letters redriven or dropped earlier. */
 function merged (ranges: Range[]): Range[] {
   const apart: Range[] = []
   for (const range of ranges.sort((a, b) => a.first - b.first)) {

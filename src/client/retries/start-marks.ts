@@ -33,7 +33,7 @@ export class StartMarks {
   /** The committed offsets at the start of the generation, by partition. */
   #committed: ReadonlyMap<string, NextOffset> = new Map()
   readonly #begun = new Set<string>()
-  /** The start mark that this generation has committed in each partition. */
+  /** For each partition, the offset that this generation has committed with a crash counter (`starts=N`). */
   readonly #marks = new Map<string, NextOffset>()
   #oneAtATimeCount = 0
   /**
@@ -56,7 +56,7 @@ export class StartMarks {
   }
 
   /**
-   * Commits a start mark for each partition that is processed for the first time in this generation.
+   * Counts a start in the offset metadata of each partition that is processed for the first time in this generation.
    * @returns the messages that crashed the process, and must not be processed again
    */
   async begin (
@@ -81,7 +81,7 @@ export class StartMarks {
       const starts = mark.startsWith(startsPrefix) ? Number(mark.slice(startsPrefix.length)) + 1 || 1 : 1
       const isGivenUp = mark === working && offset === message.offset && this.#own.get(name) !== offset
       if (isGivenUp) givenUp.add(message)
-      // A crashing message keeps its mark until it is stored as a dead letter.
+      // A message that crashed the process keeps its `working` mark until it is stored as a dead letter.
       else {
         const started = markAt(message, startsPrefix + starts)
         this.#marks.set(name, started)
@@ -93,7 +93,7 @@ export class StartMarks {
     return givenUp
   }
 
-  /** Returns `next` with its start mark, unless the offset has moved. The message there may still crash the process. */
+  /** Adds the crash counter to an offset that has not advanced, as the message there may still crash the process. */
   keptIn (next: NextOffset): NextOffset {
     const mark = this.#marks.get(partitionName(next))
     return mark?.offset === next.offset ? mark : next

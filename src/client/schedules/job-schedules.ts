@@ -1,4 +1,4 @@
-/** The requests for the schedules of a cluster's job queue. A name is unique in its tube. */
+/** Sends the requests that manage the schedules of a cluster's job queue. A schedule's name is unique in its tube. */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
@@ -24,7 +24,7 @@ import {
 } from './schedule-pages.ts'
 import type { Schedule, ScheduleTick } from './schedule.ts'
 
-/** The job that each tick puts. */
+/** The job that a schedule adds to the queue each time it runs. */
 export interface ScheduledJob {
   readonly tube: string
   readonly body: Uint8Array
@@ -33,7 +33,7 @@ export interface ScheduledJob {
   readonly key?: string | undefined
   readonly keepMs?: number | undefined
   readonly keepFailedMs?: number | undefined
-  /** Makes the job the root of a flow. */
+  /** Makes the job the root of a flow, which is a tree of jobs in which each parent waits for its children. */
   readonly flow?:
     { readonly descendants: readonly ScheduledChild[], readonly onChildFailure: 'fail' | 'run' } |
     undefined
@@ -41,7 +41,7 @@ export interface ScheduledJob {
 
 export interface ScheduledChild extends Omit<ScheduledJob, 'flow'> {
   readonly delayMs: number
-  /** The index of a later descendant, or their number for the root. */
+  /** The index of this job's parent, which comes later in `descendants`. The list's length stands for the root. */
   readonly parent?: number | undefined
 }
 
@@ -52,7 +52,7 @@ export interface JobSchedule extends Omit<Schedule, 'topic' | 'partition' | 'las
 
 const policies = [undefined, 'fail', 'run'] as const
 
-/** Without a tube, a method takes the only schedule with the name, or fails with INVALID_ARGUMENT. */
+/** Manages job schedules. A call may omit the tube, but fails with INVALID_ARGUMENT if the name is then ambiguous. */
 export class JobSchedules {
   readonly #requests: JobRequests
   readonly #cluster: Cluster
@@ -62,7 +62,7 @@ export class JobSchedules {
     this.#cluster = cluster
   }
 
-  /** @param onNamesake  called if the schedule is new, and another tube that the client may read has its name too */
+  /** @param onNamesake  called if a new schedule has the same name as one in another tube that the client may read */
   async set (
     name: string,
     job: ScheduledJob,
@@ -77,7 +77,7 @@ export class JobSchedules {
     return describe(schedules[0]!)
   }
 
-  /** Returns whether there was such a schedule. */
+  /** Deletes a schedule, and returns whether it existed. */
   async delete (name: string, tube = ''): Promise<boolean> {
     return wasFound(await this.#request(scheduleDelete, 'Delete', { name, tube }))
   }
@@ -100,14 +100,14 @@ export class JobSchedules {
     }
   }
 
-  /** Returns whether there is such a schedule. */
+  /** Pauses or resumes a schedule, and returns whether it exists. */
   async setPaused (name: string, isPaused: boolean, tube = ''): Promise<boolean> {
     return wasFound(
       await this.#request(scheduleControl, 'Alter', { name, tube, action: isPaused ? 'pause' : 'resume' })
     )
   }
 
-  /** Returns the id of the new job, or undefined if there is no such schedule. */
+  /** Runs a schedule now. Returns the id of the new job, or undefined if there is no such schedule. */
   async trigger (name: string, tube = ''): Promise<number | undefined> {
     return (await this.#request(scheduleControl, 'Write', { name, tube, action: 'trigger' })).run || undefined
   }
@@ -129,7 +129,7 @@ export class JobSchedules {
       if (errorCode === ErrorCode.INVALID_REQUEST && api !== scheduleSet) {
         throw new RingMQError('INVALID_ARGUMENT', errorMessage!)
       }
-      // The leader's denials are about tubes that the request does not name as its own.
+      // A denial that mentions a schedule is about a tube other than `fields.tube`, so do not name that in the error.
       const isOwnTube = fields.tube !== '' && errorMessage?.includes('schedule') !== true
       check(errorCode, errorMessage, isOwnTube ? { tube: [right, fields.tube], user } : {})
       return response

@@ -1,4 +1,4 @@
-/** The requests for the schedules of topics. Each may be repeated after a change of leader. */
+/** Sends the requests that manage the message schedules of topics. Each may be retried after a change of leader. */
 import { bytesOrNull } from '../../base/buffers.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
@@ -42,8 +42,8 @@ export class MessageSchedules {
   }
 
   /**
-   * The key does not choose the partition: after partitions were added, the next deployment would otherwise create a
-   * second schedule beside the first.
+   * Creates or replaces a schedule, in partition 0 by default. If the key chose the partition, setting the same
+   * schedule again after partitions were added could create a duplicate in another partition.
    */
   async set (name: string, message: RawMessage, timing: Timing): Promise<Schedule> {
     return await this.#admit(async () => {
@@ -65,18 +65,18 @@ export class MessageSchedules {
     })
   }
 
-  /** Returns whether there was such a schedule. */
+  /** Deletes a schedule, and returns whether it existed. */
   async delete (schedule: ScheduleName): Promise<boolean> {
     return (await this.#inAll('Write', schedule, async place => await this.#request(scheduleDelete, 'Write', place)))
       .length > 0
   }
 
-  /** Returns whether there is such a schedule. */
+  /** Pauses or resumes a schedule, and returns whether it exists. */
   async setPaused (schedule: ScheduleName, isPaused: boolean): Promise<boolean> {
     return (await this.#control(schedule, isPaused ? 'pause' : 'resume')).length > 0
   }
 
-  /** Returns where the messages are stored: one for each partition that has the schedule. */
+  /** Runs a schedule now in each partition that has it, and returns where the resulting messages are stored. */
   async trigger (schedule: ScheduleName): Promise<Array<{ partition: number, offset: number }>> {
     return (await this.#control(schedule, 'trigger')).map(({ partition, run }) => ({ partition, offset: run }))
   }

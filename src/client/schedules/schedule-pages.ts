@@ -18,7 +18,7 @@ export const featureOf = ({ name }: ScheduleApi): OwnFeature =>
     ? { name: 'control of schedules', level: jobControlLevel }
     : { name: 'schedules', level: schedulesLevel }
 
-/** Whether the schedule that a call has named was there. */
+/** Whether the schedule named in a request existed, either now or at an earlier attempt of the same request. */
 export const wasFound = ({ schedules, isRepeated }: SchedulePage): boolean => schedules.length > 0 || isRepeated
 
 export async function allPages (
@@ -37,7 +37,7 @@ export async function allPages (
 
 type ScheduleState = Pick<Schedule, 'isPaused' | 'owner' | 'suspension'>
 
-/** Returns those of the optional fields that apply to a schedule. */
+/** Returns a schedule's optional state fields, leaving out those that are false or empty. */
 export const stateOf = ({ isPaused, owner, suspension }: ScheduleState): ScheduleState => ({
   ...isPaused && { isPaused },
   ...owner && { owner },

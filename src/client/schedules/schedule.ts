@@ -1,4 +1,4 @@
-/** A schedule, as programs see it. */
+/** The public types that describe a schedule of messages. */
 import type { Timing } from '../../base/timing/timing.ts'
 
 /** A moment at which a schedule runs. */
@@ -25,7 +25,7 @@ export interface Schedule {
   readonly bytes: number
   /** True while the schedule is paused. `nextRuns` then has the runs that would follow if it were resumed now. */
   readonly isPaused?: boolean | undefined
-  /** The principal that has set it last, if the brokers' security was on. Its rights and quota apply to each run. */
+  /** The principal that last set the schedule, if the brokers' security was on. Each run uses its rights and quota. */
   readonly owner?: string | undefined
   /** Why the schedule is suspended, such as `its owner User:shop was deleted`. It is absent otherwise. */
   readonly suspension?: string | undefined

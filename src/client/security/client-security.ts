@@ -10,7 +10,7 @@ import { nodeTls, type Security } from './security-options.ts'
 const ipAddress = /^[\d.]+$|:/
 
 export class ClientSecurity {
-  /** Replaces connecting, TLS and the login. It resolves to a socket on which the broker knows the client. */
+  /** An optional replacement for connecting, TLS and the login. It resolves to an already authenticated socket. */
   readonly dial: ((address: HostPort) => Promise<Socket>) | undefined
   readonly #security: Security
   readonly #credentials: Credentials | undefined
@@ -44,7 +44,7 @@ export class ClientSecurity {
       port,
       // Node.js sends no server name by itself, and proxies in front of brokers route by it.
       servername: tls.servername ?? (ipAddress.test(host) ? undefined : host),
-      // Only the option turns verification off, not a variable that was set for another part of the program.
+      // Set explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED, set for other code, cannot turn verification off.
       rejectUnauthorized: tls.rejectUnauthorized !== false
     })
   }
@@ -54,7 +54,7 @@ export class ClientSecurity {
     return this.#credentials === undefined ? undefined : new LoginSession(this.#credentials, address, send)
   }
 
-  /** Explains why a connection broke before the broker had served it, if its security may be the reason. */
+  /** Explains why a connection broke before its first response, if the TLS or login settings may be the cause. */
   diagnose (socket: Socket, step: Step, code: string, cause: unknown): Diagnosis | undefined {
     if (this.dial !== undefined) return undefined
     return (this.#security.tls === undefined ? undefined : tlsProblem(socket, code, cause)) ??

@@ -7,11 +7,11 @@ import { isText, type Login } from './security-options.ts'
 
 export class Credentials {
   readonly mechanism: SaslMechanism
-  /** Empty for a token. */
+  /** The user name, which is empty if the client logs in with a token. */
   readonly username: string
   readonly #login: Login
   readonly #waitMs: number
-  /** The running call of the program's function. Connections that log in at the same time share it. */
+  /** The pending call of the program's password or token function. Connections that log in concurrently share it. */
   #call: Promise<string> | undefined
   #scram: { readonly password: string, readonly keys: ScramPassword } | undefined
 

@@ -13,7 +13,7 @@ export interface Diagnosis {
 }
 
 const trustRemedy = "set tls.ca to the certificate of the cluster's CA"
-/** A client cannot tell an unknown root from a missing intermediate. */
+/** The advice covers two causes, as a client cannot tell an unknown root CA from a missing intermediate. */
 const chainRemedy = `${trustRemedy}, or if it is that already, add the missing intermediate to the broker's certificate`
 const remedies: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'connect by a name that the certificate lists, or add this one to the certificate',
@@ -28,7 +28,7 @@ const remedies: Readonly<Record<string, string>> = {
 export function tlsProblem (socket: Socket, code: string, cause: unknown): Diagnosis | undefined {
   if (!(cause instanceof Error)) return undefined
   const final = (text: string): Diagnosis => ({ text, isFinal: true })
-  // Node.js declares an Error, but stores the code or the message of the error with which it destroys the socket.
+  // `authorizationError` is typed as an Error, but holds the code or message of the error that destroyed the socket.
   if (String((socket as TLSSocket).authorizationError) === code) {
     return final(`the broker's certificate is not accepted (${cause.message}); ${remedies[code] ?? trustRemedy}`)
   }
@@ -51,8 +51,8 @@ const adminOnly = 'admits only admin because it has not reached a majority of th
 const hangUps: ReadonlySet<string> = new Set(['ENDED', 'ECONNRESET', 'EPIPE'])
 
 /**
- * Returns the likely reasons for which a broker closed a connection without a word. None is final, because a broker
- * that is starting or stopping does the same.
+ * Returns the likely reasons why a broker closed a connection without sending an error. The client may still retry,
+ * because a broker that is starting or stopping closes connections in the same way.
  */
 export function hangUpAdvice ({ tls, login }: Security, step: Step, code: string): Diagnosis | undefined {
   if (!hangUps.has(code) || (tls === undefined && step === 'connecting')) return undefined

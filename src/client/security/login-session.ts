@@ -19,7 +19,7 @@ import { shown } from '../errors/error.ts'
 import { errorText } from '../errors/error-text.ts'
 import type { Credentials } from './credentials.ts'
 
-/** Sends a request ahead of those that the connection holds back. */
+/** Sends a login request at once, ahead of the requests that are queued until the login completes. */
 export type SendRequest = <A extends AnyApi>(
   api: A,
   version: number,
@@ -59,7 +59,7 @@ export class LoginSession {
     try {
       secret = await this.#credentials.secret()
     } catch (cause) {
-      // During an outage of the token's issuer, the rest of the session is still usable.
+      // If no new credential is available, as in an outage of the token's issuer, use the session until it expires.
       const leftMs = this.#endMs - systemClock.monotonicMs()
       if (leftMs > intervalMsMin) return this.#lasts(leftMs)
       const advice = `the function for sasl.${this.#hasToken ? 'token' : 'password'} failed: ` +
@@ -124,7 +124,7 @@ export class LoginSession {
     const [subject, remedy] = this.#hasToken
       ? ['with a token', tokenRemedy(secret)]
       : [`of user ${shown(username)} with ${mechanism}`, 'check the user name and the password']
-    // Some servers repeat a malformed message in their reason.
+    // Mask the token, because some servers quote a malformed login message in their error text.
     const text = `the login ${subject} failed (${
       this.#hasToken ? reason.replaceAll(secret, '***') : reason
     }); ${remedy}`
@@ -132,7 +132,7 @@ export class LoginSession {
   }
 }
 
-/** Brokers do not tell a stranger why they reject a token, but the client can read the expiry of a JWT itself. */
+/** Returns advice for a rejected token. Brokers give no reason, but the client can read a JWT's expiry itself. */
 function tokenRemedy (token: string): string {
   try {
     const { exp } = JSON.parse(Buffer.from(token.split('.')[1]!, 'base64url').toString()) as { exp: number }

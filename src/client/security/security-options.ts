@@ -53,7 +53,7 @@ export interface SecurityOptions {
 /** Validated {@link SaslOptions}. */
 export interface Login {
   readonly mechanism: SaslMechanism
-  /** Undefined for a token, whose subject only the broker determines. */
+  /** The user name. It is undefined for a token login, where only the broker determines who the user is. */
   readonly username: string | undefined
   readonly credential: Credential
 }
@@ -94,14 +94,14 @@ function tlsOf (tls: SecurityOptions['tls']): TlsOptions | undefined {
     // All connections share one context, so that the certificates are parsed once.
     return { ...tls, secureContext: tls.secureContext ?? nodeTls().createSecureContext(options) }
   } catch (cause) {
-    // Node.js quotes a value of the wrong type, which may be the passphrase.
+    // Hide the message of a TypeError: Node.js quotes the invalid value in it, which may be the passphrase.
     const reason = cause instanceof TypeError ? 'an option has the wrong type' : (cause as Error).message
     const [, remedy = ''] = keyRemedies.find(([pattern]) => pattern.test(reason)) ?? []
     throw new RingMQError('INVALID_ARGUMENT', `tls: the options cannot be used: ${reason}${remedy && '; '}${remedy}`)
   }
 }
 
-/** Puts the key's certificate at the start of the chain. Otherwise OpenSSL may silently show none at all. */
+/** Moves the private key's certificate to the start of the chain, or OpenSSL may silently send no certificate. */
 function ownFirst ({ cert, key, passphrase = '' }: TlsOptions): TlsOptions['cert'] {
   const blocks = String(cert).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
   if (blocks.length < 2 || Array.isArray(cert) || Array.isArray(key)) return cert
@@ -111,7 +111,7 @@ function ownFirst ({ cert, key, passphrase = '' }: TlsOptions): TlsOptions['cert
   return [...new Set([...own, ...blocks])].join('\n')
 }
 
-/** By the words of OpenSSL's errors. */
+/** Advice for a key or certificate that cannot be loaded, chosen by matching OpenSSL's error message. */
 const keyRemedies: ReadonlyArray<[RegExp, string]> = [
   [/unsupported PKCS12/i, 'tls.pfx uses a legacy cipher such as RC2; convert it with "openssl pkcs12 -legacy"'],
   [/decrypt|mac verify|password|interrupted/i, "set tls.passphrase to the key's password"],
@@ -124,7 +124,7 @@ export const nodeTls = (): typeof Tls => process.getBuiltinModule('node:tls')
 
 function loginOf (sasl: SaslOptions, hasTls: boolean): Login {
   if (!isRecord(sasl)) throw invalidSecret('sasl', "an object such as { username: 'shop', password }")
-  // Other clients for Node.js spell the mechanisms in lower case.
+  // Ignore case, because other Kafka clients for Node.js spell the mechanisms in lower case.
   const mechanism = saslMechanisms.find(name => name === String(sasl.mechanism ?? 'SCRAM-SHA-256').toUpperCase())
   if (mechanism === undefined) throw invalidArgument('sasl.mechanism', sasl.mechanism, saslMechanisms.join(', '))
   const isToken = mechanism === 'OAUTHBEARER'

@@ -30,9 +30,9 @@ export const packed = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 
 export class TableEntries {
-  /** The entry that counts for each key: the one with the latest timestamp. */
+  /** The current entry of each key. If a key occurs in several partitions, the latest timestamp wins. */
   readonly newest = new Map<string, Entry>()
-  /** The other entries of the keys that occur in several partitions. */
+  /** For each key that occurs in several partitions, all its entries except the newest. */
   readonly #older = new Map<string, Entry[]>()
   readonly #topic: string
   readonly #bytesMax: number

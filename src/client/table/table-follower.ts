@@ -96,7 +96,7 @@ export class TableFollower {
     this.#stop.throwIfAborted()
   }
 
-  /** Runs a call that the client counts as in flight, and so finishes before it closes. */
+  /** Runs a call and counts it as in flight, so that the client waits for it before closing. */
   async admitted (call: () => Promise<void>): Promise<void> {
     this.#admission.enter(0)
     try {
@@ -106,7 +106,7 @@ export class TableFollower {
     }
   }
 
-  /** Resolves when no load is running. There is no time limit. */
+  /** Resolves once the table is loaded and is not being reloaded. There is no time limit. */
   async ready (signal: AbortSignal): Promise<void> {
     await this.#wait(() => true, Infinity, signal)
   }
@@ -173,7 +173,7 @@ export class TableFollower {
 
   async #follow (start: ReplayStart): Promise<never> {
     const replay = new TableReplay(this.#router.cluster, start, this.#options)
-    // The replay reports outages, so a failed attempt needs no report of its own.
+    // Periodically drop keys that retention has removed. Errors are ignored, as `replay` already reports outages.
     const expiring = setInterval(() => {
       if (replay.hasRetention) this.catchUp(this.#stop).catch(() => {})
     }, expiryMs).unref()
@@ -216,7 +216,7 @@ export class TableFollower {
   }
 
   #fail (error: unknown): void {
-    // Before the first load is complete, `ready` delivers the error.
+    // If the first load is not complete, `ready` rejects with the error, so `onError` is not called.
     const isReported = this.#entries !== undefined && !this.#stop.aborted
     this.#failure = { error }
     this.#entries = this.#replay = undefined

@@ -1,6 +1,6 @@
 /**
- * One replay of a compacted topic into a table's entries: from the start of each partition, and then for as long as the
- * result is certain to be right.
+ * Reads a compacted topic into a table's entries. It starts at the beginning of each partition, and keeps following the
+ * topic for as long as the entries are certain to be correct.
  *
  * Compaction continues while the replay reads, which has two consequences wherever offsets are missing:
  *
@@ -85,7 +85,7 @@ async function cleanupOf (cluster: Cluster, name: string): Promise<Cleanup> {
 
 export class TableReplay {
   readonly entries: TableEntries
-  /** Set once the program can see the entries. */
+  /** The listener for changed keys. It is set only after the load, once the program can see the entries. */
   onChange: EntryListener | undefined
   readonly #topic: TopicInfo
   /** Fetches get their own connections, so that long polls do not block other requests. */
@@ -95,7 +95,7 @@ export class TableReplay {
   readonly #refreshing: NodeJS.Timeout
   /** For each partition, the offset below which the entries reflect every committed message. */
   readonly #positions: number[] = []
-  /** For each partition, an offset below which there are no entries. */
+  /** The last known log start offset of each partition. The table holds no entries from below it. */
   readonly #starts: number[] = []
   #cleanup: Cleanup
 
@@ -104,7 +104,7 @@ export class TableReplay {
     this.#topic = topic
     this.#cleanup = cleanup
     this.#cluster = cluster.apart(fetchTimeoutMs)
-    // It names no rack, because only the leader's end offset proves that no tombstone was missed.
+    // No rack is given, so fetches go to the leader: only its end offset proves that no tombstone was missed.
     this.#fetcher = new PartitionFetcher(this.#cluster, [], {
       isolation: 'read-committed',
       onOutage: onError,
@@ -134,8 +134,8 @@ export class TableReplay {
   }
 
   /**
-   * Removes the entries whose messages retention has deleted, which leaves no tombstone. It does so only if the extent
-   * is reached, because a key with a later message must not disappear in between.
+   * Removes the entries whose messages retention has deleted, which leaves no tombstone. It does nothing until the
+   * table has read to the end offsets in `extent`, or a key with a newer, unread message would briefly disappear.
    */
   async expire (extent: TopicExtent): Promise<void> {
     const moved = [...extent.offsets].filter(([partition, { start }]) => start > (this.#starts[partition] ?? 0))
@@ -143,7 +143,7 @@ export class TableReplay {
     for (const key of this.entries.newest.keys()) {
       if (this.#turns.isDue()) await this.#turns.next()
       if (this.#cluster.closed.aborted) return
-      // The oldest goes first, so that no expired value is uncovered.
+      // Remove a key's oldest entry first, or an older expired value would briefly become the key's current value.
       for (const { partition, offset } of this.entries.allOf(key).reverse()) {
         const start = extent.offsets.get(partition)?.start ?? 0
         if (offset < start) this.entries.set(key, partition, undefined, this.onChange)

@@ -15,7 +15,7 @@ import type { TableFollower } from './table-follower.ts'
 export class TableWriter {
   readonly #topic: string
   readonly #producer: Producer
-  /** The last write in flight of each key. The next one uses the same partition, so that they stay in order. */
+  /** The latest write in flight for each key. The key's next write uses the same partition, to keep their order. */
   readonly #inFlight = new Map<string, { readonly partition: number }>()
 
   constructor (topic: string, producer: Producer) {

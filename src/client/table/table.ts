@@ -66,7 +66,7 @@ const optionNames = [
   'deserializers'
 ] as const satisfies ReadonlyArray<keyof TableOptions>
 const defaultBytesMax = 256 * 2 ** 20
-/** This keeps the number of keys below the 2^24 that a Map can hold. */
+/** The largest allowed `maxBytes`. It keeps the number of keys below the 2^24 that a Map can hold. */
 const bytesMaxLimit = 2 ** 31
 
 /**
@@ -291,7 +291,7 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
       try {
         previous = this.#valueOf(before)
       } catch {
-        // The failure was reported when that value arrived, and must not hide the change that replaces it.
+        // The old value's deserialization error was reported when it arrived, and must not suppress this change.
       }
       const result = onChange({ key: this.#keyOf(key, (entry ?? before)!), value: this.#valueOf(entry), previous })
       // The table cannot await the listener, which may itself await a write that the table has to read back.

@@ -130,7 +130,7 @@ export async function commitInSpan (
   await untilDone(startSpan('commit', places, { client, kind: SpanKind.CLIENT, group }, context.active()), commit)
 }
 
-/** Puts jobs in a span. `put` gets the span's context as a text, which the storage keeps for the jobs' workers. */
+/** Adds jobs within a span. `put` gets the serialized trace context, which is stored for the jobs' workers. */
 export async function putInSpan<R> (
   jobs: ReadonlyArray<{ readonly topic: string }>,
   put: (trace: string | undefined) => Promise<R>
@@ -140,13 +140,13 @@ export async function putInSpan<R> (
   const span = startSpan('send', jobs, { system: 'ringmq', kind: SpanKind.PRODUCER, isBatch: jobs.length > 1 }, active)
   const carrier: Record<string, string> = {}
   propagation.inject(trace.setSpan(active, span), carrier)
-  // Baggage can be of any size, and the trace continues without it.
+  // Drop the OpenTelemetry baggage if it makes the context too large to store. The trace continues without it.
   const text = [carrier, { ...carrier, baggage: undefined }].map(fields => JSON.stringify(fields))
     .find(text => text !== '{}' && Buffer.byteLength(text) <= jobBounds.traceBytesMax)
   return await untilDone(span, async () => await put(text))
 }
 
-/** Runs one attempt of a job in a span, which is a child of the span that has put the job. */
+/** Runs one attempt of a job in a span, which is a child of the span in which the job was added. */
 export async function runJobInSpan (
   job: { readonly id: number, readonly topic: string, readonly attempts: number, readonly trace?: string | undefined },
   work: () => unknown
@@ -158,7 +158,7 @@ export async function runJobInSpan (
   return await untilDone(span, async () => await context.with(trace.setSpan(parent, span), work))
 }
 
-/** Any client can have written the text, and one that cannot be read must not fail its job. */
+/** Parses a job's trace context. Any client may have written it, so invalid text must not fail the job. */
 function contextOfJob (text = '{}'): Api.Context {
   try {
     return contextOf(JSON.parse(text))

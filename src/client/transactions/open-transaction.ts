@@ -40,7 +40,7 @@ export class OpenTransaction implements Transaction {
   readonly #router: TopicRouter
   readonly #session: TransactionSession
   readonly #identity: TransactionIdentity
-  /** The accumulators of the partitions. The result of each batch is its base offset. */
+  /** Collects the messages of each partition into batches. Sending a batch resolves to its base offset. */
   readonly #accumulators = new Accumulators<BatchBuilder, number>()
   readonly #joins: SerialAccumulator<JoiningPartition[], void>
   readonly #requests: SharedRequests<ProduceResult>
@@ -50,7 +50,7 @@ export class OpenTransaction implements Transaction {
   /** For each topic, whether it supports delay headers. */
   readonly #takesDelays = new Map<string, Promise<boolean>>()
   #isBegun = false
-  /** One acknowledged message of the transaction, which {@link isCommitted} reads back. */
+  /** One acknowledged message. {@link isCommitted} tries to read it to learn whether the transaction committed. */
   #stored: SentMessage | undefined
   /** Whether a batch failed with an unknown outcome, so that its sequence numbers may or may not be used. */
   #hasLostBatch = false

@@ -76,7 +76,7 @@ export class TransactionRunner {
       await unlessAborted(signal, async () => await before)
       return await this.#run(work, signal, turn)
     } finally {
-      // The next transaction, and `close`, still wait for the request.
+      // The caller returns now, but the next transaction and `close` wait until the last coordinator request ends.
       Promise.allSettled([turn.lastRequest]).then(() => {
         end()
         this.#admission.leave(0)
@@ -97,9 +97,9 @@ export class TransactionRunner {
         )
       )
     }, this.#transactionMs)
-    // After `close` has timed out the transaction cannot commit, and its timer must not keep the process alive.
+    // Abort when a timed-out `close` drops the connections: no commit can follow, and the timer would delay the exit.
     const { closed } = this.#router.cluster
-    // AbortSignal.any would keep each transaction's signal alive for as long as the callback has a listener on it.
+    // Avoid AbortSignal.any, which would keep each transaction's signal alive while the callback has a listener on it.
     const causes = signal === undefined ? [closed] : [closed, signal]
     const abandon = (): void => deadline.abort(causes.find(({ aborted }) => aborted)!.reason)
     if (causes.some(({ aborted }) => aborted)) abandon()
@@ -127,7 +127,7 @@ export class TransactionRunner {
       throw await (isUrgent ? beforeDeadline(aborting, systemClock.monotonicMs() + abortWaitMs, error) : aborting)
     } finally {
       state.isOpen = false
-      // In Node 22, a storage that stays enabled is never collected, and slows down every promise of the process.
+      // In Node 22, an enabled AsyncLocalStorage is never collected, and slows down every promise of the process.
       this.#working.disable()
       clearTimeout(timer)
       for (const cause of causes) cause.removeEventListener('abort', abandon)

@@ -114,7 +114,7 @@ export class TransactionSession {
    */
   #confirmedAtMs = 0
   #fenced: RingMQError | undefined
-  /** The id that each topic had when offsets were last sent for it. */
+  /** The id that each topic had when offsets were last sent for it. A changed id reveals a recreated topic. */
   readonly #inputIds = new Map<string, string>()
 
   constructor (cluster: Cluster, options: TransactionSessionOptions) {
@@ -127,7 +127,7 @@ export class TransactionSession {
     return this.#options.transactionalId
   }
 
-  /** The right that every request of a transaction needs. */
+  /** The ACL permission that every request of a transaction needs, which is named in authorization errors. */
   get needs (): Needs {
     return { transactionalId: ['Write', this.transactionalId], user: this.#cluster.username }
   }
@@ -173,8 +173,8 @@ export class TransactionSession {
         producerId,
         producerEpoch
       })
-      // Below the feature level of transactions, a broker responds with the code of a denial. A real denial must not be
-      // taken for that, because a retrying consumer would then continue without transactions.
+      // A broker whose feature level is too low for transactions responds with an authorization error. Check the level:
+      // if a real denial were taken for missing support, a retrying consumer would continue without transactions.
       const isBelowLevel = supportedFeatures.some(({ name }) => name === levelFeature) &&
         !finalizedFeatures.some(({ name, maxVersionLevel }) =>
           name === levelFeature && maxVersionLevel >= transactionsTopic.level
@@ -346,8 +346,8 @@ export class TransactionSession {
   }
 
   /**
-   * Like {@link #checkInput}, for offsets that another client has read. Unless the program names the id, the first
-   * offsets after a topic was recreated count as old. The abort then makes the program return to the committed ones.
+   * Throws if a topic that another client has read was recreated. Unless the program gives the topic id, the first
+   * offsets sent after the recreation count as stale. The abort makes the program reread from the committed offsets.
    */
   async #checkForeignInput (connection: Connection, offsets: readonly NextOffset[], namedIds: TopicIds): Promise<void> {
     const present = [...idsOf(await this.#cluster.existingTopics(topicsOf(offsets), connection))]

@@ -29,7 +29,7 @@ export interface GroupMemberName {
 
 /** An open transaction. If any operation in it fails, the whole transaction fails, even if the callback continues. */
 export interface Transaction<Key = Bytes, Value = Bytes> {
-  /** Aborted when the transaction can no longer commit, for example after its timeout. Use it to cancel long work. */
+  /** Aborted when the transaction can no longer commit, as after its timeout. Use it to cancel long work. */
   readonly signal: AbortSignal
   /**
    * Sends a message to any topic. You need not await the result, because the commit waits for it.

@@ -63,7 +63,7 @@ export class TransactionalWork implements ReadingWork {
           `in the handler for offset ${offset} in partition ${partition} of ${topic}`
         throw new RingMQError('TRANSACTION_TIMEOUT', message, { canRetry: true, cause: error })
       }
-      // Any other timeout uses up no retry, because a smaller batch or the end of an outage may cure it.
+      // A timeout not blamed on one message uses up no retry, as a smaller batch or the end of an outage may cure it.
       throw isLate ? new PassingFailure(error) : error
     }
     this.#size.succeeded(messages.length)
@@ -73,8 +73,8 @@ export class TransactionalWork implements ReadingWork {
 const stalledMs = 1000
 
 /**
- * Finds out whether a handler has used up its transaction's time by itself. The brokers are to blame instead if one
- * send has waited for them through the last {@link stalledMs} of that time, or half of a shorter timeout.
+ * Determines whether a transaction timed out because its handler was slow. The brokers are blamed instead if a single
+ * send was pending for the final {@link stalledMs}, or for the second half of the timeout if that is shorter.
  */
 class HandlerWatch {
   wasTooSlow = false

@@ -52,7 +52,7 @@ async function respond ({ endpoint, handle }: Route, door: Door, request: Reques
   }
 }
 
-/** The line break keeps a shell's prompt apart from the output of curl. */
+/** Builds a JSON response. It ends with a newline, so that after curl the shell prompt starts on its own line. */
 const json = (value: unknown): Response =>
   new Response(`${writeJson(value)}\n`, {
     headers: { 'content-type': 'application/json', 'cache-control': 'no-store' }

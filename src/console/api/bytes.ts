@@ -15,7 +15,7 @@ export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showi
   const size = bytes.length
   const isText = as !== 'base64' && isUtf8(bytes)
   let end = Math.min(size, truncate)
-  // Text is not cut within a character.
+  // Move the cut back to a UTF-8 character boundary, so that truncated text stays valid.
   if (isText) { while (end < size && (bytes[end]! & 0xc0) === 0x80) end-- }
   const facts = end < size ? { size, truncated: true } as const : { size }
   if (!isText) return { base64: bufferOf(bytes).toString('base64', 0, end), ...facts }
@@ -24,13 +24,13 @@ export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showi
   return { ...isJson ? { json: new JsonText(text) } : { text }, ...facts }
 }
 
-/** Deeper JSON could exhaust the stack of the console when it responds, or of the client that parses it. */
+/** The maximum JSON nesting depth. Deeper JSON could overflow the stack of this server or of the client. */
 const depthMax = 100
 const isShallow = (value: unknown, depth = 0): boolean =>
   typeof value !== 'object' || value === null ||
   (depth < depthMax && Object.values(value).every(inner => isShallow(inner, depth + 1)))
 
-/** Returns undefined if the text is not JSON. */
+/** Parses a text as JSON. Returns undefined if it is invalid or nested too deeply. */
 export function jsonIn (text: string): { json: unknown } | undefined {
   try {
     const json = parseExactly(text.replace(/^\uFEFF/, ''))
@@ -63,8 +63,8 @@ export const sizeOf = ({ key, value, headers }: Content): number =>
 const overheadBytes = 200
 
 /**
- * Chooses the fields of a request that are stored as typed: the `json` of a body, value or header. The key of a message
- * is written anew, so that two spellings of it go to the same partition.
+ * Whether a request field is stored exactly as the user typed it, which is true for the `json` of a body, value or
+ * header. A message key is reserialized instead, so that two spellings of it go to the same partition.
  */
 export const isTypedJson = (path: JsonPath): boolean =>
   path.at(-1) === 'json' && (path.at(-2) === 'body' || path.at(-2) === 'value' || path.at(-3) === 'headers')
@@ -80,14 +80,14 @@ export function bytesFrom (given: BytesIn | null): Uint8Array | string | null {
 
 type HeadersIn = Array<{ readonly name: string, readonly value: BytesIn | null }> | Record<string, BytesIn | null>
 
-/** Returns the values of each header, as the SDK takes them. */
+/** Converts the message headers of a request to the SDK's form: a list of values for each header name. */
 export function headersFrom (given: HeadersIn): Record<string, Array<Uint8Array | string | null>> {
   const list = Array.isArray(given) ? given : Object.entries(given).map(([name, value]) => ({ name, value }))
   const byName = Map.groupBy(list, ({ name }) => name)
   return Object.fromEntries(Array.from(byName, ([name, same]) => [name, same.map(({ value }) => bytesFrom(value))]))
 }
 
-/** The headers keep a browser from rendering what a producer has written. */
+/** Serves bytes as a file download. The headers keep a browser from rendering untrusted content from a producer. */
 export const attachment = (body: Uint8Array | ReadableStream, type: string, filename: string): Response =>
   new Response(body, {
     headers: {

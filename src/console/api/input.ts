@@ -23,7 +23,7 @@ export async function readInput (endpoint: Endpoint, request: Request): Promise<
 
 type Texts = ReadonlyArray<readonly [name: string, text: string]>
 
-/** Hono's own parameters are not used, because it passes on a segment that it cannot decode as it is. */
+/** Extracts and decodes the path parameters. Hono's own parser would pass on an undecodable segment unchanged. */
 function pathTexts (pattern: string, pathname: string): Texts {
   const parts = pattern.split('/')
   const segments = pathname.split('/').slice(-parts.length)
@@ -31,7 +31,7 @@ function pathTexts (pattern: string, pathname: string): Texts {
 }
 
 function queryTexts (search: string): Texts {
-  // URLSearchParams would silently replace bytes that are not UTF-8, and so change a key.
+  // Reject escapes that are not UTF-8. URLSearchParams would silently replace them, which could alter a message key.
   for (const escapes of search.match(/(%[0-9a-f]{2})+/gi) ?? []) decoded(escapes, decodeURIComponent)
   return [...new URLSearchParams(search)]
 }
@@ -66,7 +66,7 @@ interface Typed {
 
 const unwrapped = (schema: Typed): Typed => schema.wrapped === undefined ? schema : unwrapped(schema.wrapped)
 
-/** Text that does not convert stays text, and validation then rejects it. */
+/** Converts a URL parameter to its schema's number or boolean. Invalid text is left for validation to reject. */
 function converted ({ type }: Typed, text: string): unknown {
   if (type === 'number' && /^-?\d+(\.\d+)?$/.test(text)) return Number(text)
   if (type === 'boolean' && /^(true|false|)$/.test(text)) return text !== 'false'
@@ -78,13 +78,13 @@ function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
   try {
     return text.trim() === '' ? {} : parseKeeping(text, isTypedJson)
   } catch (error) {
-    // The parser's message can quote the body, which may hold a password.
+    // Report only the position, because the parser's message can quote the body, which may hold a password.
     const place = /at position \d+/.exec(String(error))?.[0]
     throw invalid(`the body is not JSON${place === undefined ? '' : `: there is an error ${place}`}`)
   }
 }
 
-/** A byte order mark, as Windows tools write it, overrides the charset. The decoder removes the mark. */
+/** Decodes a request body. A byte order mark, as Windows tools write, overrides the charset and is removed. */
 function textOf (bytes: Uint8Array, contentType: string | null): string {
   const marks: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }
   const charset = marks[Buffer.from(bytes.subarray(0, 2)).toString('hex')] ??
@@ -99,14 +99,14 @@ function textOf (bytes: Uint8Array, contentType: string | null): string {
 }
 
 function validated (place: string, schema: v.GenericSchema, value: unknown): unknown {
-  // Valibot takes a list for an object without fields.
+  // Reject arrays here, because valibot would accept an array as an object without fields.
   if (Array.isArray(value) && schema.type !== 'array') throw invalid(`${place}: expected an object, not a list`)
   const { success, output, issues } = v.safeParse(schema, value, { abortEarly: true, message: issueText })
   if (success) return output
   throw invalid(`${[place, ...issues[0].path?.map(({ key }) => key) ?? []].join('.')}: ${issues[0].message}`)
 }
 
-/** Unlike valibot's own texts, these never quote a value, which may be a password or megabytes long. */
+/** Describes a validation error. Unlike valibot, it never quotes the value, which may be a password or huge. */
 function issueText ({ kind, type, expected, received }: v.BaseIssue<unknown>): string {
   if (expected === 'never') return 'there is no such field'
   if (received === 'undefined') return 'it is missing'

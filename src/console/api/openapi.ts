@@ -9,7 +9,7 @@ import type { Endpoint, Fields } from './schemas/endpoint.ts'
 export type JsonSchema = ReturnType<typeof toJsonSchema>
 
 export function jsonSchemaOf (schema: v.GenericSchema): JsonSchema {
-  // A `check` is code, which JSON Schema cannot express. The descriptions say what it requires.
+  // Skip valibot's `check` callbacks, which JSON Schema cannot express. The field descriptions state those rules.
   const { $schema, ...converted } = toJsonSchema(schema, {
     target: 'draft-2020-12',
     typeMode: 'input',

@@ -7,10 +7,10 @@ export interface PageQuery {
   readonly search?: string | undefined
 }
 
-/** The prefix makes a cursor for the empty key visible, and tells a cursor from other text. */
+/** Encodes a key as a cursor. The `k` prefix tells cursors from other text, and keeps them from being empty. */
 export const cursorOf = (key: string): string => `k${Buffer.from(key).toString('base64url')}`
 
-/** @param pattern  what the key must look like; its groups are returned after the whole key */
+/** Decodes a cursor's key, which must match `pattern`. Returns the whole key, followed by the capture groups. */
 export function keyIn (cursor: string, pattern = /^.*$/s): string[] {
   const match = cursor.startsWith('k') ? pattern.exec(Buffer.from(cursor.slice(1), 'base64url').toString()) : null
   if (match === null) throw invalid('query.cursor: expected the cursor of the previous page of this list')
@@ -34,10 +34,10 @@ export function pageOf<T> (
   }
 }
 
-/** Returns a key that sorts as the number does. */
+/** Pads a number with zeros, so that sorting such keys as strings gives numeric order. */
 export const padded = (count: number): string => String(count).padStart(16, '0')
 
-/** Takes one page from a list that is read as it is needed. */
+/** Takes one page from an async iterable, reading only one item beyond it to learn whether more follow. */
 export async function takePage<T> (
   all: AsyncIterable<T>,
   keyOf: (item: T) => string,

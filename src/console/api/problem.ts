@@ -1,4 +1,4 @@
-/** Turns errors into the problems of RFC 9457. */
+/** Turns errors into HTTP error responses in the "problem details" format of RFC 9457. */
 import { BrokerError, isDenial, type MissingRight } from '../../client/errors/broker-error.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -20,7 +20,7 @@ const titles = {
 
 type Status = keyof typeof titles
 
-/** A request that a route itself refuses. */
+/** An error with an HTTP status, thrown when the HTTP API itself, rather than a broker, rejects a request. */
 export class Refusal extends RingMQError {
   override name = 'Refusal'
   readonly status: Status
@@ -35,7 +35,7 @@ export const invalid = (detail: string): Refusal => new Refusal(400, 'INVALID_AR
 export const notFound = (detail: string, code = 'NOT_FOUND'): Refusal => new Refusal(404, code, detail)
 export const conflict = (code: string, detail: string): Refusal => new Refusal(409, code, detail)
 
-/** The first pattern that matches the code of an error gives its status. */
+/** Maps error codes to HTTP statuses. The first matching pattern wins. */
 const statuses: ReadonlyArray<readonly [codes: RegExp, status: Status]> = [
   [/_AUTHORIZATION_FAILED$/, 403],
   [/^UNKNOWN_TOPIC_|_NOT_FOUND$|^BROKER_ID_NOT_REGISTERED$/, 404],
@@ -50,7 +50,7 @@ const statuses: ReadonlyArray<readonly [codes: RegExp, status: Status]> = [
 function statusOf (error: RingMQError): Status {
   if (error instanceof Refusal) return error.status
   if (error instanceof ConnectionError) return 503
-  // Whatever else a broker rejects for good conflicts with the state of the cluster, such as a topic that exists.
+  // An unlisted permanent error counts as a conflict with the cluster's state, such as a topic that already exists.
   return statuses.find(([codes]) => codes.test(error.code))?.[1] ?? (error.canRetry ? 503 : 409)
 }
 
@@ -58,7 +58,7 @@ const missingRightOf = (error: unknown): MissingRight | undefined =>
   (error instanceof BrokerError ? error.missingRight : undefined) ??
     (error instanceof Error ? missingRightOf(error.cause) : undefined)
 
-/** @param right  the rights of the route, for a denial that does not name the missing one */
+/** @param right  the permissions that the route needs, shown if an authorization error names no missing one */
 export function problemOf (error: unknown, right?: string): Problem {
   if (!(error instanceof RingMQError)) {
     return { type: 'about:blank', title: titles[500], status: 500, detail: `the console failed: ${String(error)}` }
@@ -86,7 +86,7 @@ export const problemResponse = (problem: Problem, headers: Readonly<Record<strin
     headers: { 'content-type': 'application/problem+json', ...headers }
   })
 
-/** A failure that adds fields to its problem. */
+/** An error that carries a complete RFC 9457 response body, so that a route can add its own fields to it. */
 export class ProblemError extends Error {
   readonly problem: Problem
 

@@ -14,10 +14,10 @@ export interface Route {
   readonly handle: (door: Door, input: never, request: Request) => Promise<unknown>
 }
 
-/** A handler fails by throwing a `Refusal`, or any error of the SDK. */
+/** Pairs an endpoint with its handler. To fail a request, the handler throws a `Refusal` or any error of the SDK. */
 export const route = <E extends Endpoint>(endpoint: E, handle: Handler<NoInfer<E>>): Route => ({ endpoint, handle })
 
-/** Routes by the title under which the OpenAPI document and the reference list them. */
+/** The routes, grouped by the heading under which the OpenAPI document and the API reference list them. */
 export type Sections = Readonly<Record<string, readonly Route[]>>
 
 export const basePath = '/api/v1'

@@ -1,4 +1,4 @@
-/** Converts between the jobs of the brokers' client and those of a storage, which omit the fields that do not apply. */
+/** Converts jobs from the broker client's types to those of `JobStorage`, which omit the fields that do not apply. */
 import { bufferOf } from '../../base/buffers.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { tickOfRunKey } from '../../base/timing/timing.ts'
@@ -27,7 +27,7 @@ export function stored (
   }
 }
 
-/** Returns no job for one that is done, because a storage shows only the status of such a job. */
+/** Converts a broker's job to a list of one, which is empty if the job is done: a storage shows only its status. */
 export function seen (job: SeenJob): JobInfo[] {
   const { state, remainingMs, lastError, stack, parent } = job
   if (state === 'done') return []
@@ -55,7 +55,7 @@ export const storedChild = (child: JobStatus): StoredChild => ({
   ...storedStatus(child)
 })
 
-/** A storage counts a failed job among the blocked ones, and the brokers count it apart. */
+/** Converts the brokers' job counts. A storage includes failed jobs in `blocked`, whereas the brokers do not. */
 export const countsOf = ({ delayed, ready, reserved, buried, blocked, failed }: TubeCounts): JobCounts => ({
   delayed,
   ready,

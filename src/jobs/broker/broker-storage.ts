@@ -43,7 +43,7 @@ interface CallOptions {
   readonly full?: ReadonlySet<string>
   /** Whether the call waits for jobs, in which case `close()` does not wait for it. */
   readonly waits?: boolean
-  /** Whether it is the first call, which needs no feature but the job queue itself. */
+  /** Whether `open()` makes the call. An unsupported version then means no job queue, not one missing feature. */
   readonly opens?: boolean
 }
 
@@ -52,7 +52,7 @@ const putBytesMax = 16 * 2 ** 20
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
 
-/** The clusters of {@link storageOn}, by the options that stand for them. This keeps them out of the public types. */
+/** Passes a client's cluster from {@link storageOn} to the constructor, without adding a public option for it. */
 const lentClusters = new WeakMap<BrokerStorageOptions, () => Promise<Cluster>>()
 
 /** Returns a storage that uses the connections of an existing client, and leaves them open when it closes. */
@@ -67,21 +67,21 @@ export class BrokerStorage implements JobStorage {
   readonly isShared = true
   readonly canWait = true
   readonly #source: ClusterOptions | (() => Promise<Cluster>)
-  /** Undefined if the cluster is lent. */
+  /** The connections that this storage owns and must close. Undefined if it uses those of an existing client. */
   #cluster: Cluster | undefined
   #jobs: JobClient | undefined
   readonly #tokens = new BrokerTokens()
   readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#client(client => client.finish(jobs)))
   readonly #statuses = new TurnBatch((ids: number[]) => this.#read(client => client.statuses(ids)))
   readonly #children = new TurnBatch((ids: number[]) => this.#read(client => client.children(ids)))
-  /** Calls in flight, except those that wait. */
+  /** The calls in flight that `close()` waits for. Long polls for a job or a status are not among them. */
   readonly #calls = new Set<Promise<unknown>>()
   #isReached = false
   #reaching: Promise<void> | undefined
   #closing: Promise<void> | undefined
-  /** Counts the calls of `close()`, so that `open()` notices one. */
+  /** Counts the calls of `close()`, so that `open()` can tell whether the storage was closed while it waited. */
   #closes = 0
-  /** Most unknown jobs have simply ended, so the storage examines one at a time, and none after its warning. */
+  /** Whether to check if an unknown job is only hidden by ACLs. False during a check, and after the one warning. */
   #examinesUnknown = true
 
   /** @throws RingMQError  INVALID_ARGUMENT */
@@ -102,7 +102,7 @@ export class BrokerStorage implements JobStorage {
     this.#jobs?.close()
     this.#cluster?.close()
     this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
-    // A client's queue has no start that could report an outage, so each of its calls deals with that itself.
+    // Users never start the queue of `client.jobs()`, so its later calls reach the brokers and report outages.
     this.#isReached = !(source instanceof Cluster)
     if (!this.#isReached) return
     try {
@@ -217,7 +217,7 @@ export class BrokerStorage implements JobStorage {
     return status.isGone ? { state: 'unknown' } : storedStatus(status)
   }
 
-  /** A status needs the right Read, whereas a job's producer may already find it with Write. */
+  /** Warns if a job seems unknown only because of ACLs: its status needs Read, but finding it needs only Write. */
   async #warnIfUnreadable (id: number): Promise<void> {
     if (this.#jobs?.isSecured !== true || !this.#examinesUnknown) return
     this.#examinesUnknown = false
@@ -241,7 +241,7 @@ export class BrokerStorage implements JobStorage {
 
   async children (id: number): Promise<StoredChild[]> {
     const [children, { state }] = await Promise.all([this.#children.add(id), this.#statuses.add(id)])
-    // For the console, the brokers also list those children of a finished job that they still have.
+    // The brokers list even a finished job's remaining children, for the web console. A storage must list none.
     return state === 'done' ? [] : children.map(storedChild)
   }
 
@@ -314,17 +314,17 @@ export class BrokerStorage implements JobStorage {
     try {
       finished = await this.#finishes.add(job, job.value?.length)
     } catch (error) {
-      // The progress of another job has failed the batch, because the brokers are too old for it.
+      // Old brokers reject the whole batch if another job in it reports progress, so retry this job alone.
       if (!isUnsupported(error) || job.value !== undefined) throw error
       finished = (await this.#client(async client => await client.finish([job])))[0]!
     }
-    // A repeat counts as a failure: an earlier call had already ended the reservation.
+    // If an earlier call had already ended the reservation, this call reports failure.
     const isDone = finished.isDone && !finished.isRepeated
     if (!isDone && this.#jobs !== undefined) await this.#client(async client => await client.checkRight(job, topic))
     return isDone
   }
 
-  /** Sends the collected calls, so that calls take effect in order. */
+  /** Sends the calls that wait to be batched, so that a later request cannot overtake them. */
   #flush (): void {
     this.#statuses.flush()
     this.#children.flush()
@@ -336,7 +336,7 @@ export class BrokerStorage implements JobStorage {
     return await this.#client(request, options)
   }
 
-  /** A read sees the jobs that were finished before it. */
+  /** Sends the batched calls of `finish` before the read, so that the read sees their effect. */
   async #read<T> (request: (client: JobClient) => Promise<T>): Promise<T> {
     this.#finishes.flush()
     return await this.#client(request)
@@ -385,7 +385,7 @@ function failure (error: unknown, { full, opens = false }: CallOptions): unknown
       cause: error
     })
   }
-  // The port for beanstalkd clients accepts the connection and stays silent.
+  // The user may have given the beanstalkd port, which accepts the connection but never answers Kafka requests.
   const advice = opens && code === 'TIMEOUT' ? '; `brokers` must name the Kafka port, not the one for jobs' : ''
   return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}${advice}`, {
     canRetry,

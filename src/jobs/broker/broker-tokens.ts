@@ -1,4 +1,4 @@
-/** The tokens of recent claims in the brokers' form. Hashing a token again for each job is a tenth of a job's cost. */
+/** Caches the numbers that brokers use in place of claim tokens. Hashing once per job would be a tenth of its cost. */
 import { createHash } from 'node:crypto'
 
 const tokensMax = 1000
@@ -6,7 +6,7 @@ const tokensMax = 1000
 export interface BrokerToken {
   /** 53 bits of a hash, which makes collisions negligible. */
   readonly number: number
-  /** The jobs whose reservations have been ended. The brokers cannot tell a second completion from a retry. */
+  /** The jobs already finished with this token. The brokers cannot tell a second completion from a retried request. */
   readonly ended: Set<number>
 }
 

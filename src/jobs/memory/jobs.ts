@@ -24,14 +24,14 @@ export interface MemoryNode extends JobNode {
   readonly row: Row
 }
 
-/** A job's place in a new flow. */
+/** The fields that link a job to its parent and children when a flow (a tree of jobs) is put. */
 export type Relatives = Pick<Extras, 'parent' | 'policy' | 'unfinishedChildren'>
 
 /** The memory of a job without its body, measured and rounded up. */
 const rowBytes = 300
 const uniqueIdBytes = 100
 const extrasBytes = finishedJobBytes - rowBytes
-/** A job may be the only one in its key's lane. */
+/** The memory counted for a job's fairness key. In the worst case, each job needs its own per-key queue. */
 const keyBytes = 300
 
 const noExtras: Readonly<Extras> = {
@@ -58,7 +58,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   readonly topics = new Map<string, MemoryTopic>()
   readonly bytesMax: number
   readonly #rows = new Map<number, Row>()
-  /** The finished jobs that are not pinned, by expiry and by age. */
+  /** The finished jobs that may be removed because no parent needs their results, by expiry and by age. */
   readonly #expiring = new Heap<Row>()
   readonly #byAge = new Heap<HeapItem>()
   /** The buried jobs with `keepFailedMs`, by expiry. */
@@ -84,7 +84,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return row === undefined || this.#hasExpired(row) ? undefined : row
   }
 
-  /** Counts memory that something else uses within the storage's limit. */
+  /** Counts memory that is not used by jobs, such as that of schedules, toward the storage's limit. */
   charge (bytes: number): void {
     this.#bytes += bytes
   }
@@ -94,7 +94,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return this.#bytes + bytes <= this.bytesMax
   }
 
-  /** Returns the id of the job that has this job's unique id. */
+  /** Returns the id of the existing job with the same topic and idempotency key (`uniqueId`), if there is one. */
   holderOf ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
     const row = uniqueId === undefined ? undefined : this.topics.get(topic)?.byUniqueId.get(uniqueId)
     if (row === undefined || !this.#hasExpired(row)) return row?.id
@@ -130,7 +130,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return row
   }
 
-  /** @returns the id of the root */
+  /** Inserts a tree of jobs, and returns the id of its root, which is the last job of the list. */
   insertFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): number {
     const firstId = this.#lastId + 1
     const counts = childCounts(jobs)
@@ -185,8 +185,8 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   /**
-   * Cancels the buried jobs and removes the results that have expired. No timer waits for either, because it would keep
-   * a finished script running.
+   * Cancels expired buried jobs and removes expired results. Storage calls trigger this instead of a timer, which would
+   * keep a finished script running.
    *
    * @returns whether more have expired than one call removes
    */
@@ -307,7 +307,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return row.extras
   }
 
-  /** Ends the progress of an attempt, and stores its error if it has one. */
+  /** Clears the job's progress when an attempt ends, and stores the attempt's error if it has one. */
   #note (row: Row, error: string | undefined, stack?: string): void {
     if (row.extras !== undefined) row.extras.progress = undefined
     if (error === undefined) return
@@ -344,7 +344,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 }
 
-/** A new job may have taken the unique id since this one was cancelled. */
+/** Frees the job's idempotency key, unless a new job has taken the key since this job was cancelled. */
 function freeUniqueId (row: Row): void {
   const { uniqueId, topic: { byUniqueId } } = row
   if (uniqueId !== undefined && byUniqueId.get(uniqueId) === row) byUniqueId.delete(uniqueId)

@@ -10,7 +10,7 @@ import { sweepStepsMax } from '../schedules/ticking.ts'
 import type { NewFlowJob } from '../storage/storage-features.ts'
 import { bytesOf, type MemoryJobs } from './jobs.ts'
 
-/** Its rank is the next tick, or Infinity during a pause. */
+/** A schedule as a heap item. Its `rank` is the time of its next run, or Infinity while it is paused. */
 interface Entry extends HeapItem {
   schedule: Schedule
   readonly template: Template
@@ -21,12 +21,11 @@ export class MemorySchedules implements ScheduleStore {
   readonly #clock: Clock
   readonly #checkCapacity: (bytes: number) => void
   readonly #byId = new Map<string, Entry>()
-  /** By name, and then by topic. */
   readonly #byName = new Map<string, Map<string, Entry>>()
-  /** Each entry is either in this set or in the heap. */
+  /** The schedules that need processing now. All others wait in the heap `#later`. */
   readonly #due = new Set<Entry>()
   readonly #later = new Heap<Entry>()
-  /** No position in the heap was computed after this time. */
+  /** The latest time at which a next run in `#later` was computed. It reveals a clock that was set back. */
   #sinceMs = 0
   #lastId = 0
 
@@ -68,7 +67,7 @@ export class MemorySchedules implements ScheduleStore {
     }
     while (this.nextTickMs <= nowMs) this.#place(this.#later.first!, nowMs)
     const page = this.#due.values().drop(offset).take(sweepStepsMax).toArray()
-    // The clock may have caught up with a schedule that was ahead of it.
+    // A schedule may be here only because the clock was set back. Return it to the heap once the clock catches up.
     for (const entry of page) if (entry.rank > nowMs) this.#place(entry, nowMs)
     return page.map(({ schedule }) => schedule.id)
   }

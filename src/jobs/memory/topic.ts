@@ -1,4 +1,4 @@
-/** The jobs of one topic in memory, ordered by state and by key. */
+/** The jobs of one topic in memory, ordered by state and by fairness key. */
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
 import type { Lane } from '../storage/fair-claim.ts'
 import type { JobNode, NodeState } from '../storage/flow-rules.ts'
@@ -15,20 +15,20 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   debounceId: string
   trace: string
   readonly keepFailedMs: number
-  /** Set while a job with `keepFailedMs` is buried. Its rank is the time when the job is cancelled. */
+  /** The job's entry in the expiry heap while it is buried with `keepFailedMs`. `rank` is when to cancel it. */
   expiry: HeapItem | undefined
   progress: Buffer | undefined
   isResultDropped: boolean
   /** Whether a schedule has put the job. */
   isRun: boolean
-  /** Set once the job is finished and unpinned. Its rank is the time when the job finished. */
+  /** The entry in the eviction heap, once the job is finished and no parent needs it. `rank` is the finish time. */
   age: HeapItem | undefined
 }
 
 export interface Row {
   readonly id: number
   readonly topic: MemoryTopic
-  /** A finished job has its result here. */
+  /** The job's body, which is replaced by its result when the job finishes. */
   body: Buffer
   readonly ttrMs: number
   readonly uniqueId: string | undefined
@@ -47,14 +47,14 @@ export interface Row {
   extras: Extras | undefined
 }
 
-/** The ready jobs of a key. Its rank is their first priority, and its id the turn in which it was last served. */
+/** The ready jobs of one fairness key. `rank` is their best priority, and `id` the key's round-robin position. */
 interface KeyLane extends HeapItem {
   id: number
   readonly key: string
   readonly jobs: Heap<Row>
 }
 
-/** The state of a topic's keys, which is created with its first job that has one. */
+/** The round-robin state of a topic's fairness keys. It is created for the first job that has such a key. */
 interface Keys {
   readonly lanes: Map<string, KeyLane>
   readonly order: Heap<KeyLane>
@@ -66,7 +66,7 @@ interface Keys {
 
 export class MemoryTopic {
   readonly name: string
-  /** Ready jobs with a key are in their lanes instead. */
+  /** The jobs by state. Ready jobs with a fairness key are kept in the per-key queues of `#keys` instead. */
   readonly heaps: Readonly<Record<JobState, Heap<Row>>> = {
     delayed: new Heap(),
     ready: new Heap(),
@@ -103,7 +103,7 @@ export class MemoryTopic {
     }
   }
 
-  /** A row's state, rank and counters may change only between {@link remove} and this call. */
+  /** Indexes a job by its state. To change its state, rank or counters, {@link remove} it first and add it again. */
   add (row: Row): void {
     if (row.extras === undefined) this.heaps[row.state as JobState].add(row)
     else this.#place(row, row.extras, 1)
@@ -137,7 +137,7 @@ export class MemoryTopic {
     return key === '' ? this.heaps.ready.first : this.#keys?.lanes.get(key)?.jobs.first
   }
 
-  /** Moves a key behind the others. */
+  /** Moves a fairness key to the back of the round-robin order, after one of its jobs was reserved. */
   serve (key: string): void {
     const keys = this.#keys
     if (keys === undefined) return

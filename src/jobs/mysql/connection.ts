@@ -51,9 +51,9 @@ export interface MySQL2 {
 }
 
 /**
- * READ COMMITTED: statements lock the rows that they find, and no gaps between them. The server ends a connection that
- * is silent for `wait_timeout` seconds: a program that hangs within a claim would keep its rows locked for hours. A
- * statement that waits for a table's lock blocks all later ones, so it gives up after `lock_wait_timeout` seconds.
+ * With READ COMMITTED, statements lock only the rows that they find, and no gaps. `wait_timeout` ends a silent
+ * connection, or a program that hangs while reserving jobs would keep their rows locked for hours. `lock_wait_timeout`
+ * is short because a statement that waits for a table lock blocks all later ones. The timeouts are in seconds.
  */
 const settings = [
   'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED',
@@ -138,7 +138,7 @@ export class MySQLConnection implements Session {
 
 export async function loadMySQL2 (): Promise<MySQL2> {
   try {
-    // A bundled program loads the package from beside its bundle.
+    // `webpackIgnore` keeps mysql2 out of a program's bundle, so that the installed package is loaded at run time.
     return await import(/* webpackIgnore: true */ 'mysql2' as string) as MySQL2
   } catch (error) {
     throw new RingMQError('STORAGE_FAILED', 'MySQLStorage needs the package mysql2: npm install mysql2', {

@@ -37,12 +37,12 @@ const transientErrors: ReadonlySet<number> = new Set([
   2013, // a proxy has lost its connection to the server
   ...rejectionCodes
 ])
-/** The errors for a full disk and a full table. InnoDB may report the latter as a failure to draw an id. */
+/** The errors for a full disk and a full table. InnoDB may report the latter as an auto-increment failure. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114, 1467])
 
 type Work<T> = (session: Session, onCommit: () => void, isRetry: boolean) => Promise<T>
 
-/** Each call in flight has a connection of its own, so the caller limits their number. */
+/** A connection pool without a size limit. Each call takes a connection, so the caller limits concurrent calls. */
 export class MySQLDatabase {
   readonly #options: ConnectionOptions
   readonly #busy = new Set<MySQLConnection>()
@@ -104,7 +104,7 @@ export class MySQLDatabase {
       const result = await work(session, isRetry)
       onCommit()
       await session.run('COMMIT').catch(error => {
-        // Any other error may come from a proxy or from replication, after the transaction has taken effect.
+        // Only `rejectionCodes` prove that the commit failed. A proxy or replication may report an error after it.
         throw rejectionCodes.has(errnoOf(error)) || errnoOf(error) <= 0 ? error : failure(error, 'UNAVAILABLE')
       })
       return result
@@ -126,7 +126,7 @@ export class MySQLDatabase {
   async #request<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
     let isUndone = true
     let isRetry = false
-    // Waiting for space would hold up the program's later calls, which may be those that free it.
+    // Do not retry on a full database: that would delay the program's later calls, which might free the space.
     const canRetry = (error: unknown): boolean =>
       isUndone && isRetriable(error) && (error as RingMQError).code !== 'QUEUE_FULL'
     return await retrying(retryMs, async inTime => {
@@ -156,7 +156,7 @@ export class MySQLDatabase {
       this.#idle.push(connection)
       return result
     } catch (error) {
-      // The idle connections lead to the same server, which is gone, silent, or no longer the primary.
+      // Close the idle connections too: they lead to the same server, which is gone, silent or no longer the primary.
       if (!connection.isOpen || readOnlyErrors.has(errnoOf(error))) {
         for (const other of this.#idle.splice(0)) other.end()
       }

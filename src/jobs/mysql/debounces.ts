@@ -1,6 +1,7 @@
 /**
- * Debounces jobs in MySQL. Each debounce id in use has a row that names its job, and the blocked successor if that job
- * is reserved. Every change first locks these rows in the order of their keys, then jobs, and then results.
+ * Debounces jobs in MySQL: a new job replaces the waiting one with the same debounce id. Each id has a row that names
+ * its job and, if that job is reserved, the blocked job that runs next. Every change locks these rows first, in key
+ * order, then jobs, and then results.
  *
  * | events | why one job runs at a time, and the last put runs |
  * |---|---|
@@ -26,12 +27,12 @@ interface DebouncedPut {
   readonly startMs: number | undefined
 }
 
-/** One column identifies a debounce id, because MariaDB may scan a table for a list of pairs. */
+/** Hashes a topic and a debounce id into one key, because MariaDB may scan a whole table to look up pairs. */
 export const debounceKeyOf = ({ topic, debounceId }: NewJob): Buffer | undefined =>
   debounceId === undefined ? undefined : createHash('sha256').update(JSON.stringify([topic, debounceId])).digest()
 
 export class MySQLDebounces {
-  /** A query for the keys whose successor waits for a job that is no longer reserved. */
+  /** A query for the debounce keys whose next job is still blocked, although the previous job no longer runs. */
   readonly stuck: string
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
@@ -47,7 +48,7 @@ export class MySQLDebounces {
       LEFT JOIN ${tables.jobs} AS job ON job.id = job_id WHERE successor_id > 0 AND NOT (state <=> 'reserved')`
   }
 
-  /** Creates the rows that are missing, because only a row can be locked. {@link settle} must follow. */
+  /** Locks the rows of these debounce keys, creating any that are missing. {@link settle} must follow. */
   async lock (session: Session, keys: readonly Buffer[]): Promise<void> {
     if (keys.length === 0) return
     await session.run(`INSERT INTO ${this.#tables.debounces} (name) VALUES ? ON DUPLICATE KEY UPDATE job_id = job_id`, [
@@ -59,7 +60,7 @@ export class MySQLDebounces {
   async settle (session: Session, keys: readonly Buffer[], put?: DebouncedPut): Promise<void> {
     if (keys.length === 0) return
     const { debounces, jobs } = this.#tables
-    // The age errs on the low side, so that a put never gives way to one that had ended before it began.
+    // How long ago a retried put began. It errs low, so that the put never loses to one that ended before it began.
     const ageMs = put?.startMs === undefined ? 0 : Math.floor(systemClock.monotonicMs() - put.startMs)
     const rows = await session.rows(`SELECT *, ${now} AS now_ms FROM ${debounces} WHERE name IN (?)`, [keys])
     const holders = await session.rows(
@@ -96,7 +97,7 @@ export class MySQLDebounces {
     if (cancelled.length > 0) await this.#results.store(session, cancelled, { state: 'cancelled' })
   }
 
-  /** Runs a transaction that may change the jobs with these keys. */
+  /** Runs `work` in a transaction that locks these debounce keys first, and brings their rows up to date after. */
   async change (keys: readonly Buffer[], work?: (session: Session) => Promise<unknown>): Promise<void> {
     if (keys.length === 0) return
     await this.#database.transact(async session => {
@@ -106,7 +107,7 @@ export class MySQLDebounces {
     })
   }
 
-  /** Unblocks the successors that older versions have left. @returns whether any successors are still blocked */
+  /** Unblocks debounced jobs whose predecessor an older RingMQ version ended. Returns whether any still wait. */
   async repair (): Promise<boolean> {
     const rows = await this.#database.rows(`${this.stuck} LIMIT ${sweepJobsMax}`)
     await this.change(rows.map(row => row['name'] as Buffer))
@@ -114,7 +115,7 @@ export class MySQLDebounces {
     return (await this.#database.rows(sql)).length > 0
   }
 
-  /** Checks the next rows, and removes those whose jobs older versions have ended. @returns whether it found any */
+  /** Checks a page of debounce rows, and removes stale ones left by older RingMQ versions. True if it found any. */
   async tidy (): Promise<boolean> {
     const { debounces, jobs } = this.#tables
     const rows = await this.#database.rows(

@@ -1,5 +1,5 @@
 /**
- * Stores flows in MySQL, and ends the reservations of all jobs that are not plain.
+ * Stores flows (trees of jobs) in MySQL. It also finishes jobs, which may affect a flow, a result or a debounce id.
  *
  * Each job of a flow has a row in the table of flows until the whole flow has finished. Every change to a flow first
  * locks the root's row there, then jobs, and then results. Two children that finish together thus see each other, and a
@@ -68,7 +68,7 @@ export class MySQLFlows {
     })
   }
 
-  /** Inserts a flow whose unique id the transaction has found free. @returns the id of the root */
+  /** Inserts a flow and returns its root's id. The transaction must have found the idempotency key unused. */
   async insert (session: Session, jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
     const parents = new Set(jobs.map(({ parent }) => parent))
     const rows = jobs.map((job, index) => ({
@@ -88,17 +88,18 @@ export class MySQLFlows {
     return root
   }
 
-  /** Changes a job of any kind. @returns false if nothing has changed */
+  /** Applies an outcome to a job, in a flow or not, if it meets the condition. Returns false if nothing changed. */
   async finish (id: number, change: Change): Promise<boolean> {
     const tables = this.#tables
-    // A plain job takes one statement. Without the column, all jobs are plain until another program has upgraded.
+    // A plain job (no flow, result or debounce id) needs only one statement. If the `kind` column is missing, all jobs
+    // are plain, unless another program has upgraded the schema since.
     const isPlain = tables.has('kind') ? 'kind IS NULL' : `(SELECT version FROM ${tables.about}) = 1`
     const { token, outcome, condition: [condition, values] } = change
     const move = moveStatement(tables, id, token, outcome, [`${condition} AND ${isPlain}`, values])
     if ((await this.#database.run(...move)).affectedRows === 1) return true
     return await tables.checkUpgraded() && await this.#database.transact(async session => {
       const locked = await this.#lock(session, id)
-      // A put may commit the job just now, and it must not change without its locks.
+      // The job does not exist, so nothing is locked. Stop here, or a job committed just now could change unlocked.
       if (locked === undefined) return false
       const { place, keys } = locked
       const isChanged = await this.#change(session, id, place, change)
@@ -157,7 +158,7 @@ export class MySQLFlows {
     return { keys, place: { id, root, parent, runsAnyway: Number(row['runs_anyway']) === 1 } }
   }
 
-  /** Finishes a job of a flow, with everything that follows from it. */
+  /** Finishes a job of a flow, stores its result, and unblocks its parent or cancels its relatives as needed. */
   async #end (
     session: Session,
     place: Place,
@@ -190,7 +191,7 @@ export class MySQLFlows {
     await this.#results.store(session, ended, ending, idsOf(released))
   }
 
-  /** Locks the unfinished jobs from `top` down, and makes orphans of those that stay reserved. @returns the others */
+  /** Locks the unfinished subtree of `top` and returns the jobs to cancel. Those left running are marked 'orphan'. */
   async #cancellable (session: Session, top: number, interrupts: boolean): Promise<number[]> {
     const { jobs, flows } = this.#tables
     const ids: number[] = []
@@ -212,7 +213,7 @@ export class MySQLFlows {
     if (orphans.size > 0) {
       await session.run(`UPDATE ${jobs} FORCE INDEX (PRIMARY) SET kind = 'orphan' WHERE id IN (?)`, [[...orphans]])
     }
-    // This includes jobs that an older program has deleted, so that deleting the root clears such a flow away.
+    // `ids` includes jobs that an older RingMQ version deleted, so cancelling the root removes their flow rows too.
     return ids.filter(id => !orphans.has(id))
   }
 

@@ -7,15 +7,15 @@ import { isPostponed, type Outcome } from '../storage/storage.ts'
 /** A statement or a part of one, with the values of its placeholders. */
 export type Sql = readonly [sql: string, values: readonly Value[]]
 
-/** The condition that the token holds a job or, without a token, that the job is unreserved. */
+/** The SQL condition that a job is still reserved with this token or, without a token, that it is not reserved. */
 export const heldBy = (token: string | undefined): Sql =>
   token === undefined
     ? ["state <> 'reserved'", []]
     : [`state = 'reserved' AND token = ? AND sort_key > ${now}`, [Buffer.from(token)]]
 
 /**
- * Deletes rows by their primary key, and locks no others. If the statement needed only the key, the server would scan
- * the whole index of a small table despite the hint, and deadlock with unrelated transactions.
+ * Deletes rows by primary key without locking other rows. The statement tests a second column, because otherwise the
+ * server would scan the whole index of a small table despite the hint, and deadlock with unrelated transactions.
  *
  * @param other  any other column, whose numbers are never negative
  */
@@ -25,14 +25,14 @@ export const deleteStatement = (
   keys: readonly Value[]
 ): Sql => [`DELETE ${table} FROM ${table} FORCE INDEX (PRIMARY) WHERE ${key} IN (?) AND ${other} >= 0`, [keys]]
 
-/** If the clock was set back, a job still waits no longer than its delay. */
+/** Makes blocked jobs ready or delayed. `LEAST` limits the wait to the job's delay if the clock was set back. */
 export const unblockStatement = ({ jobs }: MySQLTables, ids: readonly number[]): Sql => [
   `UPDATE ${jobs} FORCE INDEX (PRIMARY) SET state = IF(wait_ms > 0 AND sort_key > ${now}, 'delayed', 'ready'),
     sort_key = IF(state = 'ready', priority, LEAST(sort_key, ${now} + wait_ms)) WHERE id IN (?) AND state = 'blocked'`,
   [ids]
 ]
 
-/** The statement changes one row if the job meets the condition, and none otherwise. */
+/** Builds the statement that deletes, buries or releases a job. It changes no row unless the condition holds. */
 export function moveStatement (
   tables: MySQLTables,
   id: number,

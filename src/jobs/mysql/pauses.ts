@@ -1,4 +1,4 @@
-/** The paused topics of MySQL. Claims read them within their own statements, which costs no round trip. */
+/** Stores the paused topics in MySQL. The queries that reserve jobs check them inline, which saves a round trip. */
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { tooManyPauses } from '../storage/bounds.ts'
 import type { MySQLDatabase } from './database.ts'
@@ -13,7 +13,7 @@ export class MySQLPauses {
     this.#tables = tables
   }
 
-  /** Returns the condition that a topic is not paused. It is constant, so the server reads no job of a paused topic. */
+  /** Returns SQL for "this topic is not paused". It depends on no job row, so a paused topic's jobs are not read. */
   isRunning (topic: Buffer): string {
     const { hasControl, pauses } = this.#tables
     return hasControl ? `(SELECT COUNT(*) FROM ${pauses} WHERE name = X'${topic.toString('hex')}') = 0` : 'TRUE'

@@ -1,4 +1,4 @@
-/** Inserts jobs into MySQL, in as few statements as their sizes and unique ids allow. */
+/** Inserts jobs into MySQL, in as few statements as their sizes and idempotency keys allow. */
 import { systemClock } from '../../base/clock.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { idsOf, type Session, type Value } from './connection.ts'
@@ -10,7 +10,7 @@ import type { AddedJob } from '../storage/storage-control.ts'
 import type { NewJob } from '../storage/storage.ts'
 
 export interface JobRow extends NewJob {
-  /** Given for the jobs of a flow. */
+  /** The job's role in its flow (a tree of jobs). Undefined for a job outside a flow. */
   readonly kind?: Kind
   readonly isBlocked?: boolean
 }
@@ -22,7 +22,7 @@ interface Put {
   readonly reject: (error: unknown) => void
 }
 
-/** Limits the total size of the jobs in one statement, in which each byte takes two characters. */
+/** Limits the total size of the jobs in one statement. The SQL text is twice as large, because it uses hex. */
 const statementBytesMax = 2 ** 20
 /** The size of a job without its body, its topic and its trace context. */
 const rowBytes = 300
@@ -56,13 +56,13 @@ export class MySQLPuts {
 
   /**
    * Inserts jobs within a transaction.
-   * @param areNew  whether the caller has found their unique ids free. If one is taken since, the transaction restarts.
+   * @param areNew  whether the caller found their idempotency keys unused. A later conflict restarts the transaction.
    */
   async insert (session: Session, jobs: readonly JobRow[], areNew = false): Promise<number[]> {
     return (await this.#add(session, jobs, areNew)).map(({ id }) => id)
   }
 
-  /** As {@link holderOf}, without a lock. A job moves to the results and never back, so this order misses none. */
+  /** Finds a job by idempotency key. Jobs only move to the results table, so reading that table last misses none. */
   async findId (topic: string, uniqueId: string): Promise<number | undefined> {
     const tables = this.#tables
     await tables.add('unique_id')
@@ -75,7 +75,7 @@ export class MySQLPuts {
   }
 
   async #add (session: Session, jobs: readonly JobRow[], areNew: boolean): Promise<AddedJob[]> {
-    // The ids of one statement are `step` apart, which is more than 1 if several servers accept writes.
+    // The auto-increment ids of one INSERT are `step` apart, which is more than 1 if several servers accept writes.
     const [row] = await session.rows(
       `SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet, version FROM ${this.#tables.about}`
     )
@@ -106,7 +106,7 @@ export class MySQLPuts {
     return added
   }
 
-  /** Returns the id of the job or the result that has this unique id. */
+  /** Returns the id of the unfinished job or the kept result that has this idempotency key. */
   async holderOf (session: Session, topic: string, uniqueId: string): Promise<number | undefined> {
     const key = [Buffer.from(topic), Buffer.from(uniqueId)]
     const job = `SELECT id FROM ${this.#tables.jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`
@@ -117,8 +117,8 @@ export class MySQLPuts {
   }
 
   /**
-   * Restarts the transaction if a job with this unique id has finished between the lookup and the insertion. No index
-   * spans jobs and results, but from the insertion on, the new row keeps any other job with the id from existing.
+   * Restarts the transaction if a job with this idempotency key finished between the lookup and the insertion, which no
+   * unique index detects because results have their own table. From the insertion on, the new row prevents duplicates.
    */
   async checkNoResult (session: Session, topic: string, uniqueId: string): Promise<void> {
     if (!this.#tables.isUpgraded) return
@@ -165,7 +165,7 @@ export class MySQLPuts {
     })
   }
 
-  /** Names the added columns only if the jobs need them, because an older table may lack them. */
+  /** Builds the INSERT. It names optional columns only if the jobs need them, because an older table may lack them. */
   #insertion (jobs: readonly JobRow[]): Sql {
     const optional = optionalColumns.filter(([name, valueOf]) =>
       (name !== 'trace' || this.#tables.has('stack')) && jobs.some(job => valueOf(job) !== undefined)
@@ -200,7 +200,7 @@ const isUnique = ({ uniqueId }: NewJob): boolean => uniqueId !== undefined
 const kindOf = ({ kind, keepMs, debounceId }: JobRow): Kind | undefined =>
   kind ?? ((keepMs ?? debounceId) === undefined ? undefined : 'kept')
 
-/** The server would close the connection in the middle of a packet that is too large, which looks like an outage. */
+/** Rejects bodies above the packet limit. The server would just close the connection, which looks like an outage. */
 export function checkBodies (jobs: ReadonlyArray<Pick<NewJob, 'body'>>, packetBytesMax: number): void {
   const job = jobs.find(({ body }) => Math.min(body.length, bodyPartBytesMax) + packetOverheadBytes > packetBytesMax)
   if (job === undefined) return
@@ -208,7 +208,7 @@ export function checkBodies (jobs: ReadonlyArray<Pick<NewJob, 'body'>>, packetBy
   throw new RingMQError('STORAGE_FAILED', `a job of ${job.body.length} bytes is too large for ${limit}`)
 }
 
-/** Groups jobs into statements. A job with a large body or a unique id gets a statement of its own. */
+/** Groups jobs into statements. A job with a large body or an idempotency key gets a statement of its own. */
 function statementsOf (jobs: readonly JobRow[], bytesMax: number): JobRow[][] {
   const groups: JobRow[][] = []
   let bytes = Infinity

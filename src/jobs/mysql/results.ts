@@ -1,7 +1,7 @@
 /**
- * Stores the finished jobs of MySQL in a table of their own, within the budget. Sweeps remove expired results, and so
- * does each new result, so that they stay bounded while no worker runs. A result that its flow still needs counts only
- * with its bytes, because dropping it would not free its row.
+ * Stores the results of finished jobs in their own table, with limits on their number and bytes. Sweeps remove expired
+ * results, and so does storing a new one, so the table stays bounded while no worker runs. A result that its flow still
+ * needs counts only toward the byte limit, because dropping it would not free its row.
  *
  * The totals are spread over several rows, or all completions would wait for each other's commit. Completions that run
  * at once do not see each other, so each may exceed the budget by its own result.
@@ -13,7 +13,7 @@ import { deleteStatement } from './moves.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { sweepJobsMax } from '../storage/storage.ts'
 
-/** How jobs finish. Only a single job can have a result or an error. */
+/** The final state for one or more jobs. `result` and `error` are allowed only when a single job finishes. */
 export interface Ending {
   readonly state: 'done' | 'failed' | 'cancelled'
   readonly result?: Buffer | undefined
@@ -29,11 +29,11 @@ interface Amount {
 const totalsSlots = 16
 /** How many results each attempt to make space looks at. The first attempt nearly always suffices. */
 const evictionSteps = [16, 1000, 10_000]
-/** A completion leaves results that have just expired to the sweeps, which remove many in one statement. */
+/** Finishing a job removes expired results only if they are this overdue. Normally, sweeps remove them in bulk. */
 const sweepLagMs = 5000
 
 export class MySQLResults {
-  /** An expression for the first expiry, or NULL. */
+  /** An SQL expression for the time at which the next result expires, or NULL if none will. */
   readonly nextExpiry: string
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
@@ -66,7 +66,7 @@ export class MySQLResults {
     const isDropped = ending.isResultDropped === true || (hasResult && result === null)
     const error = ending.state !== 'failed' || ending.error === undefined ? null : Buffer.from(ending.error)
     const uniqueId = ending.state === 'cancelled' ? 'NULL' : 'unique_id'
-    // A job that would expire at once gets no row, so it also ends in a full database.
+    // A result that would expire at once is not inserted, so its job can finish even when the database is full.
     const unneeded = [0, ...released ?? ids]
     let { affectedRows: expiring } = await session.run(
       `
@@ -94,7 +94,7 @@ export class MySQLResults {
     })
   }
 
-  /** Lets the results of a flow expire. @returns how many had been needed until now */
+  /** Lets results expire that their flow no longer needs. Returns how many had been exempt from expiry until now. */
   async #release (session: Session, ids: readonly number[]): Promise<number> {
     if (ids.length === 0) return 0
     const sql = `UPDATE ${this.#tables.results} FORCE INDEX (PRIMARY)

@@ -1,6 +1,6 @@
 /**
- * Stores schedules in MySQL. A tick locks the schedule's row, and advances it in the transaction that inserts the job,
- * so each tick runs once however many programs sweep, and even if the response to the commit is lost.
+ * Stores schedules in MySQL. For each run, one transaction locks the schedule's row, advances it and inserts the job.
+ * Each run thus happens once, however many programs poll, and even if the response to the commit is lost.
  */
 import { afterRun, planTrigger } from '../../base/timing/progression.ts'
 import { schedulesMax } from '../../base/timing/timing.ts'
@@ -40,11 +40,11 @@ const isDueBy = (time: 'due' | 'since'): string =>
   dueRanges(now).filter(range => range[0] === time).map(([, from, to]) => `${time}_ms BETWEEN ${from} AND ${to}`).join(
     ' OR '
   )
-/** Leaves space in the column for the numbers that ticks add to the rule. */
+/** The limit for a new schedule's `rule` column. It leaves room for the numbers that later runs store there. */
 const ruleBytesMax = 730
 
 export class MySQLSchedules {
-  /** An expression for the time at which {@link tick} has work, or NULL. It takes the list of topics three times. */
+  /** SQL for the next time at which a schedule is due, or NULL. Its three placeholders each take the topic list. */
   readonly nextTick: string
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
@@ -125,7 +125,7 @@ export class MySQLSchedules {
   async trigger (name: string, topic: string | undefined): Promise<number | undefined> {
     return await this.#withChosen(name, topic, async (session, found) => {
       const isRunning = (await this.#running(session, [found]))(found)
-      // Each further attempt passes the unique id of one stored job.
+      // A run's idempotency key contains its time. If a stored job already has that key, retry a millisecond later.
       for (let notBeforeMs = 0;;) {
         const plan = planTrigger(found.table, found, { nowMs: found.nowMs, isRunning, notBeforeMs })
         const run = await this.#put(session, found, plan.tickMs)
@@ -135,10 +135,10 @@ export class MySQLSchedules {
     })
   }
 
-  /** Takes a step of the schedules that are due, longest due first. @returns the pause before the next call */
+  /** Runs a page of due schedules, the most overdue first. Returns the milliseconds to wait before the next call. */
   async tick (topics: readonly Buffer[]): Promise<number> {
     const [{ schedules }, scope] = [this.#tables, topics.join()]
-    // A locking read that has to sort would lock all schedules that are due.
+    // Select without locking, because a locking read that has to sort would lock all schedules that are due.
     const due = await this.#database.rows(
       `SELECT name FROM ${schedules} WHERE topic IN (?) AND (${isDueBy('due')} OR ${isDueBy('since')})
       ORDER BY due_ms MOD ${shiftMs}, name LIMIT ${sweepStepsMax} OFFSET ${this.ticking.offset(scope)}`,
@@ -156,7 +156,7 @@ export class MySQLSchedules {
     }
   }
 
-  /** Returns how many of the schedules have changed. The others wait, or another program holds them. */
+  /** Advances these schedules, except those that must wait or that another program has locked. Returns how many. */
   async #step (session: Session, ids: readonly Buffer[]): Promise<number> {
     const from = `FROM ${this.#tables.schedules} FORCE INDEX (PRIMARY) WHERE name IN (?)`
     const due = (await session.rows(`SELECT ${columns} ${from} FOR UPDATE SKIP LOCKED`, [ids])).map(readOf)
@@ -188,7 +188,7 @@ export class MySQLSchedules {
     return ({ lastRun, topic }) => rows.some(row => Number(row['id']) === lastRun && String(row['topic']) === topic)
   }
 
-  /** Returns the id of the run, or undefined if its unique id is taken. */
+  /** Puts the job or flow of one run and returns its id, or undefined if a job already has its idempotency key. */
   async #put (session: Session, schedule: Schedule, tickMs: number): Promise<number | undefined> {
     const { jobs, onChildFailure } = runOf(schedule, await this.#template(session, schedule), tickMs)
     if (await this.#puts.holderOf(session, schedule.topic, jobs.at(-1)!.uniqueId!) !== undefined) return undefined
@@ -234,7 +234,7 @@ export class MySQLSchedules {
     })
   }
 
-  /** Three schedules are enough to show that a name is ambiguous. */
+  /** Locks and returns the schedules with this name. Three are enough to show that the name is ambiguous. */
   async #lockNamed (session: Session, name: string, topic: string | undefined): Promise<Read[]> {
     const rows = await session.rows(
       `SELECT ${columns} FROM ${this.#tables.schedules} FORCE INDEX (PRIMARY)

@@ -1,6 +1,6 @@
 /**
- * Keeps the stack traces of MySQL within their budget. A stack trace is stored in its job's row, so it ends with the
- * job whichever version deletes that. It begins with its error, because older versions replace only the last error.
+ * Limits the total size of stack traces in MySQL. A trace is stored in its job's row, so any RingMQ version deletes it
+ * with the job. It is prefixed with its error to detect a stale trace, because older versions update only the error.
  *
  * Each program measures the total now and then, and adds what it stores meanwhile. Programs may therefore exceed the
  * budget by what the others store within a few seconds.

@@ -6,7 +6,6 @@ import type { StatusState, StoredChild, StoredStatus } from '../storage/storage-
 import type { JobCounts, JobState } from '../storage/storage.ts'
 import { TurnBatch } from '../queue/turn-batch.ts'
 
-/** A status, with the job's id and topic. */
 type Statuses = Map<number, StoredChild>
 
 export class MySQLStatuses {
@@ -19,7 +18,7 @@ export class MySQLStatuses {
     this.#tables = tables
   }
 
-  /** The calls of one turn share their queries, because thousands of callers may poll. */
+  /** Returns a job's status. Calls in the same event loop turn share queries, as thousands of callers may poll. */
   async of (id: number): Promise<StoredStatus> {
     return await this.#batch.add(id)
   }
@@ -45,7 +44,7 @@ export class MySQLStatuses {
         )
       )
       const found = await this.#read(session, ids)
-      // A child whose row was deleted from outside still counts, so that its parent notices the loss.
+      // A child whose row was deleted by hand is still listed, as `unknown`, so that its parent notices the loss.
       return ids.map(id => found.get(id) ?? { id, topic: '', state: 'unknown' })
     })
   }
@@ -55,7 +54,7 @@ export class MySQLStatuses {
     const [where, values] = topic === undefined ? ['', []] : ['WHERE topic = ?', [Buffer.from(topic)]]
     const byState = `SELECT topic, state, COUNT(*) AS jobs FROM ${jobs} ${where} GROUP BY topic, state`
     let rows = await this.#database.rows(byState, values)
-    // It counts everything again, because only the numbers of one statement agree with each other.
+    // Blocked jobs may be failed ones. Count those in one statement with all states, so that the numbers agree.
     if (rows.some(isBlocked)) {
       rows = await this.#database.rows(
         `${this.#withFailed('')} ${byState} UNION ALL
@@ -78,7 +77,7 @@ export class MySQLStatuses {
       SELECT DISTINCT id FROM failed JOIN ${this.#tables.jobs} USING (id) WHERE topic = ? ORDER BY id LIMIT ?`
   }
 
-  /** A job moves to the results atomically and never back, so reading the jobs first misses none. */
+  /** Reads the jobs table, then the results table. Jobs move only in that direction, atomically, so none is missed. */
   async #read (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Statuses> {
     const found: Statuses = new Map()
     if (ids.length === 0) return found
@@ -100,7 +99,10 @@ export class MySQLStatuses {
     return found
   }
 
-  /** Reads blocked jobs again with their first buried descendant, because their flow may have ended meanwhile. */
+  /**
+   * Reads the rows of unfinished jobs. Blocked jobs need a second query for their first buried descendant, which also
+   * reads their state again, because their flow may have ended meanwhile.
+   */
   async #unfinished (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Row[]> {
     const { jobs, flows } = this.#tables
     const progress = `IF(state = 'reserved' AND sort_key > ${now}, progress, NULL) AS progress`
@@ -119,7 +121,7 @@ export class MySQLStatuses {
     )
   }
 
-  /** Begins a query that can read `failed`: each ancestor of a buried job, with that job as its `cause`. */
+  /** Returns a WITH clause for the table `failed`: each ancestor of a buried job, with that job as its `cause`. */
   #withFailed (condition: string): string {
     const { flows } = this.#tables
     return `WITH RECURSIVE failed (id, cause) AS (

@@ -155,7 +155,7 @@ export class MySQLStorage implements JobStorage {
     const canStore = this.#tables.canStore(jobs)
     return await this.#rounds.run(canStore ? 'put' : 'alone', async () => {
       if (!canStore) await this.#tables.prepareFor(jobs)
-      // One repair covers all topics.
+      // Watch for debounced jobs that stay blocked. The repair covers all topics at once, so no topic is named.
       if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
       return await this.#puts.put(jobs)
     })
@@ -239,7 +239,7 @@ export class MySQLStorage implements JobStorage {
   }
 
   async cancel (id: number): Promise<Cancellation> {
-    // It runs alone, because it may reach the jobs of the calls before and after it.
+    // No other call may run concurrently, because cancelling a job of a flow can change the jobs of those calls too.
     return await this.#rounds.run('alone', async () => {
       if (await this.#flows.cancel(id)) return 'cancelled'
       return isFinished((await this.#statuses.ofAll([id]))[0]!.state) ? 'finished' : 'unknown'
@@ -297,7 +297,7 @@ export class MySQLStorage implements JobStorage {
     return await this.#rounds.run('read', async () => await this.#schedules.list())
   }
 
-  /** Returns how many of the next `count` jobs belong to each topic. */
+  /** Finds the next `count` ready jobs across the topics, and returns how many of them belong to each topic. */
   async #shares (
     topics: readonly string[],
     count: number
@@ -317,7 +317,7 @@ export class MySQLStorage implements JobStorage {
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
   }
 
-  /** @returns undefined if another program has added control since, so that the topics may be paused */
+  /** Reserves jobs. Returns undefined if another program has since upgraded the schema, so topics may be paused. */
   async #claim (
     session: Session,
     shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
@@ -342,7 +342,7 @@ export class MySQLStorage implements JobStorage {
     )
     if (rows.length === 0) return []
     if ('stack' in rows[0]! && !this.#tables.has('stack')) return undefined
-    // Older versions kick a job without resetting its crashes.
+    // `crashes` is capped at `attempts`, because older RingMQ versions reset only `attempts` when they kick a job.
     await session.run(
       `
       UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'reserved', sort_key = ${now} + ttr_ms, wait_ms = ttr_ms,
@@ -351,7 +351,7 @@ export class MySQLStorage implements JobStorage {
     `,
       [Buffer.from(token), rows.map(row => Number(row['id']))]
     )
-    // Sorted here: MySQL would need sort memory for the bodies.
+    // The jobs are sorted here rather than in SQL, because MySQL would need sort memory for their bodies.
     return rows.map(storedJob).map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) =>
       a.priority - b.priority || a.id - b.id
     )

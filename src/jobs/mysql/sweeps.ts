@@ -1,4 +1,4 @@
-/** Does what has come due in MySQL. While nothing has, a sweep takes one query. */
+/** A sweep handles expired delays, reservations and results, and due schedules. An idle sweep takes one query. */
 import { idsOf, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLDebounces } from './debounces.ts'
@@ -11,7 +11,7 @@ import { expiredText, sweepJobsMax } from '../storage/storage.ts'
 const isTimed = "state IN ('delayed', 'reserved')"
 const isDue = `${isTimed} AND sort_key <= ${now}`
 const isFailureExpired = `state = 'buried' AND sort_key BETWEEN 1 AND ${now}`
-/** Each buried job that expires takes a transaction, during which the program's other calls wait. */
+/** How many expired buried jobs a sweep cancels. Each takes a transaction, which delays the program's other calls. */
 const expiredFailuresMax = 50
 const tidyPauseMs = 10_000
 /** A clock that is set back by less than this is not detected, so jobs may be late by up to this much. */
@@ -19,7 +19,7 @@ const clockStepMs = 10_000
 const clampJobsMax = 10_000
 const expiredHex = `X'${Buffer.from(expiredText).toString('hex')}'`
 
-/** The database's clock, the clock that it last recorded, and the first deadline of each kind, or Infinity. */
+/** The database's time now, the time last saved to detect clock jumps, and each kind's next deadline or Infinity. */
 interface Times {
   readonly now: number
   readonly clock: number
@@ -52,7 +52,6 @@ export class MySQLSweeps {
     this.#parts = parts
   }
 
-  /** As `JobStorage.sweep`. */
   async sweep (topics: readonly Buffer[]): Promise<number> {
     const { results, debounces, schedules } = this.#parts
     let times = await this.#times(topics)
@@ -118,7 +117,8 @@ export class MySQLSweeps {
     const tables = this.#tables
     const isOrphan = tables.has('kind') ? "kind <=> 'orphan'" : 'FALSE'
     const key = tables.hasControl ? 'debounce_key' : 'NULL'
-    // These jobs need the lock of their flow or their debounce id, which must be taken before that of any job.
+    // Cancelled flow jobs and debounced jobs are handled apart: their flow or debounce id must be locked before any
+    // job.
     const needsLock = `(${isOrphan} OR (state = 'reserved' AND ${key} IS NOT NULL))`
     const leftOut = await this.#database.transact(async session => {
       const ids = idsOf(
@@ -139,7 +139,7 @@ export class MySQLSweeps {
     for (const id of idsOf(leftOut.filter(({ name }) => name === null))) await this.#parts.flows.cancel(id, isDue)
   }
 
-  /** @returns how many of the jobs it has made ready */
+  /** Makes those of the jobs ready whose delay or reservation has expired, and returns their number. */
   async #moveDue (session: Session, ids: readonly number[], condition: string): Promise<number> {
     const tables = this.#tables
     const onExpiry = (column: string, value: string): string =>
@@ -161,8 +161,8 @@ export class MySQLSweeps {
   }
 
   /**
-   * Checks the next rows of any topic for what older versions leave: debounce ids without jobs, and buried jobs whose
-   * period of `keepFailed` has not begun. It also cancels the expired jobs of topics that have no worker any more.
+   * Repairs what older RingMQ versions leave behind, a page of rows per call: debounce ids without jobs, and buried
+   * jobs whose `keepFailed` period has not begun. It also cancels expired buried jobs in topics that have no worker.
    *
    * @returns whether it has repaired anything
    */

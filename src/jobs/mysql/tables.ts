@@ -2,8 +2,9 @@
  * Creates the tables of jobs in MySQL, and adds the columns that tables of older versions lack. Older versions ignore
  * those columns, so they can share the tables. Other programs may do the same steps at the same time.
  *
- * Results, flows and schedules need version 2, because an older program would delete their jobs unnoticed. Their first
- * use upgrades the tables. Control of jobs adds columns and two tables, which programs that know version 2 can ignore.
+ * Results, flows and schedules need schema version 2, because an older program would delete their jobs unnoticed. Their
+ * first use upgrades the tables. The "control" features, such as pauses and debouncing, add columns and two tables
+ * without a new version, because programs that know version 2 can ignore them.
  */
 import { RingMQError } from '../../client/errors/error.ts'
 import type { MySQLDatabase } from './database.ts'
@@ -58,7 +59,7 @@ type AddedColumn = keyof typeof additions
 const version2Columns: readonly AddedColumn[] = ['crashes', 'unique_id', 'kind']
 
 export class MySQLTables {
-  /** The quoted names. */
+  /** The names of the tables, quoted for use in SQL. */
   readonly jobs: string
   readonly about: string
   readonly results: string
@@ -108,12 +109,12 @@ export class MySQLTables {
     return this.#columns.has(column) || (this.#isUpgraded && version2Columns.includes(column))
   }
 
-  /** Whether the columns and the tables for control are known to exist, and this user may read them. */
+  /** Whether the tables and columns for pauses, debouncing and stack traces are known to exist and be readable. */
   get hasControl (): boolean {
     return this.#hasControl
   }
 
-  /** Finds out whether another program or an administrator has added control since. */
+  /** Checks whether the schema for pauses and debouncing exists by now. Another program may have added it. */
   async checkControl (): Promise<boolean> {
     if (this.#hasControl) return true
     await this.#readColumns()
@@ -126,9 +127,9 @@ export class MySQLTables {
   }
 
   /**
-   * Adds the columns after the tables, so that a claim that meets them also finds the pauses.
+   * Adds the schema for pauses and debouncing. The columns come last, so whoever sees them also finds the tables.
    *
-   * @throws RingMQError  if the tables cannot be changed now; the message names the rights that it takes
+   * @throws RingMQError  if the tables cannot be changed now; the message names the required privileges
    */
   async addControl (): Promise<void> {
     if (await this.checkControl()) return
@@ -174,7 +175,7 @@ export class MySQLTables {
     return this.#isUpgraded
   }
 
-  /** Takes the version that a statement has read along with other values. */
+  /** Records the schema version that another query has read in passing, which saves a query of its own. */
   noteVersion (found: unknown): void {
     this.#isUpgraded ||= Number(found) >= version
   }
@@ -217,7 +218,7 @@ export class MySQLTables {
     throw new RingMQError(problem.code, message, { canRetry: problem.canRetry, cause: problem })
   }
 
-  /** @param need  begins the message if a statement fails */
+  /** Runs statements that change the schema. `need` explains their purpose in the error message if one fails. */
   async #define (need: string, statements: readonly string[]): Promise<void> {
     for (const sql of statements) {
       await this.#database.runOnce(sql).catch(({ code, message, canRetry, cause }: RingMQError) => {
@@ -231,7 +232,7 @@ export class MySQLTables {
     this.#columns = new Map(rows.map(row => [String(row['Field']), String(row['Type'])]))
   }
 
-  /** @returns undefined if there are no tables, or another program has only begun to create them */
+  /** Returns the schema version, or undefined if there are no tables or another program is still creating them. */
   async #version (): Promise<number | undefined> {
     try {
       const [row] = await this.#database.rows(`SELECT version FROM ${this.about}`)
@@ -268,7 +269,7 @@ export class MySQLTables {
     return (await this.#version())!
   }
 
-  /** The statements that create the tables of version 2. Plain jobs never write to them. */
+  /** Returns the statements that create the tables of schema version 2, for results, flows and schedules. */
   #creations (): string[] {
     return [
       `${this.results} (

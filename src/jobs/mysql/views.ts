@@ -9,7 +9,7 @@ import { matching } from '../storage/search-step.ts'
 import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
 import { type JobState, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
 
-/** The server reads a body to measure it, so a search measures few at a time. */
+/** How many body sizes a search asks for in one query. It is small because LENGTH makes the server read the body. */
 const measuredJobsMax = 50
 
 export class MySQLViews {
@@ -25,7 +25,7 @@ export class MySQLViews {
     return ids.length === 0 ? [] : await this.#see('WHERE id IN (?)', [ids])
   }
 
-  /** Returns the jobs whose ids a query finds, by id. They are sorted here: MySQL would need memory for the bodies. */
+  /** Returns the jobs whose ids a query finds. They are sorted here, as MySQL would need sort memory for the bodies. */
   async byQuery (query: string, values: readonly Value[]): Promise<JobInfo[]> {
     return (await this.#see(`JOIN (${query}) AS chosen USING (id)`, values)).sort((a, b) => a.id - b.id)
   }
@@ -34,14 +34,14 @@ export class MySQLViews {
     const inState = `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}'`
     const values = [Buffer.from(topic), count]
     if (state !== 'buried') return await this.#see(`${inState} ORDER BY sort_key, id LIMIT ?`, values)
-    // Only the buried jobs that expire need sorting.
+    // Buried jobs without an expiry (`sort_key` 0) are already indexed by id, so only the others need sorting.
     const heads = ['= 0', '> 0'].map(key =>
       `(SELECT id FROM ${this.#tables.jobs} ${inState} AND sort_key ${key} ORDER BY id LIMIT ?)`
     )
     return await this.byQuery(`${heads.join(' UNION ALL ')} ORDER BY id LIMIT ?`, [...values, ...values, count])
   }
 
-  /** The cursor is an id, because a job keeps that in every state. */
+  /** Returns one page of a search. The cursor is a job id, which stays the same when the job changes its state. */
   async search (topic: string, search: JobSearch): Promise<SearchPage> {
     const { state, cursor = 0 } = search
     const inState = state === undefined ? '' : `AND state IN ('${state}'${state === 'delayed' ? ", 'blocked'" : ''})`
@@ -56,7 +56,7 @@ export class MySQLViews {
     return { jobs: (await this.byIds(ids)).filter(matching(search)), ...hasMore && { cursor: String(ids.at(-1)) } }
   }
 
-  /** Returns the first ids, until their bodies fill a step of a search. */
+  /** Cuts the list of ids where the jobs' bodies reach the byte limit for one page of a search. */
   async #withinStep (ids: readonly number[]): Promise<readonly number[]> {
     let bytes = 0
     for (let start = 0; start < ids.length; start += measuredJobsMax) {
@@ -74,7 +74,7 @@ export class MySQLViews {
     const read = async (parent: string): Promise<Row[]> =>
       await this.#database.rows(`SELECT *, ${now} AS now_ms, ${parent} AS parent FROM ${jobs} AS job ${choice}`, values)
     const rows = await read('NULL')
-    // Children are read again with their parents, because their flow may have ended meanwhile.
+    // Children in a flow also need their parent's id. Reread the jobs with it, as the flow may have ended meanwhile.
     return (rows.some(isChild) ? await read(`(SELECT parent_id FROM ${flows} WHERE id = job.id)`) : rows).map(seenJob)
   }
 }

@@ -37,8 +37,8 @@ export interface PutOptions {
    */
   readonly keep?: Duration | undefined
   /**
-   * How long the job may stay buried before it is cancelled, at most a year. By default it waits for a kick for ever.
-   * The root of a flow sets it for all jobs of the flow.
+   * How long the job may stay buried before it is cancelled, at most a year. By default it stays buried until it is
+   * kicked. The value of a flow's root is the default for all jobs of the flow.
    */
   readonly keepFailed?: Duration | undefined
   /**
@@ -71,7 +71,7 @@ export interface JobToPut extends PutOptions {
 const durationMsMax = 3650 * 86_400_000
 const topicLengthMax = 200
 const uniqueIdBytesMax = 255
-/** For the options of BullMQ and of the command line. */
+/** Hints for the error message when a caller uses an option name from BullMQ or from the command line. */
 const advice = new Map([
   ['jobId', 'to give a job a name of your own, use idempotencyKey'],
   ['ownId', 'to give a job a name of your own, use idempotencyKey'],
@@ -131,7 +131,7 @@ export function checkedBuffer (name: string, content: unknown): Buffer {
 function checkedKeep (keep: Duration = 0): number | undefined {
   const ms = durationMs(keep)
   if (ms === undefined || ms > jobBounds.keepMsMax) throw invalidDuration('keep', keep, 'up to 7d')
-  // Results are kept for long, so seconds also show as 3600 or 86400.
+  // Even a large number such as 3600 or 86400 probably means seconds here, unless it is a multiple of 1000.
   if (ms % 1000 !== 0) warnIfSeconds('keep', keep, Infinity)
   return ms === 0 ? undefined : ms
 }
@@ -183,7 +183,7 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
   return ms
 }
 
-/** Digits in a text usually come from a `Retry-After` header, in seconds, so the error must not suggest a number. */
+/** A string of digits is usually seconds from `Retry-After`. The error suggests a unit, as a number would mean ms. */
 function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
   return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
     ? rejection(`${name}: a text needs a unit, such as '${duration}s' for seconds`)

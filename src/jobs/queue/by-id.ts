@@ -10,7 +10,7 @@ import type { StoredChild } from '../storage/storage-features.ts'
 const deleted: Outcome = { to: 'deleted' }
 const unreserved = 'delayed or ready or buried'
 
-/** Returns the job in its present state, which may take a sweep. */
+/** Returns a job. If its delay or reservation has expired, a sweep first brings its state up to date. */
 export async function findJob (storage: JobStorage, id: number): Promise<JobInfo | undefined> {
   const job = await storage.find(checkedId(id))
   if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
@@ -18,18 +18,18 @@ export async function findJob (storage: JobStorage, id: number): Promise<JobInfo
   return await storage.find(id)
 }
 
-/** Completes the job for its own worker, and cancels it for any other caller. */
+/** Completes the job if the caller is the worker that reserved it, and otherwise cancels it. */
 export async function deleteById (core: QueueCore, id: number): Promise<void> {
   const hold = core.held.byId(id)
   const handler = currentHandler.getStore()
   if (handler?.job.id === id) {
     const { job, owners } = handler
     const own = owners.find(owner => owner instanceof QueueCore)!
-    // A program may put and work with separate queues. If the token is valid here, they share their jobs.
+    // The handler may call another JobQueue than its own. If its token is valid there too, the id means the same job.
     if (own === core || await core.storage.extend(job, job.token)) return await complete(own, id, job)
   }
   if (core.held.isTaken(id)) return await complete(core, id, hold?.job)
-  // No status or parent shows how a job without a result has ended. Its token removes it from any storage.
+  // Without a kept result, cancelling looks the same as deleting, which any storage can do with the handler's token.
   if (hold?.hasHandler === true && hold.job.keepsResult !== true && await core.store(hold.job, deleted)) {
     return hold.onCancelled?.()
   }
@@ -68,7 +68,7 @@ function wrongState (id: number, job: JobInfo | undefined, states: string): Ring
   return new RingMQError('NOT_FOUND', message)
 }
 
-/** Names a buried job that holds up the flow, if there is one. */
+/** Returns the error for kicking a blocked job. It names a buried descendant that holds up the flow, if any. */
 async function blocked (storage: JobStorage, id: number): Promise<RingMQError> {
   const children = await storage.children?.(id) ?? []
   const buried = await buriedAmong(storage, children)

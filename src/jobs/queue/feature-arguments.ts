@@ -44,7 +44,7 @@ export interface ScheduledJob extends Omit<Flow, 'delay' | 'idempotencyKey' | 'u
 export interface Limits {
   /** The most jobs that may be reserved at once. */
   readonly concurrency?: number | undefined
-  /** The most jobs of one `key` that may be reserved at once. Jobs without a key share one. */
+  /** The most jobs of one fairness `key` that may be reserved at once. All jobs without a key count as one key. */
   readonly keyConcurrency?: number | undefined
   /** The most jobs that may start in any period of `per`. */
   readonly rate?: number | undefined
@@ -52,7 +52,7 @@ export interface Limits {
   readonly per?: Duration | undefined
   /** Makes `rate` an average: jobs start at even intervals, and after an idle time this many may start at once. */
   readonly burst?: number | undefined
-  /** A job that loses its worker or its TTR is buried if it has had this many attempts. */
+  /** When a job's worker is lost or its TTR expires, the job is buried if it has had this many attempts. */
   readonly attemptsMax?: number | undefined
 }
 
@@ -61,7 +61,7 @@ const rootNames = [...childNames, 'onChildFailure']
 const scheduledNames = rootNames.filter(name => !['delay', 'idempotencyKey', 'uniqueId'].includes(name))
 const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'attemptsMax'] as const
 
-/** Returns the jobs with children before their parents. */
+/** Validates a flow and flattens its tree into a list, in which children come before their parents. */
 export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {
   const jobs = flattenFlow(flow, { read: readFlowJob, errorOf: rejection })
   const { onChildFailure = 'fail' } = flow
@@ -154,7 +154,7 @@ export function checkedProgress (storage: JobStorage, progress: string | Uint8Ar
   return checkedContent('progress', progress)
 }
 
-/** Returns what a storage keeps of an error. */
+/** Returns the message and stack trace of an error, cut to the sizes that a storage keeps. */
 export function failureOf (thrown: unknown): { readonly error?: string, readonly stack?: string } {
   const error = thrown === undefined ? '' : errorText(thrown, jobBounds.errorBytesMax).toWellFormed()
   const stack = errorStack(thrown, jobBounds.stackBytesMax).toWellFormed()

@@ -1,4 +1,4 @@
-/** The work in flight of a queue, which a stop waits for: the jobs that its workers hold, and the running handlers. */
+/** Tracks the jobs that a queue's workers have reserved and the running handlers, so that closing can wait for them. */
 import { systemClock } from '../../base/clock.ts'
 import { startTimer } from '../../client/timers.ts'
 import type { Job } from '../job.ts'
@@ -8,11 +8,11 @@ export interface Hold {
   readonly job: Job
   /** When the reservation ends, by the monotonic clock. */
   deadlineMs: number
-  /** Whether a task's handler is working on the job. If so, the task watches the deadline and ends the hold. */
+  /** Whether a task's handler is working on the job. If so, the task watches the deadline and removes this entry. */
   hasHandler: boolean
-  /** Whether the program works on the job itself. A job that was just claimed may still be on its way to a handler. */
+  /** Whether user code got the job through `reserve` or `touch`, rather than through a task's handler. */
   isTaken: boolean
-  /** The last outcome that the worker requested. It stays valid if the storage does not respond. */
+  /** How the worker last asked to end the job. It is sent again on close if the storage has not responded. */
   outcome: Outcome | undefined
   /** Tells the handler that the job was cancelled. */
   onCancelled: (() => void) | undefined
@@ -22,13 +22,13 @@ const cleanAtMin = 1000
 const lapsedMax = 10_000
 
 export class HeldJobs {
-  /** The holds by job id. A new reservation replaces an earlier one, which has expired. */
+  /** The reserved jobs by id. A new reservation of a job replaces an earlier one, which must have expired. */
   readonly #holds = new Map<number, Hold>()
-  /** The ids of taken jobs whose reservations have ended without an outcome. Their workers may still complete them. */
+  /** The ids of jobs from `reserve` whose reservations have expired. Their workers may still complete them late. */
   readonly #lapsed = new Set<number>()
   /** The number of running handlers. A handler may keep running after it has finished its job. */
   #handlers = 0
-  /** Expired holds are removed when the map reaches this size. They come from workers that never finish their jobs. */
+  /** The size of `#holds` at which expired entries are removed. Workers that never finish their jobs leave them. */
   #cleanAt = cleanAtMin
   #whenIdle: PromiseWithResolvers<void> | undefined
 
@@ -51,7 +51,7 @@ export class HeldJobs {
     return hold
   }
 
-  /** Records that the program has reserved or touched the job without a task. */
+  /** Records that user code has reserved or touched the job directly, rather than through a task's handler. */
   take (job: Job): void {
     const hold = this.of(job)
     if (hold?.hasHandler === false) hold.isTaken = true
@@ -76,13 +76,13 @@ export class HeldJobs {
     return [...new Set(this.all().filter(({ deadlineMs }) => deadlineMs > now).map(({ job }) => job.topic))]
   }
 
-  /** Whether the program works on the job itself, even if too late. Releasing or burying a job ends that work. */
+  /** Whether user code reserved the job directly and has not released or buried it, even if its TTR has expired. */
   isTaken (id: number): boolean {
     const hold = this.#holds.get(id)
     return hold === undefined ? this.#lapsed.has(id) : hold.isTaken && (hold.outcome?.to ?? 'deleted') === 'deleted'
   }
 
-  /** Drops a job whose reservation has turned out to be over. */
+  /** Stops tracking a job whose reservation has ended, but remembers its id if user code may still complete it. */
   lapse (job: Job): void {
     if (this.of(job) === undefined) return
     const isTaken = this.isTaken(job.id)
@@ -113,7 +113,7 @@ export class HeldJobs {
 
   /** Resolves when no handler runs, and every job is finished or has expired. */
   async idle (): Promise<void> {
-    // A touch may have moved the last deadline by the time the timer fires.
+    // This loops because a worker may have extended its reservation by the time the timer fires.
     for (this.#clean(); !this.isIdle; this.#clean()) {
       const lastMs = this.all().reduce((last, hold) => hold.hasHandler ? last : Math.max(last, hold.deadlineMs), 0)
       const leftMs = Math.ceil(lastMs - systemClock.monotonicMs())

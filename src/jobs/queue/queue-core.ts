@@ -27,17 +27,17 @@ export class QueueCore {
   readonly releases = new ReleaseCounts()
   readonly workers: WaitingWorkers
   readonly waiters: StatusWaiters
-  /** Tells running handlers of cancellations. It is apart from the waiters' polls, which may be slow. */
+  /** Polls whether running jobs were cancelled. It is separate from the polls for `waitFor`, which may be slow. */
   readonly cancellations: StatusPolls | undefined
   /** Whether the first call opens the storage, instead of failing with `NOT_STARTED`. */
   startsOnDemand = false
-  /** Whether this queue has set limits or debounced a job, so that the end of any reservation may admit another. */
+  /** Whether this queue has set limits or debounced a job. If so, finishing any job may allow another to start. */
   holdsJobsBack = false
   readonly #calls = new StorageCalls()
   readonly #draining = new AbortController()
   readonly #cutting = new AbortController()
   readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
-  /** Set when the stop has ended its work in flight: the storage gets no further calls. */
+  /** Set once closing has finished or abandoned the work in flight. The storage gets no further calls after that. */
   #isClosed = false
   #started: Promise<void> | undefined
   #isStarted = false
@@ -59,7 +59,7 @@ export class QueueCore {
     return this.#draining.signal
   }
 
-  /** Aborted when the timeout of a stop expires. */
+  /** Aborted when the timeout for closing the queue expires. */
   get cut (): AbortSignal {
     return this.#cutting.signal
   }
@@ -92,7 +92,7 @@ export class QueueCore {
     await this.held.idle()
   }
 
-  /** Makes a request of the storage, which a stop waits for. */
+  /** Sends a request to the storage, and tracks it so that closing the queue waits for the response. */
   async call<T> (request: (storage: JobStorage) => Promise<T>, bytes = 0): Promise<T> {
     this.checkAccepting()
     const send = (): Promise<T> => request(this.storage)
@@ -104,7 +104,7 @@ export class QueueCore {
     return this.call(storage => request(withFeature(storage, feature)))
   }
 
-  /** Makes a request that stores these jobs, now or at each tick of a schedule. */
+  /** Checks that the storage supports the jobs' options, runs the request that stores them, and wakes the workers. */
   async admit<T> (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, request: () => Promise<T>): Promise<T> {
     let bytes = 0
     for (const job of jobs) {
@@ -134,7 +134,7 @@ export class QueueCore {
   async touch (job: Job, progress: Buffer | undefined): Promise<void> {
     const before = this.held.of(job)
     if (!await this.call(storage => storage.extend(job, job.token, progress))) throw this.#lost(job)
-    // The job may have been finished while this call waited.
+    // Renew the local deadline, unless the job was finished while this call waited for the storage.
     if (this.held.of(job) === before) this.held.hold(job)
   }
 
@@ -149,20 +149,20 @@ export class QueueCore {
     if (hold !== undefined) hold.outcome = outcome
     const isDone = await this.storage.finish(job, job.token, outcome)
     this.held.drop(job)
-    // The end of a child may unblock its parent.
+    // Wake the workers if a job may be available now: this one, its parent in a flow, or one that had to wait for it.
     if (outcome.to === 'ready' || job.keepsResult === true || this.holdsJobsBack) this.workers.wake()
     if (outcome.to !== 'ready') this.releases.forget(job.id)
     this.waiters.wake(job.id)
     return isDone
   }
 
-  /** Tells this queue's workers and waiters at once that it has changed a job. */
+  /** Wakes the waiting calls of `reserve` and `waitFor` after this queue has changed a job. */
   changed (id: number): void {
     this.workers.wake()
     this.waiters.wake(id)
   }
 
-  /** Like {@link changed}, and also ends the job's handler if it runs here. */
+  /** Reacts to a cancellation: aborts the job's handler if it runs in this queue, and wakes the waiting calls. */
   cancelled (id: number): void {
     const hold = this.held.byId(id)
     hold?.onCancelled?.()
@@ -170,7 +170,7 @@ export class QueueCore {
     this.changed(id)
   }
 
-  /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
+  /** Throws unless the queue is open. While it closes, calls pass as long as workers have jobs and may need them. */
   checkAccepting (): void {
     if (this.#isClosed || this.held.isIdle) this.#checkOpen()
   }
@@ -227,13 +227,12 @@ export class QueueCore {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
     if (!this.held.isIdle) {
       await within(reactMsMax, this.held.idle())
-      // A job that was reserved without a task stays reserved, because its worker may continue, even in another
-      // process.
+      // Jobs from a direct `reserve` call stay reserved, because their worker may continue, even in another process.
       for (const { job, hasHandler, outcome } of this.held.all()) {
         if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
       }
     }
-    // A claim that is still in flight may return jobs, which are released too.
+    // A request for jobs may still be in flight. Wait briefly, so that the jobs that it reserves are released too.
     await within(giveBackMsMax, this.workers.endAll().then(async () => await this.#calls.idle()))
     this.#isClosed = true
     this.waiters.close(this.cut.reason)

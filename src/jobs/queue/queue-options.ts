@@ -23,8 +23,8 @@ export interface ReleaseOptions {
   /** The job cannot be reserved again before this time has passed; no delay by default. */
   readonly delay?: Duration | undefined
   /**
-   * Refunds the attempt, so that the release does not count as a failure. The default is true after the timeout of a
-   * stop, and when a task's handler releases its job. Handlers still see such attempts in `job.attempts`.
+   * If true, the release does not use up an attempt. The default is true after the timeout of `close` has expired, and
+   * when a task's handler releases its job. Handlers still see such attempts in `job.attempts`.
    */
   readonly postpone?: boolean | undefined
   /** Why the attempt has failed: a text or an Error. The job keeps it as its `lastError` and `stack`. */
@@ -51,7 +51,7 @@ export interface UniqueJob {
 
 /** Options of `queue.search`. */
 export interface SearchOptions {
-  /** Only jobs in this state match. Blocked jobs count as delayed. */
+  /** Only jobs in this state match. Jobs that wait for other jobs count as delayed. */
   readonly state?: JobState | undefined
   /** The most jobs to return: 100 by default, and at most 1,000. */
   readonly limit?: number | undefined

@@ -1,6 +1,6 @@
 /**
- * The calls that wait until a job is no longer pending. Each one reads the status before it waits, so it cannot miss a
- * job that has finished earlier. A storage that cannot wait is polled, and at once when this queue finishes the job.
+ * Implements `waitFor`. Each call reads the job's status before it waits, so it cannot miss a job that has finished
+ * already. A storage without long polling is read periodically, and at once when this queue finishes the job.
  */
 import { systemClock } from '../../base/clock.ts'
 import { startDeadline } from '../../client/deadlines.ts'
@@ -14,13 +14,13 @@ import type { StoredStatus } from '../storage/storage-features.ts'
 import { withFeature } from './support.ts'
 
 const waitersMax = 10_000
-/** A storage that can wait retries a read through a long outage, so the read at a timeout has a limit of its own. */
+/** Limits the final status read after `waitFor` times out, which the storage might retry through a long outage. */
 const lastReadMsMax = 3000
 
 class Waiter implements StatusWatcher {
   readonly id: number
   readonly result = Promise.withResolvers<StoredStatus>()
-  /** After its timeout, a waiter takes the next status or error that it gets. */
+  /** `expired` means that the timeout has passed, so the next status or error ends the wait. Then it is `left`. */
   state: 'waiting' | 'expired' | 'left' = 'waiting'
   readonly #onProgress: WaitForOptions['onProgress']
   #shown: Buffer | undefined
@@ -52,7 +52,7 @@ class Waiter implements StatusWatcher {
   }
 }
 
-/** The reason is explicit, because each abort would otherwise create an error with a stack trace. */
+/** The reason passed to `abort()`. Without one, each abort would create a costly error with a stack trace. */
 const ended = 'the wait has ended'
 
 export class StatusWaiters {
@@ -139,10 +139,10 @@ export class StatusWaiters {
       const startedMs = systemClock.monotonicMs()
       const waiting = waiter.state === 'waiting' ? signal : undefined
       await this.#storage.status!(waiter.id, waiting).then(status => {
-        // An aborted wait says `pending` even in an outage, so only another read can tell.
+        // Ignore `pending` from an aborted long poll, which says so even in an outage. The loop reads the status again.
         if (waiting?.aborted !== true || status.state !== 'pending') waiter.onStatus(status)
       }, error => waiter.onError(error))
-      // The time of the call counts as a pause, so a storage that has waited is asked again at once.
+      // Calls start at least `pollMs` apart, so after a long poll the storage is asked again at once.
       if (waiter.state === 'waiting') await sleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
     }
   }

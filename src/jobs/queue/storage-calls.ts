@@ -1,4 +1,4 @@
-/** The calls of a queue that wait for its storage. Their memory is bounded, and a stop waits for them or fails them. */
+/** Tracks a queue's unanswered calls to its storage, to limit their memory and to await or fail them on close. */
 import { Admission } from '../../client/admission.ts'
 
 export class StorageCalls {
@@ -29,12 +29,10 @@ export class StorageCalls {
     }
   }
 
-  /** Resolves when no call waits. */
   async idle (): Promise<void> {
     if (!this.isIdle) await (this.#whenIdle ??= Promise.withResolvers()).promise
   }
 
-  /** Rejects all calls that still wait. */
   abandon (error: unknown): void {
     for (const reject of this.#calls) reject(error)
   }

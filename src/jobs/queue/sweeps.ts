@@ -1,23 +1,23 @@
-/** Background sweeps. Waiting workers sweep before each claim, so this module sweeps while they are busy. */
+/** A sweep makes due jobs ready and runs schedules. Idle workers do that; this module does it while they are busy. */
 import type { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { HeldJobs } from './held-jobs.ts'
 import type { JobStorage } from '../storage/storage.ts'
 
-/** The pause is well below the shortest window of a schedule, so that no tick counts as missed. */
+/** The pause between sweeps. It is well below the shortest delay after which a scheduled run counts as missed. */
 const busyPauseMs = 500
 
 /**
- * An outage needs no warning, because it also fails the claims, which report it to their workers. A lasting failure may
- * concern only sweeps, as when a MySQL user lacks the rights for the table of schedules.
+ * Warns if a sweep fails permanently, as when a MySQL user lacks the rights for the table of schedules, because no
+ * other call may show that. An outage needs no warning: workers get the error when they ask for jobs.
  */
 export function noteSweepFailure ({ code, message }: RingMQError): void {
   if (code === 'STORAGE_FAILED') warnOnce(`delayed jobs and schedules wait while sweeps fail: ${message}`, 'sweep')
 }
 
 /**
- * Sweeps the topics of the jobs that a queue holds. Otherwise their schedules would stand still behind a slow handler:
- * a tick during a run would not be dropped as an overlap, and a later one would count as missed.
+ * Sweeps the topics of a queue's reserved jobs, so that their schedules advance during a slow handler. Otherwise a run
+ * that comes due meanwhile would not be skipped as an overlap, and a later one would count as missed.
  */
 export class BusySweeps {
   readonly #storage: JobStorage
@@ -33,7 +33,7 @@ export class BusySweeps {
     this.#isNeeded = storage.setSchedule !== undefined && storage.canWait !== true
   }
 
-  /** Sweeps from now on, until no job is held. */
+  /** Starts periodic sweeps, which continue until the queue has no reserved job. */
   start (): void {
     if (this.#isRunning || !this.#isNeeded) return
     this.#isRunning = true

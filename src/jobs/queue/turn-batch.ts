@@ -28,7 +28,6 @@ export class TurnBatch<In, Out> {
     })
   }
 
-  /** Sends the collected calls now. */
   flush (): void {
     if (this.#calls.length === 0) return
     const calls = this.#calls

@@ -1,5 +1,5 @@
 /**
- * The workers that wait for a job. They are grouped into lines, and each line claims jobs for all its workers at once.
+ * The workers that wait for a job. They wait in groups ("lines"), which share their requests for jobs ("claims").
  *
  * ```
  *  storage              lines               a line claims
@@ -12,8 +12,8 @@
  * If a wait ends while its claim is in flight, the worker still gets the response, including any job. After an abort or
  * a stop it waits only briefly for that response, and jobs that arrive later are released.
  *
- * A waiting claim that is ended returns no jobs even if the storage is silent. After a timeout, only a claim that does
- * not wait can therefore tell the worker that there is no job.
+ * An aborted long-polling claim returns no jobs even if the storage is unreachable. After a timeout, one more claim
+ * that does not wait is therefore needed to prove that there is no job.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -27,7 +27,7 @@ import { noteSweepFailure } from './sweeps.ts'
 export interface WaitOptions {
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
-  /** Whether an aborted wait awaits its claim in flight, so that no job is reserved for the caller after it returns. */
+  /** Whether an aborted call waits for its request in flight, so that no job is reserved for it after it returns. */
   readonly awaitsClaim?: boolean
 }
 
@@ -43,14 +43,14 @@ interface Worker {
   isExpired: boolean
   /** Whether the timeout is 0. */
   readonly isImmediate: boolean
-  /** Set after an abort or a stop: ends the wait. */
+  /** Resolves or rejects the worker's call without jobs. It is set when the call is aborted or the queue stops. */
   end: (() => void) | undefined
   /**
-   * Whether the worker awaits a claim. Initially true, so that each call claims at least once, however short its
-   * timeout.
+   * Whether the worker awaits the storage's response to a request for jobs. It starts as true, so that each call asks
+   * at least once, however short its timeout.
    */
   isRequested: boolean
-  /** Set after an abort or a stop: cancels the timer that ends the wait without a response. */
+  /** Cancels the timer that limits how long an aborted or stopped call still waits for the storage's response. */
   cancelLeaving: (() => void) | undefined
 }
 
@@ -60,7 +60,7 @@ interface Line {
   cancelTimer: (() => void) | undefined
   inFlight: Promise<void> | undefined
   mustRetry: boolean
-  /** Ends the line's waiting claim. */
+  /** Aborts the long poll for jobs that these workers share. */
   waking: AbortController | undefined
 }
 
@@ -68,13 +68,13 @@ const workersMax = 10_000
 const claimJobsMax = 1000
 /** The interval for polling jobs that other processes have put. */
 const pollMs = 200
-/** The abort reason for a claim. Without an explicit reason, each abort would create an error with a stack trace. */
+/** The reason for aborting a long poll. Without one, each abort would create a costly error with a stack trace. */
 const changed = 'the waiting workers have changed'
 
 export class WaitingWorkers {
   readonly #storage: JobStorage
   readonly #onReserved: (job: Job) => void
-  /** Gets each reserved job whose worker has left. */
+  /** Returns a job to the storage if it was reserved for a worker that has stopped waiting. */
   readonly #release: (job: Job) => void
   readonly #lines = new Map<string, Line>()
   readonly #turns = new EventLoopTurns()
@@ -139,13 +139,13 @@ export class WaitingWorkers {
     }
   }
 
-  /** Claims again, because a job may be ready now or due sooner than expected. */
+  /** Asks the storage for jobs again, because a job may be ready now or due sooner than expected. */
   wake (): void {
-    // A storage with waiting claims responds by itself when a job becomes ready.
+    // A storage with long polling responds by itself when a job becomes ready.
     if (this.#storage.canWait !== true) { for (const line of this.#lines.values()) this.#wake(line) }
   }
 
-  /** Ends all waits, and resolves when no claim is in flight any more. */
+  /** Ends the waits of all workers, and resolves when no request for jobs is in flight any more. */
   async endAll (): Promise<void> {
     const lines = [...this.#lines.values()]
     for (const line of lines) for (const worker of line.workers) this.#leave(line, worker, () => worker.resolve([]))
@@ -202,7 +202,7 @@ export class WaitingWorkers {
     line.cancelTimer?.()
     let waitMs = Infinity
     while (line.workers.size > 0 && (line.mustRetry || waitMs === 0)) {
-      // A storage in memory responds without I/O, so a backlog would keep the event loop from turning.
+      // Yield now and then: a storage in memory responds without I/O, so a backlog would block the event loop.
       if (this.#turns.isDue()) {
         await this.#turns.next()
         continue
@@ -218,12 +218,12 @@ export class WaitingWorkers {
     }
   }
 
-  /** @returns the milliseconds until another round may find a job */
+  /** Asks the storage once for jobs for these workers. Returns the milliseconds until asking again may find a job. */
   async #round (line: Line): Promise<number> {
     const groups = [...Map.groupBy(line.workers, worker => worker.group).values()]
     if (this.#storage.canWait === true) {
       line.waking = line.workers.values().some(({ isExpired }) => isExpired) ? undefined : new AbortController()
-      // The claim must not wait if a worker's wait has already ended.
+      // If a worker was aborted or stopped, it needs a response at once, so the request must not long-poll.
       if (line.workers.values().some(({ end }) => end !== undefined)) line.waking?.abort(changed)
       await this.#claimFor(line, groups[0]!)
       return 0
@@ -237,7 +237,7 @@ export class WaitingWorkers {
     return Math.min(await sweeping, ...await Promise.all(claims))
   }
 
-  /** @returns the shortest TTR of the new reservations, whose deadlines the preceding sweep could not know */
+  /** Reserves jobs for the workers. Returns their shortest TTR, so that the caller checks again when it expires. */
   async #claimFor (line: Line, workers: readonly Worker[]): Promise<number> {
     for (const worker of workers) worker.isRequested = true
     const token = `${this.#instanceId}-${++this.#claims}`
@@ -254,7 +254,7 @@ export class WaitingWorkers {
         if (!line.workers.has(worker)) continue
         const jobs = found.slice(given, given += worker.count)
         if (jobs.length > 0) this.#remove(line, worker, () => worker.resolve(jobs))
-        // A storage may return fewer jobs than are ready, so only an empty claim proves that there is none.
+        // Ask again before this worker times out: a storage may return fewer jobs than are ready.
         else if (found.length > 0 && (worker.isExpired || worker.isImmediate) && worker.end === undefined) {
           line.mustRetry = true
         } else if (!mayHaveMore) {

@@ -2,8 +2,8 @@
  * The connection to Redis or to a Redis Cluster. A request is sent at most once, and never after its caller was told
  * that it failed: a late claim would reserve jobs that no worker gets.
  *
- * ioredis cannot promise that across its own reconnects, so each of its clients serves one connection. Requests wait
- * here, in their order, until there is one. A connection is given up when it closes, stays silent, or leads to a
+ * ioredis cannot promise that across its own reconnects, so each connection gets a new ioredis client. Requests are
+ * queued here, in order, until it has connected. A connection is given up when it closes, stays silent, or leads to a
  * server that has become a replica.
  */
 import { systemClock } from '../../base/clock.ts'
@@ -44,7 +44,7 @@ interface Client extends Commands {
   nodes?(): Array<{ readonly options: NodeAddress }>
 }
 interface IORedis {
-  /** Versions before 5.2.5 have no export `Redis`. */
+  /** The `Redis` class. It is taken from the default export, because ioredis before 5.2.5 has no named one. */
   readonly default: new(url: string, options: object) => Client
   readonly Cluster: new(nodes: ReadonlyArray<string | NodeAddress>, options: object) => Client
 }
@@ -73,9 +73,9 @@ export class RedisConnection {
   #isReconnecting = false
   readonly #unsent = new Set<Request>()
   readonly #inFlight = new Set<Request>()
-  /** The last cause that ioredis has reported. Its requests say only that the connection is closed. */
+  /** The last error event of ioredis. It explains failed requests, which say only that the connection is closed. */
   #problem: Error | undefined
-  /** The nodes of the cluster at the last connect. The one in the URL may be gone at the next. */
+  /** The cluster's nodes at the last connect. A reconnect tries them too, because the node in the URL may be gone. */
   #nodes: readonly NodeAddress[] = []
 
   private constructor (options: RedisConnectionOptions, ioredis: IORedis) {
@@ -111,7 +111,7 @@ export class RedisConnection {
   /** Sends one command. @throws RingMQError  UNAVAILABLE, QUEUE_FULL, STORAGE_FAILED, CLOSED */
   async run<T> (command: (client: Commands) => Promise<T>): Promise<T> {
     if (this.#closing.signal.aborted) throw closedError()
-    // The `close` event of an ended connection arrives later. Dropping it now lets this request wait for the next one.
+    // A socket can be dead before its `close` event. Drop it now, so that this request waits for a new connection.
     if (this.#isReady && !isWritable(this.#client!)) this.#drop(this.#ended())
     const { timeoutMs } = this.#options
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -156,7 +156,8 @@ export class RedisConnection {
     this.#isReconnecting = true
     for (let failures = 1; this.#unsent.size > 0; failures++) {
       try {
-        // Every other attempt gets half of the timeout, so that a request can outlast an attempt that gets no response.
+        // Every other connect gets half the timeout, so that if it hangs, waiting requests have time for another
+        // attempt.
         await this.#connect(failures % 2 === 1 ? this.#options.timeoutMs / 2 : this.#options.timeoutMs)
       } catch (error) {
         if (!(error as RingMQError).canRetry) {
@@ -225,9 +226,9 @@ export class RedisConnection {
       retryDelayOnFailover: 0,
       // An unresponsive node must leave time to try the others.
       slotsRefreshTimeout: connectTimeout / 4,
-      // A certificate names the host, not its address.
+      // With TLS, keep ioredis from replacing host names with IP addresses, which the certificate would not match.
       ...hasTls ? { dnsLookup: (host: string, done: (error: null, host: string) => void) => done(null, host) } : {},
-      // The URL's credentials apply only to its own node, and ioredis ignores its scheme.
+      // Repeat the URL's settings for all nodes: ioredis uses its credentials for one node, and ignores `rediss:`.
       redisOptions: {
         ...options,
         ...hasTls ? { tls: {} } : {},
@@ -277,7 +278,7 @@ const transientReply =
 
 async function loadPackage (): Promise<IORedis> {
   try {
-    // A bundled program loads the package from beside its bundle.
+    // `webpackIgnore` keeps ioredis out of a program's bundle, so that the installed package is loaded at run time.
     return await import(/* webpackIgnore: true */ 'ioredis' as string) as IORedis
   } catch (error) {
     throw new RingMQError('STORAGE_FAILED', 'RedisStorage needs the package ioredis: npm install ioredis', {

@@ -24,11 +24,11 @@ import { resultsMax } from '../storage/bounds.ts'
 import { finishing } from './flows.ts'
 import { removing, script } from './lua.ts'
 
-/** How many entries of a key one script checks. As Redis does for expired keys, it takes a random sample. */
+/** How many entries of a hash or set one script checks for staleness. It picks them at random, as Redis does. */
 const sampleSize = 50
 const expiredFailuresMax = 100
 
-/** The functions that cancel and debounce jobs. They need `removing` and `finishing`. */
+/** The Lua functions that cancel and debounce jobs. A script must include `removing` and `finishing` before them. */
 export const controlling = `
 local function cancel (at, id, job)
   if job.keep then finish(at, id, job, 'cancelled', '', true) else remove(at, id, job) end
@@ -82,7 +82,7 @@ local function cancelExpired ()
 end
 `
 
-/** Takes the set of paused topics as its key, and a topic. Returns 0 if there are too many. */
+/** A script that adds a topic (ARGV[1]) to the set of paused topics (KEYS[1]). Returns 0 if the set is full. */
 export const admittingPause = `#!lua flags=allow-oom
 local isFull = redis.call('SCARD', KEYS[1]) >= ${jobBounds.pausedTubesMax}
 if not isFull then redis.call('SADD', KEYS[1], ARGV[1]) end
@@ -91,7 +91,7 @@ return redis.call('SISMEMBER', KEYS[1], ARGV[1])`
 const changing = (lua: string): string => script('allow-oom', removing, finishing, controlling, lua)
 
 export const controlScripts = {
-  /** Takes an id. Returns what the cancellation has found. */
+  /** Cancels the job with the given id. Returns 'cancelled', 'finished' if it had already ended, or 'unknown'. */
   cancelJob: changing(`
 local id, job = ARGV[1], load(keys, ARGV[1])
 if isGone(own, id, job) then return 'unknown' end
@@ -107,16 +107,16 @@ return 'cancelled'
     "if ARGV[1] == '1' then redis.call('SET', base .. 'paused', 1) else redis.call('DEL', base .. 'paused') end"
   ),
 
-  /** Returns 1 if successors are still blocked. */
+  /** Unblocks some debounced jobs whose predecessor no longer runs. Returns 1 if any are still blocked. */
   settleSuccessors: changing(`
 settleSome(own.successors)
 return redis.call('EXISTS', own.successors)
 `),
 
   /**
-   * Takes the budgets for results and for stack traces, in bytes. It removes what exceeds them, and repairs what older
-   * versions have left. Returns the count and the bytes of the results, the bytes of the stack traces, 1 if the topic
-   * has jobs or results, and 1 if there may be more to do.
+   * Trims a topic's results and stack traces to the two given byte limits, and repairs what older RingMQ versions have
+   * left. Returns the count and the bytes of the results, the bytes of the stack traces, 1 if the topic has jobs or
+   * results, and 1 if there may be more to do.
    */
   tidy: changing(`
 local _, hasMore = trim(${resultsMax}, tonumber(ARGV[1]))

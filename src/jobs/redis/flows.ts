@@ -11,14 +11,14 @@
  *   :totals      hash with the count and the bytes of the finished jobs; of a pinned job, only the result counts
  * ```
  *
- * Each of these jobs has `keep`, which may be 0. A parent counts its unfinished children in `open`, and its
- * buried descendants in `buried`. Jobs refer to each other by their id, followed by the base of their topic. One script
- * makes a change with all that follows from it, so the counts cannot go wrong.
+ * Each of these jobs has the field `keep`, which may be 0. A parent counts its unfinished children in `open`, and its
+ * buried descendants in `buried`. A reference to a job is its id, followed by its topic's key prefix. One script makes
+ * a change with all that follows from it, so the counts cannot go wrong.
  */
 import { putting, script } from './lua.ts'
 import { sweepJobsMax } from '../storage/storage.ts'
 
-/** The memory that a finished job takes without its result. It counts towards the budget. */
+/** The memory that a finished job takes without its result. It counts towards the size limit for kept results. */
 export const finishedJobBytes = 400
 
 const referring = `
@@ -39,7 +39,7 @@ local function childrenOf (at, id)
 end
 `
 
-/** The functions that finish jobs and remove results. They need `removing`. */
+/** The Lua functions that finish jobs and remove results. A script must include `removing` before them. */
 export const finishing = `${referring}
 local own = keysAt(base)
 
@@ -169,7 +169,7 @@ local function statusOf (at, id, job)
 end
 `
 
-/** The function that stores a flow whose root is in this topic. It needs `putting`. */
+/** The Lua function that stores a flow whose root is in the script's topic. `putting` must come before it. */
 export const puttingFlow = `
 -- Reads the arguments from this index on: the failure policy, the root's unique id or '', and for each job what jobAt
 -- reads, and the index of its parent or ''. Returns the id of the root, or of the job that has its unique id.
@@ -201,7 +201,7 @@ end
 export const flowScripts = {
   putFlow: script('', putting, puttingFlow, 'return putFlow(1)'),
 
-  /** Takes references to jobs. Returns their statuses. */
+  /** Returns the statuses of jobs. Each argument is a job's id, followed by the key prefix of its topic. */
   statusesOf: script(
     'no-writes',
     describing,
@@ -212,7 +212,7 @@ return found
 `
   ),
 
-  /** Takes an id. Returns for each child: its reference, and its status. */
+  /** Takes a parent job's id. Returns for each child its reference (id and topic key prefix) and its status. */
   childrenOf: script(
     'no-writes',
     describing,

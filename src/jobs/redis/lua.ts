@@ -13,8 +13,8 @@
  * ```
  *
  * Ids are padded to 16 digits, because Redis sorts members with equal scores as text. A job is in exactly one of the
- * sorted sets, which is its state. Other features add states and keys (flows.ts, control.ts,
- * schedule-scripts.ts). Scripts derive those names from the topic's *base*, so that plain jobs do not send them.
+ * sorted sets, which is its state. Other features add states and keys (flows.ts, control.ts, schedule-scripts.ts).
+ * Scripts derive those keys from the topic's key prefix (`base`), so that calls need not send them.
  */
 export const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique'] as const
 

@@ -19,15 +19,15 @@
 import { systemClock } from '../../base/clock.ts'
 import type { RedisConnection } from './connection.ts'
 
-/** Far longer than a put takes from its first request to its second. */
+/** How long a put keeps its topic registered. This far exceeds the time between registering and storing the jobs. */
 const leaseMs = 60_000
 const renewalMs = 10_000
 
-/** Plain commands that add to a key would fail in a full Redis, whose workers must go on. */
+/** Scripts with `allow-oom` replace plain commands here, because workers must go on when Redis is out of memory. */
 const header = `#!lua flags=allow-oom
 local now = redis.call('TIME')[1] * 1000
 `
-/** Takes a number of ids, and topics. It draws the ids only if it is given their counter as a second key. */
+/** Keeps the topics in ARGV[2..] registered. Given the id counter as KEYS[2], it also allocates ARGV[1] job ids. */
 const leasing = `${header}
 for i = 2, #ARGV do redis.call('ZADD', KEYS[1], now + ${leaseMs}, ARGV[i]) end
 return KEYS[2] and redis.call('INCRBY', KEYS[2], ARGV[1])`
@@ -63,8 +63,8 @@ export class RedisRegistry {
   }
 
   /**
-   * Shows topics to older programs. Send it just after the script that gives them jobs, or those could remove them. It
-   * never fails, because the jobs are stored by then, and {@link prune} makes up for it.
+   * Adds topics to the set that older RingMQ versions read. Call it after sending the jobs, or those versions could
+   * remove a topic as empty. Errors are ignored, because the jobs are stored and {@link prune} repairs the set.
    */
   remember (topics: readonly string[]): Promise<unknown> {
     return this.#run(listing, [this.#set], topics).catch(() => {})
@@ -87,7 +87,7 @@ export class RedisRegistry {
     return [...new Set((await this.#read()).flat())]
   }
 
-  /** Removes the empty topics whose lease has expired, and gives a lease to the topics of older programs. */
+  /** Unregisters empty topics whose lease has expired, and adds leases for topics that older versions registered. */
   async prune (hasJobs: (topic: string) => Promise<boolean>): Promise<void> {
     const [leased, listed] = await this.#read()
     const unleased = new Set(listed).difference(new Set(leased))

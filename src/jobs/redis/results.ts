@@ -1,5 +1,5 @@
 /**
- * Reads the results of a Redis storage, and keeps them within their budget.
+ * Reads the results of a Redis storage, and keeps their number and size within the limits.
  *
  * A script sees one topic, so a completion or a sweep bounds only the results of its own. Every program that uses the
  * storage therefore also visits all topics now and then. It removes the expired results of topics that have no worker
@@ -12,15 +12,15 @@ import { resultsBytesMax, resultsMax, stacksBytesMax } from '../storage/bounds.t
 import { type RedisTopics, textOf } from './topics.ts'
 import type { StatusState, StoredChild, StoredStatus } from '../storage/storage-features.ts'
 
-/** The schema version from the first use of results, flows or schedules on. Before that, none is stored. */
+/** The schema version. It is written to Redis at the first use of results, flows or schedules. */
 const version = 2
-/** Results may take this share of a limited memory, so that they cannot keep new jobs out. */
+/** Results may take at most this share of Redis's `maxmemory`, so that they leave room for new jobs. */
 const memoryShare = 0.25
 const visitPauseMsMin = 10_000
-/** With many topics, a program visits about a hundred in a second. */
+/** Lengthens the pause between background cleanups, so that they cover about 100 topics a second on average. */
 const visitPauseMsPerTopic = 10
 const knownTopicsMax = 10_000
-/** A visit leaves the rest of a topic to the next one, because older programs may keep adding to it. */
+/** The most script calls to clean up one topic. Older RingMQ versions may keep adding work, so the rest waits. */
 const tidyStepsMax = 2000
 
 type Tidied = readonly [count: number, bytes: number, stackBytes: number, hasJobs: number, hasMore: number]
@@ -37,7 +37,7 @@ export class RedisResults {
   /** The topics of pending jobs that this program has put or polled, so that it need not search all topics. */
   readonly #knownTopics = new Map<number, string>()
   #isUpgraded = false
-  /** Infinity during a visit. */
+  /** When the next background cleanup of all topics is due, or Infinity while one is running. */
   #nextVisitMs = 0
 
   /** @param memoryBytesMax  the `maxmemory` of Redis, where 0 means no limit */
@@ -59,7 +59,7 @@ export class RedisResults {
     this.#isUpgraded ||= found === version
   }
 
-  /** Call it before storing a job with a result or a debounce id, a flow or a schedule. */
+  /** Writes the schema version. Call it before storing a flow, a schedule, or a job with `keep` or a debounce id. */
   async upgrade (): Promise<void> {
     if (!this.#isUpgraded) await this.#topics.request(async client => await client.setnx(this.#versionKey, version))
     this.#isUpgraded = true
@@ -94,7 +94,7 @@ export class RedisResults {
     return this.#knownTopics.get(id) ?? (await this.#topics.locate([id])).get(id)
   }
 
-  /** Call it for each new job that the program may wait for. */
+  /** Caches the topic of a job that the program may wait for, so that its status needs no search of all topics. */
   noteTopic (id: number, topic: string): void {
     this.#knownTopics.set(id, topic)
     if (this.#knownTopics.size > knownTopicsMax) this.#knownTopics.delete(this.#knownTopics.keys().next().value!)
@@ -111,7 +111,7 @@ export class RedisResults {
     }))
   }
 
-  /** Starts a visit of all topics in the background if one is due. If it fails, the next one does its work. */
+  /** Starts a background cleanup of all topics if one is due. Errors are ignored: the next cleanup catches up. */
   maybeVisit (): void {
     if (systemClock.monotonicMs() < this.#nextVisitMs) return
     this.#nextVisitMs = Infinity
@@ -124,7 +124,7 @@ export class RedisResults {
     return `${this.#topics.prefix}:version`
   }
 
-  /** @returns the number of topics */
+  /** Trims the results and stack traces of all topics, and unregisters empty topics. Returns the number of topics. */
   async #visit (): Promise<number> {
     const { registry } = this.#topics
     const sizes = new Map<string, Tidied>()

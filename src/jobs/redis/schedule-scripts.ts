@@ -9,7 +9,7 @@
  *               :aliases:NAME             set of the name's aliases
  * ```
  *
- * The client computes the ticks, so a script changes a record only by compare-and-set.
+ * The client computes the run times, so a script changes a schedule's record only by compare-and-set.
  */
 import { schedulesMax } from '../../base/timing/timing.ts'
 import { dueRanges, shiftMs } from '../schedules/rows.ts'
@@ -17,7 +17,7 @@ import { sweepStepsMax } from '../schedules/ticking.ts'
 import { puttingFlow } from './flows.ts'
 import { putting, script } from './lua.ts'
 
-/** The functions that return the ids of the schedules that are due, and the time of the next tick or nil. */
+/** The Lua functions that return the ids of the schedules that are due, and the time of the next run or nil. */
 export const findingDue = `
 local function dueSchedules (count, offset)
   local found = {}
@@ -42,8 +42,9 @@ end
 `
 
 /**
- * Begins a script that takes an id, the record that the client has read or '', and the new record with its two times.
- * It returns 0 if the schedule has moved on. The job is not compared, or constant deployments would allow no tick.
+ * Begins a script that changes a schedule by compare-and-set. It takes an id, the record that the client has read or
+ * '', and the new record with its `due` and `since` times. It returns 0 if the schedule has changed since. The job is
+ * not compared, or programs that keep setting the schedule as they are deployed would prevent every run.
  */
 const comparing = `
 local id = ARGV[1]
@@ -72,19 +73,19 @@ local function advance ()
 end
 `
 
-/** Also takes the body. */
+/** Follows `comparing` in a script: stores the schedule's record, and the body of its job from ARGV[6]. */
 const writing = `
 redis.call('HSET', base .. 'templates', id, ARGV[6])
 return store(ARGV[3])
 `
 
-/** The response of `runSchedule` if the run's unique id is taken. Nothing has changed then. */
+/** What the script `runSchedule` returns, without any change, if a job already has the run's idempotency key. */
 export const keyIsTaken = 2
 
 export const scheduleScripts = {
   /**
-   * Takes `all`, or `due` and an offset, or `one` or `body` and an id. Returns the time, and for each schedule its
-   * record, 1 if its last run is pending, and for `body` the body.
+   * Reads a topic's schedules: `all`, those `due` from an offset, or one by id (`one` or `body`). Returns the current
+   * time, and for each schedule its record, 1 if its last run is pending, and with `body` its job's body.
    */
   readSchedules: script(
     'no-writes',
@@ -108,12 +109,12 @@ return { now, found }
 
   addSchedule: script('', comparing, writing),
 
-  /** It works in a full Redis, so that a program that sets its schedules can start and work off the backlog. */
+  /** Replacing works in a full Redis, so a program that sets schedules at startup can still work off the backlog. */
   replaceSchedule: script('allow-oom', comparing, writing),
 
   advanceSchedule: script('allow-oom', comparing, 'return advance()'),
 
-  /** Also takes what `putFlow` reads, with '' as the policy of a single job. */
+  /** Puts one run and advances the schedule. ARGV[6..] is as for `putFlow`, with the policy '' for a single job. */
   runSchedule: script(
     '',
     comparing,
@@ -132,7 +133,7 @@ return advance()
 `
   ),
 
-  /** Takes an id, and a record to end the ticks of just that one. Otherwise it removes the schedule, and returns 1. */
+  /** Deletes a schedule by id and returns 1. If also given its current record, it only stops the schedule's runs. */
   endSchedule: script(
     'allow-oom',
     `
@@ -145,7 +146,7 @@ return redis.call('HDEL', base .. 'schedules', ARGV[1])
 `
   ),
 
-  /** Runs in the directory. Takes a name and the most aliases to return. Returns pairs of id and topic. */
+  /** Finds the schedules with a name in all topics, as pairs of id and topic. ARGV[2] limits the alias ids. */
   namedSchedules: script(
     'no-writes',
     `
@@ -160,8 +161,8 @@ return found
   ),
 
   /**
-   * Runs in the directory. Takes a name, its alias, the topic and a new stamp. Returns the id and 1 if it is new, or
-   * nil if there are too many.
+   * Adds a schedule to the index by name. Takes the name, an alias to use as id if another topic has that name, the
+   * topic and a new version stamp. Returns the id and 1 if it is new, or nil if there are too many schedules.
    */
   registerSchedule: script(
     'allow-oom',
@@ -177,7 +178,7 @@ return { id, known and 0 or 1 }
 `
   ),
 
-  /** Runs in the directory. Takes a name, an id, and the topic and the stamp that the id must still have. */
+  /** Removes a schedule from the index by name. Takes its name, id, and the topic and stamp it must still have. */
   unregisterSchedule: script(
     'allow-oom',
     `

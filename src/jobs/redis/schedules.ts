@@ -1,9 +1,9 @@
 /**
- * Sets, controls and ticks the schedules of a Redis storage.
+ * Sets, controls and runs the schedules of a Redis storage.
  *
- * A schedule exists while it has both a record in its topic and an entry in the directory, which no script can change
- * together. The entry is therefore made first and removed last. A call that sets a schedule stamps the entry again
- * after it has written the record, so that a concurrent deletion cannot take the entry from the new record.
+ * A schedule exists while it has both a record in its topic and an entry in the directory (the index by name). No
+ * script can change both, so the entry is made first and removed last. After writing a record, `set` renews the entry's
+ * version stamp, so that a concurrent deletion cannot remove the entry of the new record.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { afterRun, type Plan, planTrigger } from '../../base/timing/progression.ts'
@@ -31,7 +31,7 @@ import { keyIsTaken } from './schedule-scripts.ts'
 import type { Argument, RedisTopics } from './topics.ts'
 import { flowWords } from './words.ts'
 
-/** The stored form of a schedule, as JSON. Older programs also read `lastTopic`, and compare a `revision`. */
+/** A schedule as stored in JSON. The JSON also has `lastTopic` and `revision`, which older RingMQ versions need. */
 interface ScheduleRecord extends Omit<Template, 'body'> {
   /** The schedule's id. */
   readonly name: string
@@ -46,18 +46,18 @@ interface Read extends Schedule {
   readonly text: string
   readonly nowMs: number
   readonly isRunning: boolean
-  /** Its body is empty unless it was asked for. */
+  /** The job that the schedule puts. Its body is empty unless the read asked for it. */
   readonly template: Template
 }
 
 type Place = Pick<Schedule, 'id' | 'topic'>
 
-/** A compare-and-set fails only if another call has succeeded, so this many programs can change a schedule at once. */
+/** The most compare-and-set attempts. One fails only if another succeeded, so this many writers can compete. */
 const triesMax = 1000
 
 export class RedisSchedules {
   readonly #topics: RedisTopics
-  /** The base of the directory's keys. */
+  /** The key prefix of the index that finds a schedule's topic by the schedule's name. */
   readonly #directory: string
   readonly ticking = new Ticking()
 
@@ -134,20 +134,20 @@ export class RedisSchedules {
     throw contended(name)
   }
 
-  /** Takes a step of the topic's schedules that are due. @returns the pause before the next sweep */
+  /** Runs a page of the topic's due schedules. Returns the milliseconds to wait before the next sweep. */
   async tick (topic: string): Promise<number> {
     const { schedules } = await this.#read(topic, 'due', this.ticking.offset(topic))
     try {
       const changes = await Promise.all(schedules.map(async schedule => await this.#step(schedule)))
       const pauseMs = this.ticking.turnPage(topic, changes)
-      // If another program has taken the steps, the next sweep finds the topic's other deadlines.
+      // If nothing was due, another program got there first. Sweep again now to learn the topic's next deadline.
       return pauseMs === Infinity ? 0 : pauseMs
     } catch (error) {
       return this.ticking.failed(error)
     }
   }
 
-  /** Returns false if the schedule waits. */
+  /** Advances one due schedule, and puts its job if it should run. Returns false if the schedule has to wait. */
   async #step (due: Read): Promise<boolean> {
     const { id, name, topic, text } = due
     if (this.ticking.plan(due, due.nowMs, due.isRunning) === undefined) return false
@@ -156,7 +156,7 @@ export class RedisSchedules {
       this.#read(topic, 'body', id)
     ])
     const plan = found && this.ticking.plan(found, found.nowMs, found.isRunning)
-    // The record stays, because an older program that moves the schedule may not have read its position yet.
+    // The schedule has left this topic. Stop it but keep its record, which an older version moving it may still read.
     if (home !== topic) await this.#topics.run('endSchedule', topic, [id, text])
     else if (id !== name && homeOfName === topic) await this.#remove(due)
     else if (plan !== undefined && (plan.tickMs === undefined || await this.#run(found!, plan) === 'taken')) {
@@ -165,7 +165,7 @@ export class RedisSchedules {
     return true
   }
 
-  /** Returns the id of the run, or why nothing has changed. */
+  /** Puts a run and returns its job id, 'stale' if the schedule changed, or 'taken' if its idempotency key exists. */
   async #run (schedule: Read, plan: Plan): Promise<number | 'stale' | 'taken'> {
     const { jobs, onChildFailure = '' } = runOf(schedule, schedule.template, plan.tickMs!)
     const [{ registry }, topics] = [this.#topics, [...new Set(jobs.map(({ topic }) => topic))]]
@@ -195,7 +195,7 @@ export class RedisSchedules {
     const places = topic === undefined ? await this.#places(name, schedulesMax) : await this.#placesIn(name, topic)
     const found: Read[] = []
     for (const place of places) {
-      // Three are enough to show that the name is ambiguous.
+      // Stop at three schedules, which are enough to show that the name is ambiguous.
       if (found.push(...(await this.#read(place.topic, what, place.id)).schedules) === 3) break
     }
     return chosen(found, topic)
@@ -216,7 +216,7 @@ export class RedisSchedules {
     return { nowMs, schedules }
   }
 
-  // ---- the directory
+  // ---- the directory: an index from schedule names to topics
 
   async #register (name: string, topic: string): Promise<{ id: string, isNew: boolean }> {
     const words = [name, aliasOf(name, topic), topic, uuidHex(cryptoRandom)]
@@ -225,7 +225,7 @@ export class RedisSchedules {
     return { id: String(entry[0]), isNew: entry[1] === 1 }
   }
 
-  /** Removes an entry if it has no record. */
+  /** Removes a schedule from the index by name, unless its topic still has a record of it. */
   async #unregister (name: string, { id, topic }: Place): Promise<void> {
     const [stamp] = await this.#entries('stamps', [id])
     if ((await this.#read(topic, 'one', id)).schedules.length > 0) return
@@ -249,7 +249,7 @@ export class RedisSchedules {
   }
 }
 
-/** Returns the arguments of a compare-and-set. @param more  the fields of the record that no tick changes */
+/** Returns the script arguments that compare-and-set a schedule. `more` has the fields that runs never change. */
 function wordsOf (before: Read | undefined, after: Schedule, more?: object): Argument[] {
   const { id, topic, rule, lastRun, droppedTicks, ...position } = rowOf(after)
   const record = { name: id, rule, position, lastRun, lastTopic: topic, droppedTicks, ...more }

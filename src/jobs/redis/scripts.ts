@@ -11,7 +11,7 @@ import { putting, removing, script } from './lua.ts'
 import { findingDue, scheduleScripts } from './schedule-scripts.ts'
 import { expiredText, sweepJobsMax } from '../storage/storage.ts'
 
-/** The responses of `sweep` that are not a time. */
+/** The special results of the `sweep` script, which otherwise returns the milliseconds until the next deadline. */
 export const Swept = { nothingWaits: -1, schedulesAreDue: -2 } as const
 
 const holding = `
@@ -22,7 +22,7 @@ local function isHeld (id, job, token)
 end
 `
 
-/** What `storedJob` reads. A text that does not apply is 0. */
+/** The Lua expressions for a job's fields, in the order that `storedJob` parses. A missing string is sent as 0. */
 const storedWords = `id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id),
   (job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or 0, job.trace or 0`
 
@@ -51,7 +51,7 @@ end
 const unlessPaused = "if redis.call('EXISTS', base .. 'paused') == 1 then return {} end"
 
 export const scripts = {
-  /** Takes for each job what `jobAt` reads, and its unique id or ''. Returns the jobs' ids. */
+  /** Stores jobs and returns their ids. Each job takes the arguments from `jobWords` and an idempotency key or ''. */
   put: script(
     '',
     putting,
@@ -74,10 +74,10 @@ return ids
 `
   ),
 
-  /** Takes a count. Returns the id and the priority of each job that a claim would reserve. */
+  /** Takes a count. Returns the ids and priorities of that many next ready jobs, without reserving them. */
   nextReady: script('no-writes', unlessPaused, "return redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1, 'WITHSCORES')"),
 
-  /** Takes count and token. Returns the jobs. */
+  /** Takes a count and a token. Reserves up to that many ready jobs with the token, and returns them. */
   claim: script(
     'allow-oom',
     unlessPaused,
@@ -94,10 +94,10 @@ return found
   ),
 
   /**
-   * Takes id, token or '', and the new state. For `deleted`, it then takes the budget for results in bytes, and
-   * optionally the result, 1 if that was dropped, and 1 if the completion is late. Otherwise it takes the delay, the
-   * priority or '', the attempts to refund, and optionally the error, its stack trace, and the budget for those.
-   * Returns 1 on success.
+   * Deletes, buries or releases a job, and returns 1 on success. Takes the id, the token or '', and the new state. For
+   * `deleted`, it then takes the byte limit for all results, and optionally the result, 1 if that was dropped, and 1 if
+   * the reservation had expired. Otherwise it takes the delay, the priority or '', the attempts to refund, and
+   * optionally the error, its stack trace, and the byte limit for all stack traces.
    */
   finish: script(
     'allow-oom',
@@ -158,7 +158,7 @@ return 1
 `
   ),
 
-  /** Takes id, token, and the progress if there is one. Returns 1 on success. */
+  /** Restarts a reserved job's TTR. Takes its id, the token, and optionally its progress. Returns 1 on success. */
   extend: script(
     'allow-oom',
     holding,
@@ -171,7 +171,7 @@ return 1
 `
   ),
 
-  /** Returns the milliseconds until the next deadline or tick, or a value of {@link Swept}. */
+  /** Makes due jobs ready. Returns the milliseconds to the next deadline or scheduled run, or a {@link Swept}. */
   sweep: script(
     'allow-oom',
     `
@@ -247,7 +247,7 @@ return (see(ids, math.huge))
 `
   ),
 
-  /** Takes a cursor of `HSCAN`, and the ids that the last step has left over. Returns the next of both, and jobs. */
+  /** Reads a page of a search. Takes an `HSCAN` cursor and the ids still unread. Returns both anew, and the jobs. */
   seeNext: script(
     'no-writes',
     seeing,
@@ -263,7 +263,7 @@ return { cursor, rest, found }
 `
   ),
 
-  /** Takes the number of ids, the ids, and bases. Returns the index of each id that it finds, with that of its base. */
+  /** Finds jobs' topics. Takes a count, that many ids, and topic key prefixes. Returns [id, prefix] index pairs. */
   locate: script(
     'no-writes',
     `
@@ -277,7 +277,7 @@ return found
 `
   ),
 
-  /** Takes a unique id. Returns the id of its job, or nil. */
+  /** Takes an idempotency key. Returns the id of its job, or nil. */
   findId: script('no-writes', putting, 'return holderOf(ARGV[1])'),
 
   /** Returns the counts of delayed, ready, reserved, buried, blocked and failed jobs, and of all jobs and results. */

@@ -77,7 +77,7 @@ export class RedisStorage implements JobStorage {
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
   readonly #statuses = new TurnBatch((jobs: PolledJob[]) => this.#results.statuses(jobs))
   #connection: RedisConnection | undefined
-  /** Defined while the latest put waits for its ids, and has not sent its jobs. */
+  /** The latest put's request for job ids, while it is in flight. Claims wait for it so as not to overtake the put. */
   #drawing: Promise<unknown> | undefined
   // `open` creates these.
   #topics!: RedisTopics
@@ -138,7 +138,7 @@ export class RedisStorage implements JobStorage {
     if (jobs.length === 0) return []
     const { registry } = this.#topics
     const topics = topicsOf(jobs)
-    // The ids are drawn at once, because they give debounced puts their order.
+    // Allocate the job ids before any `await`, because the ids decide which of two debounced puts is the newer.
     const drawing = this.#drawing = Promise.all([
       jobs.some(({ keepMs, debounceId }) => (keepMs ?? debounceId) !== undefined) && this.#results.upgrade(),
       registry.newIds(jobs.length, topics)
@@ -167,7 +167,7 @@ export class RedisStorage implements JobStorage {
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
-    // A claim must not overtake an earlier put. In an outage it fails with that put, so as not to wait twice.
+    // Wait so as not to overtake an earlier put. If that put meets an outage, fail too rather than time out again.
     if (this.#drawing !== undefined) {
       await this.#drawing.catch((error: RingMQError) => {
         if (error.code === 'UNAVAILABLE') throw error
@@ -280,7 +280,7 @@ export class RedisStorage implements JobStorage {
   }
 
   async setPaused (topic: string, isPaused: boolean): Promise<void> {
-    // The set only bounds the number of pauses. Both directions take the same steps, so that calls keep their order.
+    // This set exists only to limit the paused topics. Pause and resume both take two requests, so they stay in order.
     const key = `${this.#prefix}:paused`
     const admitted = await this.#topics.request(client =>
       isPaused ? client.eval(admittingPause, 1, [key], [topic]) : client.srem(key, topic)
@@ -346,7 +346,7 @@ export class RedisStorage implements JobStorage {
     return (await this.#topics.run('claim', topic, [count, token]) as unknown[][]).map(words => storedJob(topic, words))
   }
 
-  /** Returns how many of the next `count` jobs belong to each topic. */
+  /** Finds the next `count` ready jobs across the topics, and returns how many of them belong to each topic. */
   async #shares (
     topics: readonly string[],
     count: number
@@ -370,7 +370,7 @@ export class RedisStorage implements JobStorage {
 
 const topicsOf = (jobs: readonly NewJob[]): string[] => [...new Set(jobs.map(({ topic }) => topic))]
 
-/** In a cluster, each topic of a put succeeds or fails alone. A refusal would imply that nothing was stored. */
+/** Returns a put's error. If a cluster stored some of its topics, the code must not imply that nothing was stored. */
 function failedPut (errors: readonly RingMQError[], storedTopics: readonly string[]): RingMQError {
   const cause = errors.find(({ code }) => code === 'UNAVAILABLE') ?? errors[0]!
   if (storedTopics.length === 0) return cause

@@ -25,7 +25,7 @@ export class RedisTopics {
     this.registry = new RedisRegistry(connection, prefix)
   }
 
-  /** The hash tag is never empty, and ends at the same place for all keys of a topic, whatever the topic's name is. */
+  /** Returns a topic's key prefix. For any name, the hash tag in braces puts all its keys in one cluster slot. */
   baseOf (topic: string): string {
     return `${this.prefix}:{topic:${topic}}:`
   }
@@ -34,7 +34,7 @@ export class RedisTopics {
     return base.slice(`${this.prefix}:{topic:`.length, -'}:'.length)
   }
 
-  /** The methods on the path of every job avoid `async` where they can, because its promises cost measurable time. */
+  /** Sends a command. This and the next methods are not `async`, because extra promises would slow down every job. */
   request<T> (command: (client: Commands) => Promise<T>): Promise<T> {
     return this.#connection.run(command)
   }
@@ -49,7 +49,7 @@ export class RedisTopics {
     return this.#connection.run(client => (client as unknown as Scripts)[`${name}Buffer`]!(keys, words))
   }
 
-  /** Groups items so that one script can reach the topics of each group. */
+  /** Splits items into one group per script call: by topic in a Redis Cluster, and otherwise all in one group. */
   groups<T> (items: readonly T[], topicOf: (item: T) => string): Array<readonly T[]> {
     if (items.length === 0) return []
     return this.#connection.isCluster ? [...Map.groupBy(items, topicOf).values()] : [items]

@@ -4,10 +4,11 @@ import { type Argument, type RedisTopics, textOf } from './topics.ts'
 import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
 import { type JobState, type NewJob, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
 
-/** Returns what the Lua function `jobAt` reads. */
+/** Encodes a new job as script arguments, in the order in which the Lua function `jobAt` reads them. */
 export function jobWords (topics: RedisTopics, job: NewJob, id: number): Argument[] {
   const { topic, priority, delayMs, ttrMs, body, keepMs, keepFailedMs, debounceId, trace } = job
-  // Older versions can delete a blocked job only if it has `keep`. Lua's JSON rejects half of a surrogate pair.
+  // A debounced job gets at least `keep: 0`, or older RingMQ versions could not delete it while it is blocked. Strings
+  // are made well-formed, because Lua's JSON parser rejects half of a surrogate pair.
   const options = (keepMs ?? keepFailedMs ?? debounceId ?? trace) === undefined ? '' : JSON.stringify({
     keep: keepMs ?? (debounceId === undefined ? undefined : 0),
     keepFailed: keepFailedMs,
@@ -17,7 +18,7 @@ export function jobWords (topics: RedisTopics, job: NewJob, id: number): Argumen
   return [textOf(id), topics.baseOf(topic), priority, delayMs, ttrMs, body, options]
 }
 
-/** Returns what the Lua function `putFlow` reads. */
+/** Encodes a flow as script arguments, in the order in which the Lua function `putFlow` reads them. */
 export const flowWords = (
   topics: RedisTopics,
   jobs: readonly NewFlowJob[],

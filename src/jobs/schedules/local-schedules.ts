@@ -25,15 +25,15 @@ export interface ScheduleStore {
   /** The time of the wall clock. */
   readonly nowMs: number
   readonly count: number
-  /** The earliest tick of the schedules that are not paused, or Infinity. It is read only while none is due. */
+  /** The earliest next run of the schedules that are not paused, or Infinity. It is read only while none is due. */
   readonly nextTickMs: number
   all(): Schedule[]
   get(id: string): Schedule | undefined
-  /** Returns the schedules with a name. Given a topic, it may return only that topic's and the one without alias. */
+  /** Returns the schedules with a name. Given a topic, that topic's and the one whose id is the name suffice. */
   named(name: string, topic?: string): Schedule[]
-  /** Returns the ids of a page of the schedules that are due, or ahead of the clock. */
+  /** Returns the ids of a page of the schedules that are due, or need a new run time as the clock was set back. */
   due(offset: number): string[]
-  /** The caller may keep the body. */
+  /** Returns the job that the schedule puts. Its body is a copy, which the caller may keep. */
   template(schedule: Schedule): Template
   /** Creates or replaces a schedule. @throws RingMQError  QUEUE_FULL, before any change */
   set(schedule: Schedule, template: Template): void
@@ -41,13 +41,13 @@ export interface ScheduleStore {
   delete(schedule: Schedule): void
   job(id: number): JobNode | undefined
   /**
-   * @returns the id of the root, or undefined if its unique id is taken
+   * Puts the jobs of one run. Returns the root job's id, or undefined if a job already has its idempotency key.
    * @throws RingMQError  QUEUE_FULL, before any change
    */
   put(run: ScheduledJobs<NewFlowJob>): number | undefined
 }
 
-/** A storage with schedules sweeps at least this often, because the wall clock may be set while a timer runs. */
+/** The longest pause between checks of the schedules, because the wall clock may be changed while a timer runs. */
 const clockCheckMs = 60_000
 
 export class LocalSchedules {
@@ -94,7 +94,7 @@ export class LocalSchedules {
     const store = this.#store
     const [found] = this.#chosen(name, topic)
     if (found === undefined) return undefined
-    // Each further attempt passes the unique id of one stored job.
+    // A run's idempotency key contains its time. If a stored job already has that key, retry a millisecond later.
     for (let notBeforeMs = 0;;) {
       const plan = planTrigger(found.table, found, {
         nowMs: store.nowMs,
@@ -109,7 +109,7 @@ export class LocalSchedules {
     }
   }
 
-  /** Takes some of the steps that are due. @returns the milliseconds until the next call is needed */
+  /** Runs a limited number of due schedules. Returns the milliseconds until the next call is needed. */
   tick (): number {
     const store = this.#store
     try {
@@ -130,7 +130,7 @@ export class LocalSchedules {
     return nextTickMs === Infinity ? Infinity : Math.min(clockCheckMs, nextTickMs - nowMs)
   }
 
-  /** Returns whether the schedule has changed. */
+  /** Advances one due schedule, and puts its job if it should run. Returns whether the schedule has changed. */
   #step (schedule: Schedule | undefined): boolean {
     const store = this.#store
     if (schedule === undefined) return false

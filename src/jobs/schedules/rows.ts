@@ -1,6 +1,6 @@
 /**
- * The form in which SQLite, MySQL and Redis store a schedule. They share it with older programs, which know one
- * schedule for each name, and neither flows nor pauses.
+ * The form in which SQLite, MySQL and Redis store a schedule. Older RingMQ versions may share the data, but know only
+ * one schedule for each name, and neither flows nor pauses. Below, a "tick" is a run of a schedule.
  *
  * | an older program | so |
  * |---|---|
@@ -24,11 +24,14 @@ export interface ScheduleRow extends Position {
   readonly droppedTicks: number
 }
 
-/** More than twice the latest tick. A shift adds it to the due time, and subtracts it from the other time. */
+/**
+ * An offset that hides a schedule from older RingMQ versions. It is added to the stored `dueMs` and subtracted from
+ * `sinceMs`. It is more than twice the latest possible run time, so shifted times never look like real ones.
+ */
 export const shiftMs = 1e15
 const timingFields = 7
 
-/** Returns the inclusive ranges of stored times whose schedules are due or ahead of the clock, as SQL or Lua. */
+/** Returns, as SQL or Lua, the inclusive ranges of stored times that mean a due schedule or a clock set back. */
 export const dueRanges = (now: string): Array<readonly [time: 'due' | 'since', from: string, to: string]> =>
   [shiftMs, 0].flatMap(shift => [
     ['due', `${shift}`, `${now} + ${shift}`] as const,
@@ -39,11 +42,11 @@ const digest = (text: string): string => createHash('sha256').update(text).diges
 
 export const aliasOf = (name: string, topic: string): string => `~${digest(name)}${digest(topic)}`
 
-/** Returns the inclusive range in which the aliases of a name sort: that of one topic, or all. */
+/** Returns the inclusive range of hashed ids that schedules with this name can have, in one topic or in all. */
 export const aliasRange = (name: string, topic: string | undefined): [string, string] =>
   topic === undefined ? [`~${digest(name)}`, `~${digest(name)}g`] : [aliasOf(name, topic), aliasOf(name, topic)]
 
-/** Returns the id for a new schedule. */
+/** Returns a new schedule's id: its name, or a hash of name and topic if another topic's schedule has that id. */
 export const freeId = (name: string, topic: string, namesakes: readonly Schedule[]): string =>
   namesakes.some(({ id }) => id === name) ? aliasOf(name, topic) : name
 

@@ -1,4 +1,4 @@
-/** A schedule in one of the library's own storages, and what setting, finding and pausing it mean in all of them. */
+/** The schedule type and the logic to set, find and pause one, for the memory, SQLite, MySQL and Redis storages. */
 import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../domain/scheduled-jobs.ts'
 import { afterPause, afterSet, type Progression, upcoming } from '../../base/timing/progression.ts'
 import { Timetable } from '../../base/timing/timetable.ts'
@@ -9,16 +9,16 @@ import type { StoredSchedule } from '../storage/storage-control.ts'
 import type { NewFlowJob, NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 
 export interface Schedule extends Progression {
-  /** Unique in the storage: the name or, if another topic had that first, an alias (rows.ts). */
+  /** Unique in the storage: the name or, if another topic used that name first, a hash of name and topic. */
   readonly id: string
   readonly name: string
   readonly topic: string
   readonly table: Timetable
-  /** Whether the body of its template holds packed jobs. */
+  /** Whether the stored body encodes whole jobs with their options, as a flow or `keepFailedMs` requires. */
   readonly isPacked: boolean
 }
 
-/** The stored form of what a schedule puts. */
+/** The job that a schedule puts at each run, in its stored form. */
 export type Template = Pick<NewSchedule['job'], 'body' | 'priority' | 'ttrMs' | 'key' | 'keepMs'>
 
 const needsPacking = ({ job, flow }: NewSchedule): boolean => flow !== undefined || job.keepFailedMs !== undefined
@@ -58,8 +58,8 @@ export const withPause = (schedule: Schedule, nowMs: number, isPaused: boolean):
 })
 
 /**
- * Returns those of the schedules with one name that a call means. A topic has two only if an older program has moved
- * the name there. The first one then counts.
+ * Picks from the schedules with one name those of `topic`, or of the only topic that has any. A topic has two only if
+ * an older RingMQ version has moved a schedule there. The first one returned is then the valid one.
  * @throws RingMQError  INVALID_ARGUMENT if the name is ambiguous
  */
 export function chosen<S extends Schedule> (namesakes: readonly S[], topic: string | undefined): S[] {
@@ -69,7 +69,7 @@ export function chosen<S extends Schedule> (namesakes: readonly S[], topic: stri
   return found.sort((a, b) => Number(b.id === b.name) - Number(a.id === a.name))
 }
 
-/** Call it after a schedule was created. @param other  another topic that has a schedule with its name */
+/** Warns that a new schedule has the same name as a schedule of the topic `other`, if there is such a topic. */
 export function warnOfNamesake ({ name, job: { topic } }: NewSchedule, other: string | undefined): void {
   if (other !== undefined) warnOnce(namesakeText(name, topic, other), `namesake ${name}`)
 }

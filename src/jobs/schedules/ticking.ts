@@ -1,4 +1,4 @@
-/** What the sweeps of the library's own storages share: their pace, their warnings, and the jobs of a run. */
+/** Shared logic for running due schedules without a broker: paging, pauses, warnings, and building a run's jobs. */
 import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
 import { clockProblem, missedProblem, outageMsMin, type Plan, planStep } from '../../base/timing/progression.ts'
 import { runKey } from '../../base/timing/timing.ts'
@@ -7,29 +7,29 @@ import { warnOnce } from '../../client/warnings.ts'
 import type { NewFlowJob } from '../storage/storage-features.ts'
 import { jobsOf, type Schedule, type Template } from './schedule.ts'
 
-/** Limits the steps of one sweep, because a cron expression takes a fraction of a millisecond for each. */
+/** The most schedules that one sweep advances. Evaluating each cron expression takes a fraction of a millisecond. */
 export const sweepStepsMax = 32
-/** How long ticks wait while the storage is full. */
+/** How long a scheduled run waits before it is retried while the storage is full. */
 const fullRetryMs = 1000
-/** How often a tick that waits its turn looks whether the last run has ended. */
+/** How often a scheduled run that must wait for the previous run checks whether that has ended. */
 const turnPollMs = 100
-/** The pause between two pages of schedules that all wait. */
+/** The pause before the next page of due schedules, if none on this page could run yet. */
 const pagePauseMs = 10
 const warningPauseMs = 600_000
 const warningsMax = 100
 const offsetsMax = 1000
 
 export class Ticking {
-  /** A schedule that waits its turn stays due. Sweeps page past those, or they would never reach the others. */
+  /** How many due schedules to skip. Those that wait for their previous run stay due, and would starve the rest. */
   readonly #offsets = new Map<string, number>()
   readonly #warned = new Set<string>()
   #warnedFromMs = 0
-  /** By the storage's clock, which is known only when a tick is due. */
+  /** Since when this process could run schedules, by the storage's clock. Infinity until a run is first due. */
   #ableFromMs = Infinity
 
   /**
-   * Notes that a sweep has failed, so that late ticks count as those of an outage. Returns the pause before the next
-   * sweep if the storage is full, and throws any other error.
+   * Notes that a sweep has failed, so that late runs of schedules are attributed to an outage. Returns the pause before
+   * the next sweep if the storage is full, and throws any other error.
    */
   failed (error: unknown): number {
     this.#ableFromMs = Infinity
@@ -37,13 +37,13 @@ export class Ticking {
     return fullRetryMs
   }
 
-  /** Returns how many due schedules the next page leaves out. @param scope  names the topics of the sweep */
+  /** Returns the offset of the next page of due schedules. `scope` identifies the topics that are being swept. */
   offset (scope: string): number {
     return this.#offsets.get(scope) ?? 0
   }
 
   /**
-   * Notes for each schedule of a page whether it has changed.
+   * Moves on to the next page of due schedules. `changes` says for each one on this page whether it has advanced.
    * @returns the pause before the next page, or Infinity if nothing is due
    */
   turnPage (scope: string, changes: readonly boolean[]): number {
@@ -56,7 +56,7 @@ export class Ticking {
     return waiting === 0 ? Infinity : isLast ? turnPollMs : pagePauseMs
   }
 
-  /** As `planStep`, with the warnings that a broker writes to its log. */
+  /** Decides what a due schedule does now, and warns of missed runs, a wrong clock or an unknown time zone. */
   plan (schedule: Schedule, nowMs: number, isRunning: boolean): Plan | undefined {
     const { table, table: { timing: { timeZone } } } = schedule
     if (table.lacksZone) {
@@ -70,7 +70,7 @@ export class Ticking {
     return plan
   }
 
-  /** One outage can concern thousands of schedules, so each key warns once in a while. */
+  /** Warns once per `key` in `warningPauseMs`, because one outage can affect thousands of schedules. */
   #warn ({ name, topic }: Schedule, key: string, problem: string, nowMs: number): void {
     if (Math.abs(nowMs - this.#warnedFromMs) > warningPauseMs) {
       this.#warned.clear()
@@ -82,7 +82,7 @@ export class Ticking {
   }
 }
 
-/** Returns the jobs that a tick puts. */
+/** Returns the jobs of one run. The root's idempotency key is made of the schedule's name and the run's time. */
 export function runOf (schedule: Schedule, template: Template, tickMs: number): ScheduledJobs<NewFlowJob> {
   const { jobs, onChildFailure } = jobsOf(schedule, template)
   return { jobs: jobs.with(-1, { ...jobs.at(-1)!, uniqueId: runKey(schedule.name, tickMs) }), onChildFailure }

@@ -1,6 +1,6 @@
 /**
- * Pauses, and the sweeps that debounce and `keepFailedMs` need in a SQLite file. Workers of older versions ignore all
- * three, so the sweeps also repair what those leave behind.
+ * Pauses topics, unblocks debounced jobs and expires buried jobs in a SQLite file. Workers of older RingMQ versions
+ * know none of these features, so this module also repairs what they leave behind.
  */
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { tooManyPauses } from '../storage/bounds.ts'
@@ -37,7 +37,7 @@ export class SQLiteControl {
     )
   }
 
-  /** Unblocks the debounced jobs whose predecessors a worker of an older version has ended or released. */
+  /** Unblocks debounced jobs that still wait for a job that an older RingMQ version has ended or released. */
   unblockSuccessors (): void {
     const sql = `
       SELECT id FROM {jobs} AS job INDEXED BY ringmq_jobs_debounced
@@ -66,7 +66,7 @@ export class SQLiteControl {
       const first = this.#file.get<Head>(sql)
       if (first === undefined) return Infinity
       if (first.rank > nowMs) return first.rank - nowMs
-      // An older version buries a job without a deadline.
+      // An older RingMQ version buried this job without setting its expiry, so its `keepFailedMs` starts now.
       if (first.rank === 0) {
         this.#file.run('UPDATE {jobs} SET wait_ms = ? + keep_failed_ms WHERE id = ?', nowMs, first.id)
       } else cancel(this.#nodes, this.#nodes.node(first.id))

@@ -15,10 +15,10 @@ const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
 
 export type SQLValue = string | number | Uint8Array | null
 
-/** SQLite compiles a statement again each time that a bare `LIMIT ?` is bound. */
+/** The `+ 0` avoids a recompilation: SQLite compiles a statement again each time a bare `LIMIT ?` is bound. */
 export const limit = 'LIMIT ? + 0'
 
-/** Node 22 binds empty bytes as NULL unless they have memory behind them. */
+/** An empty view of a one-byte buffer. Node 22 binds an empty array as NULL unless it has memory behind it. */
 const emptyBlob = new Uint8Array(1).subarray(0, 0)
 const bindable = (value: SQLValue): SQLValue => value instanceof Uint8Array && value.length === 0 ? emptyBlob : value
 
@@ -31,8 +31,8 @@ interface Call {
 export class SQLiteFile {
   readonly path: string
   /**
-   * The last time that a committed or open transaction has checked against the stored times. It is Infinity at first,
-   * because the clock may have been set back before the start.
+   * The wall-clock time of the last call. An earlier reading means that the clock was set back, so the stored deadlines
+   * need correcting. It starts as Infinity, because that may have happened before the process started.
    */
   latestMs = Infinity
   readonly #flush: 'always' | 'os'
@@ -77,9 +77,7 @@ export class SQLiteFile {
     return this.#schema!.version === featuresVersion
   }
 
-  /**
-   * Call it only for a change that can no longer be rejected, because older programs cannot use the file afterwards.
-   */
+  /** Upgrades the schema, which locks older RingMQ versions out. Call it only once the change cannot be rejected. */
   requireFeatures (): void {
     if (this.hasFeatures) return
     addFeatures(this.#database!, this.#schema!)
@@ -94,7 +92,7 @@ export class SQLiteFile {
   }
 
   /**
-   * Node 22.15 reads a text only up to its first NUL, so it would take such a name for another.
+   * Rejects names with a NUL character if Node would cut them off there when it reads them, as 22.15 does.
    * @throws RingMQError  NOT_SUPPORTED
    */
   checkNames (...names: ReadonlyArray<string | undefined>): void {
@@ -106,7 +104,7 @@ export class SQLiteFile {
     }
   }
 
-  /** In `sql`, the tables of jobs are named `{jobs}` and `{bodies}`. */
+  /** Returns a cached prepared statement. `{jobs}` and `{bodies}` in `sql` stand for this file's table names. */
   statement (sql: string): StatementSync {
     let statement = this.#statements.get(sql)
     if (statement === undefined) {
@@ -130,7 +128,7 @@ export class SQLiteFile {
     return Number(this.statement(sql).run(...values.map(bindable)).changes)
   }
 
-  /** Another process may have raised the version since the last transaction, and a rollback may have lowered it. */
+  /** Rereads the schema version, which another process may have raised, or a rollback may have lowered. */
   #followSchema (known: Schema): void {
     const { version } = this.get<{ version: number }>('SELECT version FROM ringmq_schema')!
     if (version === known.version) return
@@ -138,7 +136,7 @@ export class SQLiteFile {
     this.#statements.clear()
   }
 
-  /** Runs a function in this turn's transaction, and resolves with its result after the commit. */
+  /** Runs a function in the transaction shared by this event loop turn, and returns its result after the commit. */
   async transact<T> (run: () => T): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     this.#calls.push({ run, resolve: resolve as (result: unknown) => void, reject })
@@ -173,7 +171,7 @@ export class SQLiteFile {
     } catch (error) {
       this.#rollBack()
       this.latestMs = Infinity
-      // After other errors, such as a failed sync, the commit may still take effect.
+      // Retry only if SQLite clearly rejected the change. After a failed sync, the commit may still take effect.
       if (!isRejection(error)) throw error
       if (calls.length === 1) return calls[0]!.reject(failure(error, this.path))
       for (const half of [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)]) {

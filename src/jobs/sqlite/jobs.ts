@@ -3,8 +3,8 @@
  *
  * `rank` orders the jobs within a state. It is the priority of a ready job, 0 for a buried job, and otherwise the end
  * of the delay, of the reservation, or of the time for which the result is kept. So one index serves claims, peeks and
- * kicks. A ready job with a key has the state `keyed`, so that a claim finds the jobs without one at once. Bodies are
- * in a separate table, because each change of a job would otherwise rewrite its body.
+ * kicks. A ready job with a fairness key has the state `keyed`, so that the index keeps it apart from the others.
+ * Bodies are in a separate table, because each change of a job would otherwise rewrite its body.
  */
 import { bufferOf } from '../../base/buffers.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -30,7 +30,7 @@ import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
 
 export type RowState = NodeState | 'keyed'
 
-/** A file without features lacks the optional columns. */
+/** A row of the jobs table. The optional columns exist only after the file's upgrade to schema version 2. */
 interface Row {
   readonly id: number
   readonly topic: string
@@ -61,7 +61,7 @@ export interface Head {
 
 const hasDeadline = "state IN ('delayed', 'reserved')"
 const isUnfinished = "state IN ('delayed', 'ready', 'keyed', 'reserved', 'buried', 'blocked')"
-/** One step of a search passes over at most this many jobs of other topics. */
+/** One page of a search scans at most this many rows, including the jobs of other topics. */
 const passedJobsMax = 20_000
 const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank ${limit}`
 const reserving = `
@@ -78,7 +78,7 @@ export class SQLiteJobs {
   nowMs = 0
   readonly #file: SQLiteFile
   readonly #clock: Clock
-  /** Each stack trace counts with its largest size, so that an index can tell the total. */
+  /** The most stack traces to store. Each is assumed to have the maximum size, so a cheap count limits their bytes. */
   readonly #stacksMax: number
 
   constructor (file: SQLiteFile, clock: Clock, bytesMax: number) {
@@ -87,9 +87,7 @@ export class SQLiteJobs {
     this.#clock = clock
   }
 
-  /**
-   * If the clock was set back, it clamps the stored times, so that no wait is longer than its whole length from now.
-   */
+  /** Sets `nowMs`. If the clock was set back, it moves deadlines so that no job waits over its full delay or TTR. */
   readClock (): void {
     const now = this.nowMs = this.#clock.wallMs()
     const file = this.#file
@@ -120,14 +118,14 @@ export class SQLiteJobs {
     this.#file.run('REPLACE INTO {bodies} (id, body) VALUES (?, ?)', id, body)
   }
 
-  /** Claims jobs of topics that have neither keys nor limits. */
+  /** Reserves jobs from topics that have neither fairness keys nor limits. */
   claim (topics: readonly string[], count: number, token: string): StoredJob[] {
     const first = topics.flatMap(topic => this.heads(topic, count))
     if (topics.length > 1) first.sort((a, b) => a.rank - b.rank || a.id - b.id)
     return first.slice(0, count).map(({ id }) => this.reserve(id, token))
   }
 
-  /** Returns the first ready jobs without a key. */
+  /** Returns the next ready jobs that have no fairness key. */
   heads (topic: string, count: number): Head[] {
     const sql = `SELECT id, rank FROM {jobs} WHERE topic = ? AND state = 'ready' ORDER BY rank, id ${limit}`
     return this.#file.all(sql, topic, count)
@@ -139,7 +137,7 @@ export class SQLiteJobs {
     return row.trace === null ? this.#stored(row) : { ...this.#stored(row), trace: row.trace }
   }
 
-  /** Ends a reservation, or moves an unreserved job, without regard to results, flows and keys. */
+  /** Deletes, buries or releases a job if the token allows it. It ignores results, flows and fairness keys. */
   finish (id: number, token: string | undefined, outcome: Outcome): boolean {
     const isHeld = token === undefined ? "state <> 'reserved'" : "state = 'reserved' AND token = ? AND rank > ?"
     return this.apply(id, outcome, isPostponed(token, outcome), isHeld, token === undefined ? [] : [token, this.nowMs])
@@ -185,7 +183,7 @@ export class SQLiteJobs {
   }
 
   /**
-   * Makes overdue jobs ready. In a file with features, it leaves out those that may concern lanes, limits or relatives.
+   * Makes overdue jobs ready. In schema version 2, it leaves reserved jobs and those with a fairness key to the caller.
    *
    * @returns their number
    */
@@ -228,7 +226,7 @@ export class SQLiteJobs {
     return this.#file.hasFeatures ? this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row)) : []
   }
 
-  /** It goes by id, because a job that changes its state would escape any other order. */
+  /** Returns one page of a search. It scans by id, as any other order could miss a job that changes its state. */
   search (topic: string, search: JobSearch): SearchPage {
     const afterId = Number(search.cursor ?? 0)
     const last = this.#file.get<Head>(

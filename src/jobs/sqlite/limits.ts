@@ -1,4 +1,4 @@
-/** The keys and limits in a SQLite file. `ringmq_lanes` has a row for each key that has ready jobs. */
+/** Fairness keys and topic limits in a SQLite file. `ringmq_lanes` has a row for each key that has ready jobs. */
 import type { RecentStarts } from '../../base/rate-window.ts'
 import { limitedTopicsMax } from '../storage/bounds.ts'
 import {
@@ -39,7 +39,7 @@ export class SQLiteLimits {
     const limits = JSON.parse(row.limits) as StoredLimits
     if (row.starts === null) return { limits, tokens, atMs }
     const starts = JSON.parse(row.starts) as RecentStarts
-    // If the clock was set back, `atMs` has followed it.
+    // If the clock was set back, `atMs` has been corrected already. Keep the job start times from exceeding it.
     for (const start of starts) start[0] = Math.min(start[0], atMs)
     return { limits: { ...limits, isStrict: true }, tokens, atMs, starts }
   }
@@ -57,7 +57,7 @@ export class SQLiteLimits {
     this.#store(topic, withLimits(before, limits, this.#jobs.nowMs))
   }
 
-  /** Whether a claim from this topic must consider keys or limits. */
+  /** Whether reserving jobs from this topic must take fairness keys or limits into account. */
   applyTo (topic: string): boolean {
     return this.#hasLanes(topic) || this.of(topic) !== unlimited
   }
@@ -94,7 +94,7 @@ export class SQLiteLimits {
     }, Infinity)
   }
 
-  /** Follows a change of a key's ready jobs. The lane keeps its turn. */
+  /** Updates a fairness key's row after its ready jobs have changed. The key keeps its round-robin position. */
   updateLane (topic: string, key: string): void {
     const head = this.#head(topic, key)
     if (head === undefined) return this.#removeLane(topic, key)
@@ -139,7 +139,7 @@ export class SQLiteLimits {
     return this.#file.get(sql, topic, key)
   }
 
-  /** The reservations are counted for each claim. There are only as many as the workers hold. */
+  /** Counts the reserved jobs per fairness key. Recounting each time is cheap, as only running jobs are read. */
   #reservedByKey (topic: string): Map<string, number> {
     const sql = `
       SELECT coalesce(key, '') AS key, count(*) AS count FROM {jobs} WHERE topic = ? AND state = 'reserved' GROUP BY 1`

@@ -1,4 +1,4 @@
-/** The jobs in a SQLite file with their results, relatives and lanes. A finished job has its result as its body. */
+/** The results, flows and fairness keys of jobs in a SQLite file. A finished job's result replaces its body. */
 import { bufferOf } from '../../base/buffers.ts'
 import {
   admitResult,
@@ -27,7 +27,7 @@ export interface SQLiteNode extends JobNode {
   readonly isResultDropped: number
 }
 
-/** A job's place in a new flow. */
+/** The fields that link a job to its parent and children when a flow (a tree of jobs) is put. */
 interface Relatives {
   readonly id: number
   readonly parent: number | null
@@ -61,7 +61,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     this.bytesMax = bytesMax
   }
 
-  /** Returns the id of the job that has this job's unique id. */
+  /** Returns the id of the existing job with the same topic and idempotency key (`uniqueId`), if there is one. */
   holderOf ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
     if (uniqueId === undefined) return undefined
     const id = this.#file.get<Head>('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?', topic, uniqueId)?.id
@@ -106,7 +106,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     return Number(lastInsertRowid)
   }
 
-  /** @returns the id of the root */
+  /** Inserts a tree of jobs, and returns the id of its root, which is the last job of the list. */
   insertFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): number {
     this.#file.requireFeatures()
     const lastId = this.#file.get<Head>("SELECT seq AS id FROM sqlite_sequence WHERE name = '{jobs}'")?.id ?? 0
@@ -118,7 +118,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     return lastId + jobs.length
   }
 
-  /** Applies an outcome if the token, or the lack of one, allows it. */
+  /** Deletes, buries or releases a job. A reserved job needs its unexpired token, and any other job no token. */
   settle (id: number, token: string | undefined, outcome: Outcome): boolean {
     const job = this.node(id)
     if (job === undefined) return false

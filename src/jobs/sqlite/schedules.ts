@@ -1,5 +1,5 @@
 /**
- * The schedules in a SQLite file. Whichever process sweeps first takes a step, in the transaction that puts its job.
+ * The schedules in a SQLite file. The first process to find one due advances it and puts its job in one transaction.
  */
 import { bufferOf } from '../../base/buffers.ts'
 import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
@@ -82,7 +82,7 @@ export class SQLiteSchedules implements ScheduleStore {
     return { body: bufferOf(body), priority, ttrMs, key: key ?? undefined, keepMs: keepMs ?? undefined }
   }
 
-  /** A full file still lets a schedule be replaced, so that a program can start and work off the backlog. */
+  /** Only new schedules need free space, so a program that sets its schedules can start and empty a full file. */
   set (schedule: Schedule, { priority, ttrMs, key, keepMs, body }: Template): void {
     const { id, topic } = schedule
     if (this.get(id) === undefined) this.#checkCapacity()

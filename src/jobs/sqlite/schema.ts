@@ -25,7 +25,7 @@ interface Database {
   prepare(sql: string): { all(...values: string[]): Array<Record<string, unknown>> }
 }
 
-/** The version is incremented only for changes that break older programs, which ignore added columns. */
+/** The schema version rises only for changes that break older RingMQ versions. Added columns do not. */
 const plainVersion = 1
 export const featuresVersion = 2
 const featuresJobs = 'ringmq_jobs_2'
@@ -42,7 +42,7 @@ export function prepareTables (database: Database, path: string): Schema {
   if (columnsOf('ringmq_schema').length === 0) {
     const hasOurTables = ['rank', 'ttr_ms', 'wait_ms', 'token'].every(name => columnsOf('jobs').includes(name))
     const names = database.prepare('SELECT lower(name) AS name FROM sqlite_schema').all().map(row => row['name'])
-    // The program may have a table `jobs` of its own.
+    // Prefix the table names if the application already uses one of them, such as `jobs`, for its own data.
     const prefix = !hasOurTables && plainNames.some(name => names.includes(name)) ? 'ringmq_' : ''
     if (!hasOurTables) database.exec(creation(tablesOf(prefix)))
     database.exec(`
@@ -111,8 +111,8 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
 const refusal = "SELECT RAISE(ABORT, 'this file uses features of a newer version of ringmq: upgrade this program')"
 
 /**
- * Raises the version. Older programs would delete the children of flows unnoticed, and they check a version only when
- * they start, if at all. The table of jobs therefore gets a new name, and leaves a view that rejects their writes.
+ * Upgrades to schema version 2. Older RingMQ versions would delete the children of flows unnoticed, and check the
+ * version only at startup, if at all. So the jobs table is renamed, and a view with its old name rejects their writes.
  */
 export function addFeatures (database: Database, { jobs }: Tables): void {
   database.exec(`

@@ -74,7 +74,7 @@ export class SQLiteStorage implements JobStorage {
   readonly #nodes: SQLiteNodes
   readonly #control: SQLiteControl
   readonly #schedules: LocalSchedules
-  /** One repair covers all topics. */
+  /** Unblocks debounced jobs that workers of older RingMQ versions have left blocked, in all topics at once. */
   readonly #successors = new SuccessorWatch(() => this.#transact(() => {
     this.#control.unblockSuccessors()
     return this.#control.hasSuccessors
@@ -139,7 +139,7 @@ export class SQLiteStorage implements JobStorage {
       )
     } catch (error) {
       if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
-      // The disk has no space for the result or the stack trace, but the job must not run again for that.
+      // The disk is full. Retry without the result or the stack trace, so that the job does not have to run again.
       if (outcome.to === 'deleted' && outcome.result?.length) {
         return await this.finish(job, token, { to: 'deleted', isResultDropped: true })
       }
@@ -152,7 +152,7 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => this.#jobs.extend(id, token, progress))
   }
 
-  /** Sweeps all topics, because one statement does that. */
+  /** Handles the expired deadlines of all topics, not only of `topics`, because a single statement covers them all. */
   async sweep (topics: readonly string[] = []): Promise<number> {
     return await this.#transact(() => {
       const count = this.#jobs.sweep()
@@ -271,7 +271,7 @@ export class SQLiteStorage implements JobStorage {
 
   #passDeadline (id: number): void {
     const job = this.#nodes.node(id)
-    // An earlier job of this sweep may have cancelled it.
+    // Handling an earlier job of the same flow in this sweep may have cancelled this job.
     if (job === undefined || isFinished(job.state)) return
     if (job.state === 'delayed') return this.#nodes.move(job, { to: 'ready', delayMs: 0 })
     this.#jobs.countCrash(id)

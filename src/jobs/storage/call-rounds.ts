@@ -54,7 +54,7 @@ export class CallRounds<Kind extends string> {
     })
     if (!this.#isRunning) {
       this.#isRunning = true
-      // All calls of this turn join the first round.
+      // Start later, so that the calls made in this event loop turn can run together.
       setImmediate(async () => await this.#runAll())
     }
     return await promise

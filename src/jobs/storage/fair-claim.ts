@@ -1,6 +1,6 @@
 /**
- * Picks jobs by their keys and within the limits of their topics, for storages that read their jobs synchronously. The
- * ready jobs of one key form a lane. Jobs without a key have the empty one.
+ * Picks jobs by their fairness keys and within their topics' limits, for storages that read jobs synchronously. The
+ * ready jobs of one key form a "lane". Jobs without a key share the lane of the empty key.
  */
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
 import {
@@ -18,24 +18,24 @@ import type { StoredLimits } from './storage-features.ts'
 
 export interface Lane {
   readonly key: string
-  /** The priority of its first job. */
+  /** The priority of the next ready job with this fairness key. */
   readonly priority: number
-  /** The turn in which the lane was created or last served. Later turns have higher numbers. */
+  /** The key's round-robin position: a sequence number from when it was added, or last had a job reserved. */
   readonly served: number
 }
 
-/** A topic, as one claim sees it. */
+/** The view of a topic that `claimFairly` needs to pick jobs and reserve them. */
 export interface FairTopic {
   readonly limits: StoredLimits
-  /** How many jobs the topic's rate admits. */
+  /** How many jobs the topic's rate limit allows to start now. */
   readonly tokens: number
-  /** The number of reservations of each key that has any. */
+  /** The number of reserved jobs for each fairness key that has any. */
   readonly reserved: ReadonlyMap<string, number>
-  /** Yields the lane of the empty key, and then the others by priority and by `served`. */
+  /** Yields the fairness keys that have ready jobs: the empty key, then the others by priority and by `served`. */
   lanes(): Iterable<Lane>
-  /** Returns the first job of a lane, with its priority as the rank. */
+  /** Returns the next ready job of a fairness key, with its priority as the rank. */
   head(key: string): HeapItem | undefined
-  /** Reserves that job, and records that its lane was served. */
+  /** Reserves the job that `head` returned, and moves its key to the back of the round-robin order. */
   reserve(id: number, key: string): void
 }
 
@@ -53,13 +53,13 @@ export function claimFairly (topics: readonly FairTopic[], count: number): numbe
   return pickers.map(({ taken }) => taken)
 }
 
-/** A lane in the heap: its rank is the priority, its subrank the number of reservations, and its id its turn. */
+/** A fairness key, ordered by priority (`rank`), reserved jobs (`subrank`) and round-robin position (`id`). */
 interface Candidate extends HeapItem {
   readonly key: string
   readonly subrank: number
 }
 
-/** Lanes that the current claim has served go behind all others. */
+/** A round-robin position above all real ones, so that a fairness key that was just served goes last. */
 const servedNow = 2 ** 52
 
 class Picker {
@@ -79,7 +79,7 @@ class Picker {
     for (const { key, priority, served } of topic.lanes()) {
       const subrank = reserved.get(key) ?? 0
       this.#add({ key, rank: priority, subrank, id: served })
-      // A lane without reservations goes before all that follow it, so these lanes can fill the claim.
+      // A key with no reserved job beats all later keys, so stop once there is one such key for each job to take.
       if (key !== '' && subrank === 0 && ++unreserved === this.#takenMax) break
     }
     this.#look()
@@ -108,25 +108,25 @@ class Picker {
   }
 }
 
-/** The limits of a topic, with the tokens that its bucket had at a certain time. */
+/** The limits of a topic, with the content of its rate limit's token bucket at the time `atMs`. */
 export interface Limited {
   readonly limits: StoredLimits
   readonly tokens: number
   readonly atMs: number
-  /** A strict rate goes by these instead of the bucket. */
+  /** When recent jobs started. A rate limit without `burst` uses this sliding window instead of the token bucket. */
   readonly starts?: RecentStarts | undefined
 }
 
 export const unlimited: Limited = { limits: {}, tokens: 0, atMs: 0 }
 
-/** Returns how many jobs the rate admits. */
+/** Returns how many jobs the rate limit allows to start at `nowMs`. */
 export function tokensAt ({ limits, tokens, atMs, starts }: Limited, nowMs: number): number {
   if (starts !== undefined) return admittedStarts(starts, windowOf(limits as Rate), nowMs)
   const { rate, perMs, burst } = limits
   return rate === undefined ? Infinity : Math.min(burst!, tokens + Math.max(0, nowMs - atMs) * rate / perMs!)
 }
 
-/** Returns what replaces the state of a topic's rate after `count` jobs have started. */
+/** Returns the new state of a topic's rate limit after `count` jobs have started. */
 export function charged (before: Limited, count: number, nowMs: number): Limited {
   const { limits, starts } = before
   const tokens = tokensAt(before, nowMs) - count
@@ -134,7 +134,7 @@ export function charged (before: Limited, count: number, nowMs: number): Limited
   return { limits, tokens, atMs: nowMs, starts }
 }
 
-/** Returns what replaces a topic's limits. Earlier starts still count, or each deployment would grant a burst. */
+/** Applies new limits. Recent job starts still count, or setting limits at each deployment would grant a burst. */
 export function withLimits (before: Limited, limits: StoredLimits, nowMs: number): Limited {
   const tokens = tokensAt(before, nowMs)
   const spent = Math.ceil((before.limits.burst ?? 0) - tokens)
@@ -144,19 +144,19 @@ export function withLimits (before: Limited, limits: StoredLimits, nowMs: number
 
 export const hasLimits = (limits: StoredLimits): boolean => Object.values(limits).some(limit => limit !== undefined)
 
-/** Keeps workers that wait for another limit than the rate from claiming at the pace of the rate. */
+/** The shortest wait while tokens remain, or workers blocked by a concurrency limit would poll at each new token. */
 const unusedTokensMsMin = 10
 
 /**
- * Returns the time until the bucket of a topic with ready jobs gains a token. It is finite even for a full bucket,
- * because the claim that follows a sweep may empty it.
+ * Returns the time until a topic's rate limit allows one more job. It is finite even if the token bucket is full,
+ * because workers may empty the bucket right after this call.
  */
 export function nextTokenMs (limited: Limited, nowMs: number): number {
   const { rate, perMs } = limited.limits
   if (rate === undefined) return Infinity
   const tokens = tokensAt(limited, nowMs)
   if (limited.starts !== undefined) {
-    // A claim that takes all that is admitted now leaves the window closed until its oldest start has left.
+    // Assume that workers take all jobs allowed now. The next job must wait until the oldest start leaves the window.
     return nextStartMs(limited.starts, windowOf({ rate: rate - tokens, perMs: perMs! }), nowMs) || perMs!
   }
   return Math.max(tokens < 1 ? 1 : unusedTokensMsMin, Math.ceil((1 - tokens % 1) * perMs! / rate))

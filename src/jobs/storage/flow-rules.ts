@@ -1,7 +1,7 @@
 /**
- * Decides what an outcome does to a job that keeps its result or belongs to a flow, and to the job's relatives. It
- * serves storages that change their jobs synchronously and atomically, which can therefore count children instead of
- * deriving the counts. A job with `keep` outside a flow is treated as a job without relatives.
+ * Decides how deleting, burying or releasing a job affects its kept result and its relatives in a flow. It is for the
+ * memory and SQLite storages, whose synchronous, atomic changes let them keep counters of children. A job with `keep`
+ * outside a flow is treated as a job without relatives.
  */
 import { tickOfRunKey } from '../../base/timing/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
@@ -22,15 +22,15 @@ export interface JobNode extends Readonly<Record<Counter, number>> {
   readonly state: NodeState
   readonly keepMs: number
   readonly parent: number
-  /** It is set on every job of a flow. */
+  /** The flow's `onChildFailure` option. It is set on every job of a flow, and empty for other jobs. */
   readonly policy: ChildFailurePolicy | ''
   readonly lastError: string
   readonly debounceId: string
 }
 
-/** The jobs of a storage. */
+/** The operations on jobs that a storage must provide for the functions of this module. */
 export interface JobNodes<Node extends JobNode> {
-  /** Returns undefined also for a finished job that has expired. */
+  /** Returns the job, or undefined if it does not exist, or has finished and its result has expired. */
   node(id: number): Node | undefined
   /** Returns the ids in ascending order. */
   childIds(job: Node): readonly number[]
@@ -40,7 +40,7 @@ export interface JobNodes<Node extends JobNode> {
   content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
   move(job: Node, outcome: Move): void
   remove(job: Node): void
-  /** Stores the job as finished and pinned: it neither expires nor is evicted. If cancelled, it frees its unique id. */
+  /** Stores the job as finished, safe from removal until `unpin`. Cancelling also frees its idempotency key. */
   finish(job: Node, ending: Ending, outcome: Outcome): void
   /** Lets a finished job expire. The call may be repeated. */
   unpin(job: Node): void
@@ -59,7 +59,7 @@ export function childCounts (jobs: readonly NewFlowJob[]): number[] {
 }
 
 /**
- * Applies an outcome. The caller has checked the token, so a reserved job's outcome comes from its worker or its TTR.
+ * Deletes, buries or releases a job, and updates its relatives. The caller must have checked the reservation's token.
  *
  * @returns false if the job's state does not allow the outcome
  */
@@ -82,7 +82,7 @@ export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, o
   return true
 }
 
-/** Cancels a job in any state, and ends the reservations in its flow that the cancellation reaches. */
+/** Cancels a job in any state, along with the affected jobs of its flow, even those that are reserved. */
 export function cancel<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): Cancellation {
   if (job === undefined) return 'unknown'
   if (isFinished(job.state)) return 'finished'
@@ -106,18 +106,18 @@ function successorOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node): No
   return jobs.debounced(job).find(({ state }) => state === 'blocked')
 }
 
-/** A blocked job can only be cancelled. */
+/** Whether the outcome is a cancellation, which is all that can happen to a job that waits for other jobs. */
 export const appliesToBlocked = (outcome: Outcome): boolean => outcome.to === 'deleted' && outcome.isLate !== true
 
 interface Circumstances {
-  /** Whether the outcome comes from the job's reservation. */
+  /** Whether the job is reserved, so that the outcome comes from its worker or from the expiry of its TTR. */
   readonly isHeld: boolean
   /** Whether the job's parent was cancelled. It does not affect a deletion. */
   readonly isOrphan: boolean
   readonly parentRunsAnyway: boolean
 }
 
-/** Returns how an outcome finishes its job, or undefined if the job only moves. */
+/** Returns the final state that an outcome gives its job, or undefined if the job is only released or buried. */
 export function endingOf (outcome: Outcome, { isHeld, isOrphan, parentRunsAnyway }: Circumstances): Ending | undefined {
   if (outcome.to === 'deleted') return isHeld || outcome.isLate === true ? 'done' : 'cancelled'
   if (isOrphan) return 'cancelled'
@@ -131,7 +131,7 @@ interface End {
   readonly interrupts: boolean
 }
 
-/** The recursion goes up a flow and down again, so twice the depth of a flow bounds it. */
+/** Finishes a job and updates its flow. It recurses up the tree and down again, at most twice the flow's depth. */
 function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, how: End): void {
   if (job.keepMs === 0 && job.policy === '') return jobs.remove(job)
   const { ending, outcome, interrupts } = how
@@ -157,7 +157,7 @@ function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, how: End): 
   for (const id of [job.id, ...children]) maybeUnpin(jobs, id)
 }
 
-/** A finished job stays while its parent may read its result, or a reserved child must learn that it was cancelled. */
+/** Lets a finished job expire, unless its parent needs the result or a running child must see the cancellation. */
 function maybeUnpin<Node extends JobNode> (jobs: JobNodes<Node>, id: number): void {
   const job = jobs.node(id)
   if (job === undefined || !isFinished(job.state) || job.unfinishedChildren > 0) return
@@ -203,16 +203,16 @@ export function childrenOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Nod
   })
 }
 
-/** The finished jobs of a storage. */
+/** What `admitResult` needs to keep a storage's finished jobs within their limits. */
 export interface ResultBudget {
   /** The limit of the whole storage. Results get a quarter of it, so that they never keep new jobs out. */
   readonly bytesMax: number
   /**
-   * A pinned job counts only with the bytes of its result, because dropping that would not free its row. Otherwise a
-   * backlog of parents would cost all later jobs their results, however small.
+   * Returns the number and size of the finished jobs. One that its flow still needs counts only its result's bytes, as
+   * its row cannot be freed. Otherwise many waiting parents would cause all later results to be dropped.
    */
   totals(): { readonly count: number, readonly bytes: number }
-  /** Removes an expired job, or else the oldest that is not pinned. @returns false if there is none */
+  /** Removes an expired result, or else the oldest that no flow still needs. Returns false if there is none. */
   evict(): boolean
 }
 
@@ -234,12 +234,12 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
   return { result, isDropped: isResultDropped }
 }
 
-/** The bytes that an unpinned job counts in the budget besides its result. */
+/** The overhead counted for a finished job toward the size limit for results, once no flow needs the job. */
 export const finishedJobBytes = 500
 
 /**
  * Adds the options that the job's worker needs.
- * @param runKey  the job's unique id, if a schedule has put it
+ * @param runKey  the job's idempotency key, if a schedule has put the job
  */
 export const withOptions = (
   job: StoredJob,

@@ -13,10 +13,10 @@ export interface NewJob {
   readonly key?: string | undefined
   /** How long the job's result is kept after its completion. Only storages with results receive it, and never 0. */
   readonly keepMs?: number | undefined
-  /** How long the job may stay buried before it is cancelled. Only storages with control receive it, and never 0. */
+  /** How long the job may stay buried before it is cancelled; never 0. Only a `ControlStorage` receives it. */
   readonly keepFailedMs?: number | undefined
   /**
-   * The job replaces the waiting job with this id, of up to 255 bytes. Only storages with control receive it, and never
+   * The job replaces the waiting job with this id, of up to 255 bytes. Only a `ControlStorage` receives it, and never
    * with a `uniqueId` or in a flow.
    */
   readonly debounceId?: string | undefined

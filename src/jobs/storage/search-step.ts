@@ -6,7 +6,7 @@ import type { JobSearch, SearchPage } from './storage-control.ts'
 
 const foundBytesMax = 64 * 2 ** 20
 
-/** Takes steps until it has `limit` jobs, and returns them by id. */
+/** Reads the pages of a search until it has found `limit` jobs or `foundBytesMax`, and returns them sorted by id. */
 export async function searchAll (limit: number, step: (cursor?: string) => Promise<SearchPage>): Promise<JobInfo[]> {
   const found = new Map<number, JobInfo>()
   let bytes = 0
@@ -16,14 +16,14 @@ export async function searchAll (limit: number, step: (cursor?: string) => Promi
       bytes += job.body.length
     }
     if (page.cursor === undefined || found.size >= limit || bytes >= foundBytesMax) break
-    // A storage in memory responds without I/O.
+    // Yield between pages: a storage in memory responds without I/O, so the search would block the event loop.
     await nextTurn()
   }
   return [...found.values()].sort((a, b) => a.id - b.id).slice(0, limit)
 }
 
 /**
- * Takes one step for a storage.
+ * Returns one page of a search: the matches among a limited number of jobs, and the cursor at which to continue.
  * @param candidates  the topic's unfinished jobs after the cursor, by ascending id
  */
 export function searchStep (candidates: Iterable<JobInfo>, search: JobSearch): SearchPage {

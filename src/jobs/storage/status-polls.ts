@@ -12,18 +12,18 @@ export interface StatusWatcher {
 }
 
 export const pollMs = 200
-/** Slow polls pause longer, up to this time, so that they leave most of the storage's time to its other users. */
+/** The longest pause between polls. After a slow poll the pause grows, to leave the storage time for other calls. */
 const pauseMsMax = 800
 
 export class StatusPolls {
   readonly #storage: JobStorage
   readonly #watchers = new Set<StatusWatcher>()
-  /** The watchers of the next read. Only one read is in flight, so no watcher sees a status go back. */
+  /** The watchers that the next read serves. Reads never overlap, so an older status cannot follow a newer one. */
   readonly #due = new Set<StatusWatcher>()
   #reading: Promise<void> | undefined
   #isPolling = false
 
-  /** Only a storage with results can have watchers. */
+  /** Watchers may be added only if the storage implements the optional method `status`. */
   constructor (storage: JobStorage) {
     this.#storage = storage
   }
@@ -38,13 +38,13 @@ export class StatusPolls {
     this.#due.delete(watcher)
   }
 
-  /** Reads a status before the next poll. */
+  /** Reads the status of the watcher's job as soon as possible, without waiting for the next poll. */
   refresh (watcher: StatusWatcher): void {
     this.#due.add(watcher)
     this.#reading ??= this.#readDue()
   }
 
-  /** The timer does not keep the process alive, because it outlasts the last watcher. */
+  /** Plans the next poll. Its timer stays when the last watcher leaves, so it must not keep the process alive. */
   #pollIn (ms: number): void {
     this.#isPolling = this.#watchers.size > 0
     if (this.#isPolling) setTimeout(async () => await this.#poll(), ms).unref()
@@ -60,7 +60,7 @@ export class StatusPolls {
   }
 
   async #readDue (): Promise<void> {
-    // The calls that a program makes in one go share the read.
+    // Wait for a microtask, so that all watchers that are refreshed synchronously share this read.
     await undefined
     const watchers = [...this.#due]
     this.#due.clear()

@@ -6,24 +6,24 @@ import type { JobState, JobInfo } from './stored-job.ts'
 /** The result of a put. */
 export interface AddedJob {
   readonly id: number
-  /** False if the call has stored nothing, because the job with this id already had its `uniqueId`. */
+  /** False if the call stored nothing, because a job with the same idempotency key exists. `id` is that job's id. */
   readonly isNew: boolean
 }
 
-/** What a cancellation has found. Only `cancelled` means that it has changed something. */
+/** The result of cancelling a job. With `finished` (it had already ended) or `unknown`, nothing has changed. */
 export type Cancellation = 'cancelled' | 'finished' | 'unknown'
 
-/** One step of a search. */
+/** A request for one page of a text search through a topic's jobs. */
 export interface JobSearch {
   /** The text that a job's body or last error must contain, in upper or lower case. */
   readonly text: string
-  /** Only jobs in this state match. Blocked jobs count as delayed. */
+  /** Only jobs in this state match. Jobs that wait for other jobs count as delayed. */
   readonly state?: JobState | undefined
-  /** The cursor that the previous step has returned. */
+  /** The cursor from the previous page. It is omitted for the first page. */
   readonly cursor?: string | undefined
 }
 
-/** The matches of one step of a search, which may be none. */
+/** One page of the results of a search. It may be empty even if more pages follow. */
 export interface SearchPage {
   readonly jobs: JobInfo[]
   /** Where the search continues. It is omitted at the end. */
@@ -31,7 +31,7 @@ export interface SearchPage {
 }
 
 /**
- * Control of jobs. A storage with this feature also has flows, and it implements these options:
+ * Cancelling, pausing and searching jobs. A storage with this feature also supports flows, and follows these rules:
  *
  * - A put with a `debounceId` always stores a new job. In the same atomic change, it cancels the topic's delayed, ready
  *   or blocked job with that id. While a job with the id is reserved, the new one is blocked, and its delay counts from
@@ -55,7 +55,7 @@ export interface ControlStorage {
    * without `keepMs` that no flow needs is removed, so its status is `unknown`. It works while the storage is full.
    */
   cancel(id: number): Promise<Cancellation>
-  /** Returns the id of the job that holds this `uniqueId`, which may be finished. */
+  /** Returns the id of the job with this idempotency key, even if it has finished and only its result is kept. */
   findId(topic: string, uniqueId: string): Promise<number | undefined>
   /**
    * Pauses or resumes a topic, which need not have jobs. A pause is durable and has no end. Claims pass over a paused
@@ -69,34 +69,34 @@ export interface ControlStorage {
   /** Returns up to `count` blocked jobs that have a buried descendant, and at least one if any exists. */
   failed(topic: string, count: number): Promise<JobInfo[]>
   /**
-   * Examines some of a topic's unfinished jobs: about 1,000 or 4 MiB, so that it holds up no other call. A job that
-   * matches during all steps of a search is returned at least once, in any order.
+   * Returns one page of a search. It examines about 1,000 unfinished jobs or 4 MiB, so that it holds up no other call.
+   * A job that matches throughout the search is returned on at least one page, in any order.
    */
   search(topic: string, search: JobSearch): Promise<SearchPage>
 }
 
-/** A schedule with what it puts. */
+/** A schedule, together with the job or flow that it puts at each run. */
 export interface StoredSchedule extends JobScheduleInfo, NewSchedule {}
 
 /**
- * Control of schedules. A storage with this feature also has schedules and flows, and its schedules can put flows.
- * Without a `topic`, each method takes the only schedule with the name, and fails with `INVALID_ARGUMENT` if there are
- * several.
+ * Reading, pausing and triggering schedules. A storage with this feature also has schedules and flows, and its
+ * schedules can put flows. Without a `topic`, each method takes the only schedule with the name, and fails with
+ * `INVALID_ARGUMENT` if there are several.
  */
 export interface ScheduleControlStorage {
   /** Returns a schedule with its job. */
   findSchedule(name: string, topic?: string): Promise<StoredSchedule | undefined>
   /**
-   * Pauses or resumes a schedule. The ticks during a pause neither run later nor count as dropped. A schedule that is
-   * set again stays paused, so that a deployment does not undo an operator's decision. Ticks that are overdue when the
-   * pause begins count as dropped.
+   * Pauses or resumes a schedule. Runs that fall within a pause are neither made up later nor counted as dropped. A
+   * schedule that is set again stays paused, so that a deployment does not undo an operator's decision. Runs that are
+   * overdue when the pause begins count as dropped.
    *
    * @returns false if there is no such schedule
    */
   setSchedulePaused(name: string, topic: string | undefined, isPaused: boolean): Promise<boolean>
   /**
-   * Puts a schedule's job now, even if the schedule is paused or its last run has not ended. The job becomes the last
-   * run, and the next tick stays.
+   * Puts a schedule's job now, even if the schedule is paused or its last run has not ended. The job counts as the last
+   * run, and the time of the next run does not change.
    *
    * @returns the job's id, or undefined if there is no such schedule
    */

@@ -49,7 +49,7 @@ export interface StoredStatus {
  */
 export interface ResultStorage {
   /**
-   * Returns the status of a job. A poll makes thousands of calls in one turn, which should share their requests.
+   * Returns a job's status. Polling makes thousands of calls in one event loop turn, so a storage should batch them.
    *
    * @param waiting  if the storage can wait, the call waits while the job is `pending`, until this signal is aborted.
    *   It then returns `pending`, which it may also do earlier. Other storages ignore the signal, and the queue polls
@@ -67,7 +67,7 @@ export type ChildFailurePolicy = 'fail' | 'run'
 
 /** A job of a new flow. */
 export interface NewFlowJob extends NewJob {
-  /** The index of the job's parent in the flow's list, which is above its own. Only the root has none. */
+  /** The index of the job's parent in the flow's list, where parents follow their children. The root has none. */
   readonly parent?: number | undefined
 }
 
@@ -111,13 +111,13 @@ export interface FlowStorage {
 export interface StoredLimits {
   /** The most jobs that may be reserved at once. */
   readonly concurrency?: number | undefined
-  /** The most jobs of one key that may be reserved at once. */
+  /** The most jobs of one fairness key that may be reserved at once. */
   readonly keyConcurrency?: number | undefined
   /** The most reservations in each `perMs`, on average. `rate`, `perMs` and `burst` are given together. */
   readonly rate?: number | undefined
   /** The period of `rate`, at most a day. */
   readonly perMs?: number | undefined
-  /** The most reservations that an idle topic saves up. */
+  /** The size of the rate limit's token bucket: how many jobs may start at once after the topic was idle. */
   readonly burst?: number | undefined
   /** True if no period may have more than `rate` reservations. A storage that can ensure that ignores `burst`. */
   readonly isStrict?: boolean | undefined
@@ -126,7 +126,7 @@ export interface StoredLimits {
 }
 
 /**
- * Keys and limits.
+ * Fairness keys, and limits on a topic's concurrency and rate.
  *
  * - Within a topic, a claim takes the lowest priority value first, then the key with the fewest reservations, then the
  *   key that was served longest ago, then the key's oldest job. A new key has no defined place among the
@@ -154,8 +154,8 @@ export interface NewSchedule {
   /** The job that each run puts. */
   readonly job: Omit<NewJob, 'delayMs' | 'uniqueId' | 'debounceId' | 'trace'>
   /**
-   * Makes the job the root of a flow. Followed by the root, `descendants` is the list that `putFlow` takes. Only
-   * storages with control of schedules receive it.
+   * Makes the job the root of a flow. `descendants` lists the other jobs in the order that `putFlow` takes. Only a
+   * storage that implements `ScheduleControlStorage` receives it.
    */
   readonly flow?:
     { readonly descendants: readonly NewFlowJob[], readonly onChildFailure: ChildFailurePolicy } |
@@ -179,7 +179,7 @@ export interface JobScheduleInfo {
   readonly lastRun?: { readonly jobId: number, readonly tickMs?: number | undefined } | undefined
   /** True while the schedule is paused. */
   readonly isPaused?: boolean | undefined
-  /** The principal that has set it last, if the brokers' security was on. Its rights and quota apply to each run. */
+  /** The principal that last set the schedule, if broker security was on. Its rights and quota apply to each run. */
   readonly owner?: string | undefined
   /** Why the schedule is suspended, such as `its owner User:shop was deleted`. It is absent otherwise. */
   readonly suspension?: string | undefined

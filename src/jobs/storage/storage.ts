@@ -102,7 +102,7 @@ export interface JobStorage
    * @throws RingMQError  if the storage cannot be used
    */
   open(): Promise<void>
-  /** Closes the storage promptly. Calls are still in flight only if a stop has timed out, and they may then fail. */
+  /** Closes the storage promptly. Calls are in flight only if closing the queue timed out, and they may then fail. */
   close(): Promise<void>
 
   /**
@@ -123,7 +123,7 @@ export interface JobStorage
    */
   claim(topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]>
   /**
-   * Ends a reservation, or moves an unreserved job.
+   * Deletes, buries or releases a job, as the outcome says. This ends the job's reservation if it has one.
    *
    * @param token  the token of the reservation, or undefined if the job must not be reserved
    * @returns false if nothing has changed, because the reservation has ended or the job is reserved, finished
@@ -140,7 +140,7 @@ export interface JobStorage
   extend(job: JobKey, token: string, progress?: Buffer): Promise<boolean>
   /**
    * Makes the jobs of these topics ready whose delay or TTR has expired, at most `sweepJobsMax` in one call. An expired
-   * TTR counts as a crash, and sets the last error to `expiredText`. The sweep also ticks the schedules of these
+   * TTR counts as a crash, and sets the last error to `expiredText`. The sweep also runs the due schedules of these
    * topics, and removes expired results.
    *
    * @returns the milliseconds until the next sweep is needed or a rate limit admits another job: 0 to call again now,
@@ -160,16 +160,16 @@ export interface JobStorage
   counts(topic?: string): Promise<Map<string, JobCounts>>
 }
 
-/** Limits the jobs per sweep, because a sweep blocks the storage's other users. */
+/** The most overdue jobs that one call of `sweep` handles, because it blocks the storage's other users meanwhile. */
 export const sweepJobsMax = 1000
 
 /** The last error of a job whose reservation has expired. */
 export const expiredText = 'the time to run (TTR) expired'
 
-/** A blocked job shows as delayed, because programs that know no flows rely on there being four states. */
+/** Shows a job that waits for other jobs as delayed, because programs without flows expect only four states. */
 export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 'isBlocked'> =>
   state === 'blocked' ? { state: 'delayed', isBlocked: true } : { state }
 
-/** Whether a call of `finish` gives the attempt back. */
+/** Whether a call of `finish` releases a reserved job without counting the attempt. */
 export const isPostponed = (token: string | undefined, outcome: Outcome): boolean =>
   token !== undefined && outcome.to === 'ready' && outcome.postpone === true

@@ -36,7 +36,7 @@ export interface StoredJob extends JobKey {
   readonly keepsResult?: boolean | undefined
   /** The schedule that has put the job, and the planned time of that run. */
   readonly schedule?: JobTick | undefined
-  /** The trace context that the job was put with. Only a claim must return it. */
+  /** The trace context that the job was put with. A storage must return it from `claim`, and may omit it elsewhere. */
   readonly trace?: string | undefined
 }
 

@@ -1,7 +1,7 @@
 /**
- * A worker of an older version finishes a debounced job without unblocking its successor. Sweeps repair that, but
- * during a deployment the producer may be the only newer program. It therefore watches its topics while they have
- * blocked successors.
+ * A debounced job is blocked while an earlier one with its debounce id runs, and workers of older RingMQ versions never
+ * unblock it. Newer workers repair that, but during a deployment the producer may be the only newer program. So the
+ * producer repeats the repair for as long as its topics have such blocked jobs.
  */
 const pauseMs = 1000
 const topicsMax = 10_000
@@ -11,7 +11,7 @@ export class SuccessorWatch {
   readonly #topics = new Set<string>()
   #timer: NodeJS.Timeout | undefined
 
-  /** @param repair  returns whether the topic still has blocked successors */
+  /** @param repair  unblocks the topic's debounced jobs that can run, and returns whether any are still blocked */
   constructor (repair: (topic: string) => Promise<boolean>) {
     this.#repair = repair
   }
@@ -21,7 +21,7 @@ export class SuccessorWatch {
     this.#timer ??= setTimeout(async () => await this.#check(), pauseMs).unref()
   }
 
-  /** The watch ends with its storage, whose calls then fail for good. */
+  /** Repairs each watched topic. A permanent error, as from a closed storage, ends the watch on that topic. */
   async #check (): Promise<void> {
     for (const topic of [...this.#topics]) {
       this.#topics.delete(topic)

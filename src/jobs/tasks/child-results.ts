@@ -1,4 +1,4 @@
-/** Gives a handler the results of its job's children, and makes sure that it does not take a missing one for empty. */
+/** Gives a handler the results of its job's children, and keeps it from mistaking a lost result for an empty one. */
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
 import { parsed, parsedStatus, type TaskChildStatus } from '../job-status.ts'
@@ -6,13 +6,13 @@ import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
-/** The topic is no property of a task, because subclasses have their own by that name. */
+/** The topic of each task. A property `topic` on `Task` would collide with those of users' subclasses. */
 export const taskTopics = new WeakMap<object, string>()
 
 export class ChildResults {
   readonly #core: QueueCore
   readonly #job: Job
-  /** A child whose dropped result the handler has read. */
+  /** A child whose `result` the handler has read, although that result could not be stored. */
   #missed: StoredChild | undefined
   #hasChecked = false
 
@@ -32,8 +32,8 @@ export class ChildResults {
   }
 
   /**
-   * A handler that tests `isResultDropped` knows what to do without a result, so this call cannot throw for one. It
-   * notes what the handler reads instead, for {@link check}.
+   * Returns the children's statuses. A result that could not be stored is no error if the handler checks
+   * `isResultDropped`, so getters record which properties it reads, and {@link check} decides afterwards.
    */
   async statuses (): Promise<TaskChildStatus[]> {
     return (await this.#read()).map(child => {
@@ -50,7 +50,7 @@ export class ChildResults {
     })
   }
 
-  /** @throws PermanentError  if the handler has used a dropped result without noticing */
+  /** @throws PermanentError  if the handler read a result that was not stored, and never checked `isResultDropped` */
   check (): void {
     if (this.#missed !== undefined && !this.#hasChecked) throw missingResult(this.#missed)
   }

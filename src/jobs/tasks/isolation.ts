@@ -6,12 +6,12 @@
  * and then runs. Each of these two phases keeps the process closed for at most `phaseMsMax`, so that one long job
  * cannot block all tasks. Two stalled jobs never run at once, so a fatal job costs any other job at most one crash.
  *
- * A kill or an outage leaves many stalled jobs, and two rules keep them from starving the others. A worker that has
- * outlasted one wait is not waited for again. After the process has been closed for a total of `phaseMsMax`, it rests:
- * it admits no stalled job for as long as it was closed.
+ * A kill or an outage leaves many stalled jobs, and two rules keep them from starving the others. A handler that was
+ * still running when one wait timed out is not waited for again. After the process has been closed for a total of
+ * `phaseMsMax`, it runs no stalled job for as long as it was closed.
  *
- * A handler that waits for another job leaves the isolation, because that job could otherwise not run. A stalled job
- * that has run without ending the process is cleared, so that its retries hold nothing back.
+ * A handler that waits for another job leaves the isolation, because that job could otherwise not run. Once a stalled
+ * job has run without crashing the process, its retries no longer run alone.
  */
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { unlessAborted } from '../../client/arguments.ts'
@@ -21,16 +21,16 @@ import { within } from '../stopping.ts'
 export class Isolation {
   readonly #phaseMsMax: number
   readonly #clock: Clock
-  /** The workers that are reserving or holding a job, which a stalled job waits for. */
+  /** The workers that are reserving or running a job. A stalled job waits for them, so that it can run alone. */
   readonly #workers = new Set<symbol>()
   #closing = new AbortController()
-  /** Created lazily, so that an old Node.js can load this module and be told which version it needs. */
+  /** Resolves when workers may reserve again. It is lazy so that an old Node.js gets as far as the version check. */
   #opening: PromiseWithResolvers<void> | undefined
   /** The worker that has the stalled job. */
   #stalledWorker: symbol | undefined
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
-  /** The total time for which the process was closed since the last rest. */
+  /** How long stalled jobs have kept other jobs waiting. At `phaseMsMax`, stalled jobs must pause for as long. */
   #closedMs = 0
   #restEndMs = -Infinity
 
@@ -39,7 +39,7 @@ export class Isolation {
     this.#clock = clock
   }
 
-  /** Aborted while no worker may reserve. It is a new signal after each stalled job. */
+  /** Aborted while no worker may reserve because a stalled job must run alone. A new signal replaces it afterwards. */
   get closed (): AbortSignal {
     return this.#closing.signal
   }
@@ -53,7 +53,7 @@ export class Isolation {
     await unlessAborted(signal, async () => await (this.#opening ??= Promise.withResolvers()).promise).catch(() => {})
   }
 
-  /** A worker calls this before it reserves, and {@link leave} when it holds no job or waits for another. */
+  /** Registers a worker before it reserves. It must {@link leave} when it has no job, or waits for another job. */
   enter (): symbol {
     const worker = Symbol('worker')
     this.#workers.add(worker)
@@ -69,7 +69,7 @@ export class Isolation {
   }
 
   /**
-   * Calls `run` when all other workers have left. The caller has checked {@link admitsStalled}.
+   * Runs a stalled job once all other workers have finished their jobs. The caller has checked {@link admitsStalled}.
    *
    * @param signal  ends the wait for the others; `run` is called all the same
    */

@@ -6,12 +6,12 @@
  */
 export type Json<T> = OnceKnown<T, Parsed<T>>
 
-/** While `T` is a type parameter, the compiler cannot decide the condition, and takes the index signature. */
+/** Is `Then` for a concrete `T`. For a generic `T`, the condition stays open, and the index signature yields `T`. */
 type OnceKnown<T, Then> = ({ known: Then } & Record<string, T>)[[T] extends [unknown] ? 'known' : string]
 
 type Method = (...args: never[]) => unknown
 
-/** No condition has `T` on its right side, or a `Task<Order, Invoice>` would not be a `Task<Order, unknown>`. */
+/** `T` must never follow `extends` here, or `Task<Order, Invoice>` would not be a `Task<Order, unknown>`. */
 type Parsed<T> = T extends string | number | boolean ? T
   : T extends { toJSON(): infer Plain } ? Parsed<Plain>
   : T extends symbol | Method ? undefined

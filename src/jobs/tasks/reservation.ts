@@ -14,7 +14,7 @@ import { reactMsMax } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
 import type { StoredStatus } from '../storage/storage-features.ts'
 
-/** The job is touched after a third of its TTR, which leaves time to retry a touch that gets no response. */
+/** A job's TTR is renewed after a third of it has passed, which leaves time to retry an unanswered renewal. */
 const touchFraction = 1 / 3
 /** Progress is sent at most this often, however often the handler reports it. */
 const progressMsMin = 100
@@ -27,7 +27,7 @@ interface Progress {
 
 export class Reservation implements StatusWatcher {
   readonly job: Job
-  /** The call of a handler that was abandoned, and may still be running. */
+  /** Settles when the handler returns. It is set after a failure, as the handler may then still be running. */
   unfinished: Promise<unknown> | undefined
   readonly #queue: QueueCore
   readonly #hold: Hold
@@ -41,16 +41,16 @@ export class Reservation implements StatusWatcher {
   #isCut = false
   #isCancelled = false
   #hasHung = false
-  /** The reservation expires between these two times. */
+  /** The earliest and the latest time at which the reservation may expire, given the latency of the request. */
   #certainUntilMs = 0
   #deadlineMs = 0
-  /** Every touch carries it, because a broker forgets it in a failover. */
+  /** The latest progress. It is sent again with every TTR renewal, because a broker forgets it in a failover. */
   #progress: Progress | undefined
-  /** Older brokers reject a touch with progress. The job must stay reserved nevertheless. */
+  /** Whether the storage has rejected progress, as older brokers do. TTR renewals then continue without it. */
   #isProgressRejected = false
   #hasInvalidProgress = false
   #touchedMs = -Infinity
-  /** Whether the next touch is in flight, or comes soon in any case. */
+  /** Whether a TTR renewal is in flight or imminent, so that new progress need not schedule another one. */
   #isTouchNear = false
 
   /** Must be followed by {@link close}. */
@@ -61,7 +61,7 @@ export class Reservation implements StatusWatcher {
     queue.cancellations?.add(this)
     const msMax = Math.min(job.ttrMs / 10, 2000)
     this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
-    // The job may be lost while no handler runs.
+    // Avoid an unhandled rejection if the reservation is lost while `run` is not awaiting this promise.
     this.#abandoned.promise.catch(nothing)
     this.#renew(systemClock.monotonicMs())
   }
@@ -78,14 +78,12 @@ export class Reservation implements StatusWatcher {
     return this.#isCancelled
   }
 
-  /** Aborted when the handler should end: it or a stop has timed out, or the job is cancelled or lost. */
+  /** Aborted when the handler should end: it has timed out, closing has timed out, or the job is cancelled or lost. */
   get signal (): AbortSignal {
     return this.#aborting.signal
   }
 
-  /**
-   * Whether a stop has interrupted the handler, in which case an error from the handler does not count as a failure.
-   */
+  /** Whether the timeout of `close` has interrupted the handler. If so, its error does not count as a failure. */
   get isCut (): boolean {
     return this.#isCut
   }
@@ -103,7 +101,7 @@ export class Reservation implements StatusWatcher {
   /**
    * Runs the handler. The promise rejects without waiting for the handler once other workers may get the job.
    *
-   * @param msMax  after this time, the handler's signal is aborted and the job is no longer touched
+   * @param msMax  after this time, the handler's signal is aborted and the job's TTR is no longer renewed
    */
   async run (handler: () => unknown, msMax: number): Promise<unknown> {
     this.#cancelTimeout = startTimer(msMax, () => this.#timeOut(msMax))
@@ -120,14 +118,14 @@ export class Reservation implements StatusWatcher {
     if (!this.hasOutcome && this.#showsCancellation(status)) this.#cancel()
   }
 
-  /** Touches report an outage, and notice a cancellation if polls cannot. */
+  /** Ignores a failed status poll, as TTR renewals also notice outages and cancellations. Unsupported polls stop. */
   onError ({ code }: RingMQError): void {
     if (code === 'NOT_SUPPORTED') this.#queue.cancellations?.remove(this)
   }
 
   /**
-   * Sends the progress with the next touch, and brings that forward. Newer progress replaces what is not sent yet.
-   * Progress is only informative, so its errors go to `onRejected` instead of failing the handler.
+   * Sends the progress with an early renewal of the job's TTR. Newer progress replaces what is not sent yet. Progress
+   * is only informative, so its errors go to `onRejected` instead of failing the handler.
    */
   report (value: unknown, onRejected: Progress['onRejected']): void {
     if (this.#isProgressRejected) return
@@ -141,7 +139,7 @@ export class Reservation implements StatusWatcher {
     if (!this.#isTouchNear && !this.#isOver && !this.signal.aborted) this.#touchSoon()
   }
 
-  /** Tells the handler to end because the timeout of a stop is over, and abandons it if it does not. */
+  /** Aborts the handler because the timeout of `close` has expired, and soon stops waiting for it to return. */
   cut (reason: unknown): void {
     if (this.#isCut) return
     this.#isCut = true
@@ -163,7 +161,7 @@ export class Reservation implements StatusWatcher {
         await this.#queue.finish(this.job, earlier ?? outcome)
       } catch (error) {
         const { code, canRetry } = error as RingMQError
-        // The earlier request has probably had its effect. A queue that has closed has given the job back.
+        // Neither is a failure: an earlier request has probably finished the job, or the closed queue has released it.
         if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
         if (code === 'NOT_RESERVED' && await this.#wasCancelled()) return
         if (!canRetry || this.#isCut) throw error
@@ -182,19 +180,19 @@ export class Reservation implements StatusWatcher {
     this.#queue.held.endHandler(this.job)
   }
 
-  /** A job without `keep` leaves no status. While the reservation holds, no other worker can have removed it. */
+  /** A cancelled job without `keep` shows as `unknown`. Until the TTR ends, no other worker can have removed it. */
   #showsCancellation ({ state }: StoredStatus): boolean {
     return state === 'cancelled' || (state === 'unknown' && systemClock.monotonicMs() < this.#certainUntilMs)
   }
 
-  /** Finds out why the storage has rejected the token. */
+  /** Checks whether the storage has reported NOT_RESERVED because the job was cancelled. */
   async #wasCancelled (): Promise<boolean> {
     if (this.#queue.cancellations === undefined || systemClock.monotonicMs() >= this.#certainUntilMs) return false
     const reading = this.#queue.use('results', storage => storage.status(this.id))
     return await reading.then(status => this.#showsCancellation(status), () => false)
   }
 
-  /** The handler is not abandoned, so a stop waits while it cleans up. */
+  /** Aborts the handler of a cancelled job. The handler is still awaited, so closing waits while it cleans up. */
   #cancel (): void {
     if (this.#isOver) return
     this.#isOver = this.#isCancelled = true
@@ -208,9 +206,9 @@ export class Reservation implements StatusWatcher {
   }
 
   /**
-   * Aborts the handler's signal. A handler that keeps running is abandoned shortly before the TTR expires, so that
-   * there is time to store a failure. Otherwise it would count as a crash, and each further attempt would hold back all
-   * tasks of the process.
+   * Aborts the handler's signal. If the handler keeps running, the worker stops waiting shortly before the TTR expires,
+   * in time to store a failure. Otherwise the job would count as stalled, and each further attempt would run alone,
+   * holding back all tasks of the process.
    */
   #timeOut (msMax: number): void {
     const { id } = this.job
@@ -224,8 +222,8 @@ export class Reservation implements StatusWatcher {
   }
 
   /**
-   * @param requestedMs  the earliest time at which the storage may have started the TTR, however late its response was
-   *   read
+   * Restarts the timers after the job's TTR has started anew. `requestedMs` is the earliest time at which the storage
+   * may have started the TTR, however late its response was read.
    */
   #renew (requestedMs: number): void {
     const { id, ttrMs } = this.job
@@ -255,7 +253,7 @@ export class Reservation implements StatusWatcher {
     const progress = this.#progress
     this.#isTouchNear = true
     try {
-      // A handler that has finished its job by itself may go on until its timeout.
+      // If the handler has finished its job itself, only the local deadline is renewed, so it can run to its timeout.
       if (!this.#isFinished) await this.#queue.touch(this.job, this.#isProgressRejected ? undefined : progress?.bytes)
       if (this.#isOver) return
       this.#isTouchNear = false

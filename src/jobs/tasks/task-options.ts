@@ -47,14 +47,14 @@ export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
    */
   readonly results: <Result = unknown>(task?: ResultSource<Result>) => Promise<Array<Json<Result>>>
   /**
-   * Returns what has become of the job's children, for a handler that can do without some results. They are parsed as
-   * JSON. A result that is not JSON comes as a string, or as a Buffer if it is not UTF-8. If the handler reads a
-   * dropped result and never looks at `isResultDropped`, its job is buried.
+   * Returns the statuses of the job's children, for a handler that can do without some results. Results are parsed as
+   * JSON. One that is not JSON comes as a string, or as a Buffer if it is not UTF-8. If the handler reads a result that
+   * could not be stored and never looks at `isResultDropped`, its job is buried.
    */
   readonly children: (<Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>) & TaskRun['children']
 }
 
-/** A task, as `results` takes it. */
+/** The part of a task from which a handler's `results(task)` infers the type of the results. */
 export interface ResultSource<Result> {
   /** Returns what has become of one of the task's jobs. */
   status(id: number): Promise<TaskStatus<Result>>
@@ -98,7 +98,7 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
 }
 
-/** The {@link TaskOptions} of any task. */
+/** Like {@link TaskOptions}, but the handler is optional and receives the full {@link TaskContext}. */
 export interface TaskDefinition<T, Result = unknown, Progress = unknown> extends Omit<TaskOptions<T>, 'handler'> {
   /** Processes one job. A task that only puts jobs needs no handler. */
   readonly handler?: ((value: T, context: TaskContext<Progress>) => Result | PromiseLike<Result>) | undefined
@@ -138,7 +138,7 @@ export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): T
   for (const [name, callback] of Object.entries({ handler, onError })) {
     if (callback !== undefined && typeof callback !== 'function') throw invalidArgument(name, callback, 'a function')
   }
-  // Jitter only shortens a delay, and a job must wait for at least `backOff`, such as the window of a rate limit.
+  // Scale the delay up, as jitter only shortens it and a job must wait the full `backOff`, such as for a rate limit.
   const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
   warnIfSeconds('timeout', options.timeout)
   return {
@@ -156,7 +156,7 @@ export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): T
 
 const checkedRetries = (name: string, count: unknown): number => count === 0 ? 0 : checkedCount(name, count, 1000)
 
-/** JSON has no text for `undefined`, the value of a `Task<void>`. Its body is empty. */
+/** The default serializer. JSON cannot express `undefined`, the value of a `Task<void>`, so that is an empty body. */
 export const json: Serializer<unknown> = {
   serialize: value => value === undefined ? '' : JSON.stringify(value),
   deserialize: body => body.length === 0 ? undefined : JSON.parse(String(body))

@@ -25,7 +25,7 @@ import { json, type TaskContext, type TaskSettings } from './task-options.ts'
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
 /** How long a stalled job is postponed if it cannot run alone right now (see isolation.ts). */
 const stalledDelayMs = 5000
-/** Some programs use the timeout as a time budget, so returning after it must still complete the job. */
+/** This is only a warning: some handlers deliberately work until their timeout, and return to complete the job. */
 const returnedLate = "a task's handler has returned after its timeout, which completes its job; " +
   'to have the job retried, throw, for example with signal.throwIfAborted()'
 const clearedMax = 10_000
@@ -40,7 +40,7 @@ export class TaskWorkers {
   #reserving = AbortSignal.abort()
   readonly #reservations = new Set<Reservation>()
   readonly #turns = new EventLoopTurns()
-  /** The stalled jobs that have failed here without ending the process, with their numbers of crashes. */
+  /** Maps stalled jobs that ran here without a crash to their crash counts. Their retries need not run alone. */
   readonly #cleared = new Map<number, number>()
   #workers: Promise<void> | undefined
 
@@ -116,14 +116,14 @@ export class TaskWorkers {
     try {
       await this.#dispatch(reservation, worker)
     } catch (error) {
-      // The job comes back by itself when its TTR is over.
+      // Reporting is enough, because the job becomes ready again when its TTR expires.
       this.#report(error, job)
     } finally {
       this.#reservations.delete(reservation)
       reservation.close()
     }
     if (reservation.unfinished === undefined) return
-    // Another job would exceed the concurrency.
+    // The handler may still be running. Wait for it, because taking another job would exceed the concurrency.
     isolation.leave(worker)
     await untilAborted(reservation.unfinished, this.#stopping)
   }
@@ -132,7 +132,7 @@ export class TaskWorkers {
   async #dispatch (reservation: Reservation, worker: symbol): Promise<void> {
     const { job } = reservation
     const { id, attempts, crashes = 0 } = job
-    // The second limit is for crashes that were not counted: by a storage that cannot, or by an older program.
+    // The second test catches crashes that the storage or an older RingMQ version recorded only as attempts.
     if (
       crashes > this.#settings.crashRetries ||
       attempts - 1 - crashes > this.#settings.retries + this.#settings.crashRetries
@@ -180,14 +180,15 @@ export class TaskWorkers {
       if (reservation.isCancelled) return givenBack
       children.check()
       if (signal.aborted && !reservation.hasOutcome) {
-        // The handler may have returned with its work undone. A stop costs no attempt, so the job simply runs again.
+        // A handler aborted by `close` may have returned with its work undone. Run the job again, at no cost in
+        // attempts.
         if (reservation.isCut) throw signal.reason
         if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOnce(returnedLate)
       }
-      // Other jobs' results are not even serialized: handlers may return anything, such as a connection.
+      // Serialize a result only if it is kept, because other handlers may return anything, such as a connection.
       return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
     } catch (error) {
-      // A cancelled reservation stores no outcome.
+      // The returned outcome is only a placeholder: nothing is stored for a job that was cancelled.
       if (reservation.isCancelled && !reservation.hasHung) return givenBack
       if (reservation.isCut && this.#settings.onError === undefined) printCut(job)
       else this.#report(error, job)
@@ -205,7 +206,7 @@ export class TaskWorkers {
     }
   }
 
-  /** The handler has done its work, so a result that cannot be stored must not make the job run again. */
+  /** Returns the outcome that completes a job. A result that cannot be stored is dropped, to avoid a second run. */
   #completion (job: Job, result: unknown): Outcome {
     try {
       return { to: 'deleted', result: checkedContent('result', JSON.stringify(result) ?? '') }
@@ -231,9 +232,7 @@ export class TaskWorkers {
     }
   }
 
-  /**
-   * A handler need not await the result: an invalid delay throws at once, and the reservation retries a failed request.
-   */
+  /** Implements `postpone`. Awaiting it is optional: a bad delay throws at once, and a failed request is retried. */
   #postpone (job: Job, delay: Duration): Promise<void> {
     const delayMs = checkedDuration('delay', delay, 0) ?? 0
     warnIfSeconds('postpone', delay)

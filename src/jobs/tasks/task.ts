@@ -46,7 +46,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
     return await this.#queue.put(this.#topic, this.#serializer.serialize(value), options)
   }
 
-  /** Puts a job for this value, and also says whether it is new or its idempotency key was taken. */
+  /** Puts a job for this value. `isNew` is false if a job with the same idempotency key already exists. */
   async add (value: T, options: PutOptions = {}): Promise<AddedJob> {
     return await this.#queue.add(this.#topic, this.#serializer.serialize(value), options)
   }
@@ -64,7 +64,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
     return await this.#queue.putFlow(this.#jobOf(value, options))
   }
 
-  /** Puts a flow, and also says whether it is new or its idempotency key was taken. */
+  /** Puts a flow. `isNew` is false if a job with the root's idempotency key already exists. */
   async addFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<AddedJob> {
     return await this.#queue.addFlow(this.#jobOf(value, options))
   }
@@ -96,19 +96,19 @@ export class Task<T, Result = unknown, Progress = unknown> {
    */
   async cancel (job: number | { readonly idempotencyKey: string } | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
     if (typeof job === 'object') return await this.#queue.cancel({ ...job, topic: this.#topic })
-    // All topics share their ids, and an id often comes straight from a web request.
+    // Check the topic: the id may be that of any topic's job, and often comes unchecked from a web request.
     const { topic = this.#topic } = await this.#queue.peek(job) ?? {}
     if (topic !== this.#topic) throw new RingMQError('NOT_FOUND', `job ${job} is no job of ${shown(this.#topic)}`)
     return await this.#queue.cancel(job)
   }
 
-  /** Returns what has become of a job, with its result or progress as the handler has given it, by way of JSON. */
+  /** Returns the state of a job, with the handler's result or progress parsed from JSON. */
   async status (id: number): Promise<TaskStatus<Result, Progress>> {
     return this.#parsed(id, await this.#queue.status(id))
   }
 
   /**
-   * Waits for a job as `queue.waitFor` does, and returns the result as the handler has returned it, by way of JSON.
+   * Waits for a job as `queue.waitFor` does, and returns its status with the handler's result parsed from JSON.
    *
    * @example const { state, result } = await resize.waitFor(await resize.put('cat.png', { keep: '1m' }))
    */

@@ -9,7 +9,8 @@
  * | transaction marker | removed if it lies below `markersBelow` and its producer does not need it |
  * | any other, and all batches after the range whose keys were mapped | unchanged |
  *
- * If the partition still tracks a producer and needs a removed batch's sequence numbers, a `repeated` batch keeps them.
+ * If a removed batch's sequence numbers are still needed to detect a producer's duplicates, a placeholder of type
+ * `repeated` keeps them.
  */
 import type { Offset } from '../../base/ids.ts'
 import { ControlType } from '../../record/control-types.ts'
@@ -52,9 +53,9 @@ export class BatchFilter {
   }
 
   /**
-   * Removes a batch whose records are all superseded, in place of {@link pass}. The round verified its checksum when it
-   * mapped the keys, and none of its bytes is copied, so the rest of it need not be read again.
-   * @returns false if the batch must be passed
+   * A shortcut for {@link pass} that removes a batch by its header alone, if all its records are superseded. The body
+   * need not be read: nothing of it is copied, and its checksum was verified when the keys were mapped.
+   * @returns false if the caller must read the whole batch and call {@link pass}
    */
   removeByHeader (header: Uint8Array, copy: SegmentCopy): boolean {
     if (isControl(header, 0) || this.#isNeeded(header)) return false
@@ -64,7 +65,7 @@ export class BatchFilter {
   }
 
   /**
-   * Passes what remains of the batch to `copy`. Batches must come in log order, from the log's start.
+   * Compacts a batch and adds what remains to `copy`. Batches must come in log order, from the log's start.
    * @returns whether the batch remains as it was
    */
   pass (batch: Uint8Array, isAborted: boolean, copy: SegmentCopy): boolean {
@@ -120,7 +121,7 @@ export class BatchFilter {
     }
     if (!isTransactional(rest, 0)) return rest
     clearTransactional(rest)
-    // A new view tells the caller that the bytes have changed.
+    // The batch was changed in place. Return a new view of it, because the caller detects changes by object identity.
     return rest.subarray()
   }
 
@@ -161,10 +162,7 @@ export class BatchFilter {
     return this.#request.producers.get(producerIdOf(batch, 0))?.includes(nextOffsetOf(batch, 0) - 1) === true
   }
 
-  /**
-   * Returns a placeholder that keeps the sequence numbers of a removed batch; undefined if its producer does not need
-   * them.
-   */
+  /** Returns a placeholder with a removed batch's sequence numbers, if its producer's state still needs them. */
   #standIn (batch: Uint8Array): Uint8Array | undefined {
     if (!this.#isNeeded(batch)) return undefined
     const repeated = repeatedBatch(batch)

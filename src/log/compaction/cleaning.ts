@@ -28,7 +28,7 @@ import { SegmentCopy } from './segment-copy.ts'
 
 /** A throttled round notices within this time that it must stop. */
 const sleepMsMax = 50
-/** A round works until it is this far ahead of its rate, because each sleep empties the processor's caches. */
+/** A throttled round skips shorter sleeps and lets them add up, because each sleep leaves the CPU caches cold. */
 const sleepMsMin = 100
 /** The burst size: unused throttle budget accumulates for at most this long. */
 const savedMs = 100
@@ -86,7 +86,7 @@ export class Cleaning implements CleanerTurn {
             }
           })
         ).catch((error: unknown) => {
-          // Retention may have removed the segment. If it is still in the log, its copy fails and ends the round.
+          // Ignore a missing file, which retention may have deleted. Otherwise, the copy step will fail on it later.
           if (!isMissing(error)) throw error
         })
       }
@@ -132,7 +132,7 @@ export class Cleaning implements CleanerTurn {
     this.#keys = this.#mapped = undefined
   }
 
-  /** Adds the batch's keys to the map. Returns the offset of the first record that does not fit, or `to` if all fit. */
+  /** Adds the batch's keys to the map. Returns the offset of the first record that does not fit, or else `to`. */
   #mapBatch (batch: Uint8Array, keys: KeyMap, { from, to, logStartOffset }: MapRequest): number {
     const records = this.#records
     if (nextOffsetOf(batch, 0) <= Math.max(from, logStartOffset) || !records.open(batch)) return to

@@ -18,16 +18,16 @@ import { type Input, Interruption } from './round.ts'
 import { segmentPath } from '../segments/segment.ts'
 
 const readBytes = 1 << 20
-/** A read that ends within a batch reads that part twice, so a batch above this size gets a read of its own. */
+/** A batch above this size is read on its own, because a batch that is cut off by a read must be read again. */
 const largeBatchBytes = readBytes / 16
 
-/** Accounts for the bytes that a round has read or written, and may wait. @throws Interruption to stop the round */
+/** Throttles compaction after counting the bytes read or written. @throws Interruption to stop the round */
 export type Pace = (bytes: number) => Promise<void>
 
 export interface Visitor {
   /** Returns false to end the walk. The batch's bytes are valid only during the call, and it may modify them. */
   visit(batch: Uint8Array): boolean
-  /** Returns true if the header was enough. The batch is then neither read to its end, nor verified, nor visited. */
+  /** Returns true to skip a batch based on its header. The batch is then not fully read, verified or visited. */
   skips?(header: Uint8Array): boolean
   /** Is awaited after the batches of each file read, so that the caller can write its output. */
   drain?(): Promise<void>

@@ -7,8 +7,8 @@
  *  entries   [ - | offset, key length, key … | offset, key length, key … | free ]       words of 4 bytes
  *  replaced  [ 1 0 1 1 0 … ]             a bit for each of the first offsets: a newer record has its key
  * ```
- * The slots take at most an eighth of the memory and the bits a thirty-second, so 128 MiB hold 2.6 million keys of 36
- * bytes. The bits spare the copy most of its lookups.
+ * The slots take at most an eighth of the memory and `replaced` a thirty-second, so 128 MiB hold 2.6 million keys of 36
+ * bytes. When segments are copied, a test of `replaced` takes the place of most key lookups.
  */
 import { assert } from '../../base/assert.ts'
 import type { KeyedRecords } from '../../record/keyed-records.ts'
@@ -74,18 +74,18 @@ export class KeyMap {
     return entry === 0 ? -1 : this.#firstOffset + this.#words[entry]!
   }
 
-  /** Whether {@link isReplaced} knows all offsets in `[from, to)`. */
+  /** Whether all offsets in `[from, to)` lie within the bitmap that {@link isReplaced} reads. */
   covers (from: number, to: number): boolean {
     return from >= this.#firstOffset && to - this.#firstOffset <= 32 * this.#replaced.length
   }
 
-  /** Whether the record at this offset was put, and after it another with its key. */
+  /** Whether the record at this offset was added to the map and then superseded by a newer one with the same key. */
   isReplaced (offset: number): boolean {
     const bit = offset - this.#firstOffset
     return (this.#replaced[bit >>> 5]! & 1 << bit) !== 0
   }
 
-  /** Whether the map {@link covers} these offsets, and a record is replaced at each of them. */
+  /** Whether the map knows that every offset in `[from, to)` holds a record that a newer one has superseded. */
   areAllReplaced (from: number, to: number): boolean {
     if (!this.covers(from, to)) return false
     for (let offset = from; offset < to; offset++) if (!this.isReplaced(offset)) return false
@@ -106,7 +106,7 @@ export class KeyMap {
     for (let i = 0; i < count; i++) fetched[i] = slots[fetched[i]! & slots.length - 1]!
     for (let i = 0; i < count; i++) {
       const entry = fetched[i]!
-      // An entry may end in the next cache line.
+      // Also read the entry's last word, because it may lie in the next cache line.
       const last = Math.min(entry + 1 + (records.keyBytes(i) + 3 >>> 2), words.length - 1)
       fetched[i] = words[entry]! ^ words[last]!
     }

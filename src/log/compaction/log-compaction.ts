@@ -42,7 +42,7 @@ import { copyPath, type Segment } from '../segments/segment.ts'
 /** Compaction leaves this many bytes of the disk free, so that appends can continue. */
 export const cleanerSpace = { freeBytesMin: 64 << 20 } // lower in simulations, whose disks are small
 
-/** After a round that ran out of space, the wait until the next try: at least this, and a multiple of the round. */
+/** A round that ran out of disk space is retried after a multiple of its duration, but no sooner than this. */
 const fullWaitMsMin = 10_000
 const fullWaitFactor = 10
 
@@ -53,7 +53,7 @@ export interface CompactedLog {
   readonly start: LogStart
   readonly appender: Appender
   readonly config: () => LogConfig
-  /** Whether no job is in flight that replaces files or changes what a checkpoint would record. */
+  /** Whether state may be saved now: no running job replaces files or changes what a checkpoint would record. */
   readonly canSave: () => boolean
 }
 
@@ -96,7 +96,7 @@ export class LogCompaction {
   #full: { readonly freeBytes: number, readonly cleanTo: Offset, readonly retryAtMs: number } | undefined
   /** The compacted segment that the last 'swapped' event put into the log. */
   swapped: Swapped | undefined
-  /** The outcome of the last event 'round-ended'. */
+  /** The outcome of the last compaction round, which the log's owner reads after the event 'round-ended'. */
   outcome: RoundOutcome | undefined
 
   constructor (options: LogOptions, log: CompactedLog) {
@@ -108,7 +108,7 @@ export class LogCompaction {
     this.#onRound = options.onRound
   }
 
-  /** The durable content of the file `cleaned`. */
+  /** How far this replica has compacted its log, as saved in the file `cleaned`. */
   get cleaned (): Cleaned {
     return this.#files.cleaned
   }
@@ -122,8 +122,8 @@ export class LogCompaction {
   }
 
   /**
-   * Changes fields of {@link cleaned} durably. The event 'cleaned-saved' follows, also after a failure.
-   * @returns false if the log is busy, in which case nothing follows
+   * Saves changes to the compaction progress, {@link cleaned}. The event 'cleaned-saved' follows, even on failure.
+   * @returns false if the log is busy, in which case nothing is saved and no event follows
    */
   save (change: Partial<Cleaned>, out: EffectSink): boolean {
     if (this.isSaving || !this.#log.canSave()) return false
@@ -338,8 +338,8 @@ export class LogCompaction {
     this.#log.jobs.start('clean-end', out, async (): Promise<RoundOutcome> => {
       await this.#release(running)
       if (outcome.state === 'full' && running.group !== undefined) {
-        // Space may have been freed since the copy failed. The recorded value is capped at what the copy needs, because
-        // the next round waits for more free space than this.
+        // An early retry requires more free space than is recorded here. Space may have been freed since the copy
+        // failed, so cap the value at what the copy needs.
         const enoughBytes = freeBytesMin(running.round) + bytesOf(running.group.inputs)
         const freeBytes = Math.min(enoughBytes, await this.#files.freeBytes())
         const nowMs = this.#clock.monotonicMs()
@@ -378,9 +378,7 @@ export class LogCompaction {
     await this.#removeCopy(running)
   }
 
-  /**
-   * Removes the file of an unused copy. Errors are ignored, because the next copy or the next startup removes it too.
-   */
+  /** Deletes an unused compacted copy. Errors are ignored, because the next copy or startup also deletes it. */
   async #removeCopy ({ group }: Running): Promise<undefined> {
     if (group === undefined) return
     await this.#disk.remove(copyPath(this.#files.directory, group.inputs[0]!.base)).catch(() => {})

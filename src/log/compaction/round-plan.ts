@@ -3,10 +3,7 @@ import { segmentSpanMax } from '../segments/offset-index.ts'
 import type { Input, Round } from './round.ts'
 import type { Segment } from '../segments/segment.ts'
 
-/**
- * The limit on segments that are merged into one. It bounds the time for which replacing them delays the log's other
- * work on its files.
- */
+/** At most this many segments are merged into one, because the log's other file work waits while they are replaced. */
 const inputsMax = 100
 
 /** Returns the segments that overlap `[from, to)`. They must be closed. */

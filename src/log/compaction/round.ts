@@ -31,9 +31,7 @@ export interface Round {
    * its records might then never expire.
    */
   readonly expires: boolean
-  /**
-   * The number of bytes that the round must leave free on the disk. The cleaner's own minimum applies if it is higher.
-   */
+  /** The bytes that the round must leave free on the disk. `cleanerSpace.freeBytesMin` applies if it is higher. */
   readonly freeBytesMin: number
 }
 
@@ -65,7 +63,7 @@ export type RoundOutcome =
 export interface Swapped {
   readonly base: Offset
   readonly end: Offset
-  /** If false, the segment has no `.aborted` file any more, and needs none. */
+  /** Whether the segment still holds batches of aborted transactions, and so keeps its `.aborted` file. */
   readonly hasAborted: boolean
 }
 
@@ -126,9 +124,7 @@ export class Interruption extends Error {
   }
 }
 
-/**
- * One byte of shared memory. Setting it to 1 makes the running compaction step end soon, on whichever thread it runs.
- */
+/** One byte of shared memory. Setting it to 1 stops the running compaction step soon, on any thread. */
 export type StopFlag = Uint8Array
 
 /** Runs the steps of one compaction round, one at a time and on any thread. It keeps the key map between the steps. */

@@ -51,7 +51,7 @@ export class SegmentCopy {
     if (inputs.length > 1) this.change()
   }
 
-  /** Records that the copy differs from its first input from here on. */
+  /** Marks that the copy differs from the first input segment from the current position on, and must be written. */
   change (): void {
     this.#sameBytes ??= this.#size
   }
@@ -91,7 +91,7 @@ export class SegmentCopy {
     for (const { base } of this.#inputs) {
       modifiedMs = Math.max(modifiedMs, (await this.#disk.stat(segmentPath(directory, base, 'log')))?.modifiedMs ?? 0)
     }
-    // Retention reads the modification time, so compaction must not make a segment younger.
+    // Give the copy the newest modification time of its inputs, so that compaction does not postpone retention.
     await this.#disk.setModified(this.#file!.path, modifiedMs)
     await syncFile(this.#file!)
     return {

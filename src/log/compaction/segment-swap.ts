@@ -14,7 +14,7 @@ import type { Scan, ScannedIndex } from '../recovery/scan.ts'
 import { removeSegments, saveIndexes } from '../segments/segment-files.ts'
 import { copyPath, offsetOfName, Segment, segmentPath } from '../segments/segment.ts'
 
-/** Describes a complete, synced copy. */
+/** Describes the compacted copy of one or more segments, once it is fully written and synced. */
 export interface Output extends ScannedIndex {
   readonly modifiedMs: number
   readonly hasAborted: boolean
@@ -78,7 +78,8 @@ export async function finishSwaps (
   for (let index = 0; index < bases.length - 1; index++) {
     const base = bases[index]!
     if (indexed.has(base)) continue
-    // After a kill the rename may not be durable yet, and a power loss must not undo it once recovery has relied on it.
+    // A segment without an index may be a compacted copy whose rename was not synced before the process died. Sync it
+    // now, so that a power loss cannot undo the rename after recovery has relied on it.
     await disk.syncFolder(directory)
     if (index + 2 >= bases.length) break
     const path = segmentPath(directory, base, 'log')

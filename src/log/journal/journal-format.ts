@@ -1,5 +1,6 @@
 /**
- * The names and bytes of journals and tickets.
+ * The file formats of a journal, which holds copies of many logs' writes ("groups") so that they share one sync. A
+ * ticket is an empty file in a log's folder that tells recovery to replay the log's writes from that journal.
  *
  * ```
  * meta/journal-<id>-<index>                         records, each at a multiple of 4 KiB
@@ -33,7 +34,7 @@ export interface JournalOwner {
 export interface TicketName {
   readonly segmentBase: Offset
   readonly journalId: string
-  /** Unique within the journal. */
+  /** Identifies the ticket within its journal, where each write of the ticket's log is tagged with this number. */
   readonly number: number
 }
 
@@ -64,7 +65,7 @@ export async function listJournals (disk: Disk, folder: string): Promise<Map<str
 export const ticketPath = (directory: string, { segmentBase, journalId, number }: TicketName): string =>
   join(directory, `${offsetName(segmentBase)}-${journalId}-${number}.ticket`)
 
-/** Returns the tickets among the names of a log's files. */
+/** Finds the `.ticket` files among a log's file names. Each names a journal that recovery must replay. */
 export function ticketsOf (names: readonly string[]): TicketName[] {
   return names.flatMap(name => {
     const [, base, journalId, number] = /^(\d{20})-([0-9a-f]{20})-(\d+)\.ticket$/.exec(name) ?? []
@@ -72,7 +73,7 @@ export function ticketsOf (names: readonly string[]): TicketName[] {
   })
 }
 
-/** Durably removes a ticket, which cancels all of its groups in the journal. Its segment must be synced. */
+/** Durably removes a ticket file, so that recovery no longer replays its writes. Its segment must be synced. */
 export async function removeTicket (disk: Disk, directory: string, ticket: TicketName): Promise<void> {
   await disk.remove(ticketPath(directory, ticket))
   await disk.syncFolder(directory)
@@ -80,7 +81,7 @@ export async function removeTicket (disk: Disk, directory: string, ticket: Ticke
 
 export const paddedBytes = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes
 
-/** Collects the groups of one record in a reused buffer. */
+/** Builds one journal record from the writes of several logs, in a reused buffer. */
 export class RecordBuilder {
   readonly #bytes: Uint8Array
   readonly #view: DataView
@@ -94,7 +95,7 @@ export class RecordBuilder {
   }
 
   /**
-   * Copies a group of `bytes` into the record, which costs less than a checksum call and an I/O vector for each part.
+   * Copies one log's write into the record. Copying costs less than a checksum call and an I/O vector for each part.
    * @returns false if it does not fit
    */
   add (ticketNumber: number, parts: readonly Uint8Array[], bytes: number, position: number): boolean {
@@ -132,7 +133,7 @@ export interface FoundRecord {
   /** The position in the journal's file. */
   readonly at: number
   readonly number: number
-  /** `at` and `bytes` locate the group's batches in the journal's file, and `position` in the segment. */
+  /** The log writes in this record. Each lies at `at` in the journal file, and at `position` in its segment. */
   readonly groups: ReadonlyArray<{ ticketNumber: number, at: number, bytes: number, position: number }>
 }
 

@@ -1,4 +1,4 @@
-/** Finds the groups of a ticket in a journal that has ended. All tickets of a journal share one scan of it. */
+/** Finds one log's writes in a journal that is no longer written to. Each journal is scanned once for all logs. */
 import { readWhole } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { filesMax, journalPath, listJournals, recordsOf, saltOf, type TicketName } from './journal-format.ts'
@@ -9,9 +9,9 @@ interface Found<Groups> {
   readonly problem: string | undefined
 }
 
-/** Each group has three numbers: its position in the file, its bytes, and its position in the segment. */
+/** One log's writes in a journal, as triples: position in the journal file, length, and position in the segment. */
 export type TicketGroups = Found<readonly number[]>
-/** The same for each ticket number. */
+/** The writes of all logs in a journal, keyed by ticket number, which identifies a log's segment. */
 type JournalIndex = Found<ReadonlyMap<number, readonly number[]>>
 
 export type FindGroups = (ticket: TicketName) => Promise<TicketGroups>
@@ -54,8 +54,8 @@ export class JournalIndexes {
 }
 
 /**
- * Only the newest record can be torn, because each is synced before the next begins. Any other gap in the numbers of
- * records or files is damage.
+ * Reads a journal's files and indexes the writes in them. Only the newest record can be torn, because each is synced
+ * before the next begins. Any other gap in the numbering of records or files is reported as damage.
  */
 async function scanJournal (disk: Disk, folder: string, id: string): Promise<JournalIndex> {
   const indexes = (await listJournals(disk, folder)).get(id)

@@ -1,6 +1,6 @@
 /**
- * Restores the groups that a log had only in a journal, before the log's own recovery runs. A log that opens with a
- * ticket was not closed properly, so the ticket's journal has ended and no longer changes.
+ * Restores the writes that were durable only in the shared journal, before a log's own recovery runs. A `.ticket` file
+ * in the log's folder names the journal. It remains only after an unclean close, so that journal no longer changes.
  */
 import { syncFile } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -21,8 +21,8 @@ export class JournalReplay {
   }
 
   /**
-   * Replays and removes the log's ticket, if it has one. If groups may be missing, the others are still written, and
-   * the ticket stays until an operator deletes it.
+   * If the log has a `.ticket` file, replays its writes from the journal that the file names, and removes the file. If
+   * some may be lost, it replays the rest and reports damage, and the file stays until an operator deletes it.
    *
    * @throws if I/O fails. The replay can then be repeated.
    */
@@ -39,8 +39,8 @@ export class JournalReplay {
       }
       await removeTicket(disk, directory, ticket)
     }
-    // The last owner may have died after it removed a ticket and before it synced the folder. A power loss would bring
-    // that ticket back, and replay would overwrite newer batches. Such a ticket's journal still exists.
+    // A crash may have come between removing a `.ticket` file and syncing the folder. A power loss would then bring the
+    // file back, and replay would overwrite newer batches. This can only be the case while a journal exists.
     if (tickets.length === 0 && names.length > 0 && (await listJournals(disk, this.#folder)).size > 0) {
       await disk.syncFolder(directory)
     }
@@ -48,8 +48,8 @@ export class JournalReplay {
   }
 
   /**
-   * Writes the ticket's groups in place. If a sync of the segment had failed, a copy has replaced the file by now; see
-   * {@link SegmentSyncs}. The scan has just cached the journal, so the reads and writes run on this thread.
+   * Copies the log's writes from the journal into its segment. A segment whose sync had failed has been replaced by
+   * now; see {@link SegmentSyncs}. The I/O is synchronous, because the scan has just cached the journal.
    * @returns a problem if the segment lacks bytes that were synced
    */
   async #writeGroups (directory: string, ticket: TicketName, found: TicketGroups): Promise<string | undefined> {

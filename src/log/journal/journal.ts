@@ -1,6 +1,6 @@
 /**
- * Makes the group writes of many logs durable with one synced write. A log writes its group to its segment without a
- * sync, and adds a copy to the journal's next record. One record is in flight at a time.
+ * Lets many logs share one sync. Each log writes a group of batches to its own segment without a sync, and adds a copy
+ * to the journal's next record, which is written with a sync. One record is in flight at a time.
  *
  * ```
  *   oldest                               current        spare
@@ -16,29 +16,29 @@ import { filesMax, journalPath, paddedBytes, RecordBuilder, saltOf, type TicketN
 
 const recordBytesMax = 1 << 20
 
-/** The log that holds a ticket. */
+/** What the journal needs from a log that uses it. */
 export interface TicketHolder {
   /** The exclusive end of the batches that are synced in the segment itself. */
   syncedEnd(): Offset
   sync(): Promise<void>
-  /** Called when the journal has ended. The log must then return its ticket. */
+  /** Called when the journal accepts no more writes. The log must then sync itself and remove its ticket file. */
   journalEnded(): void
 }
 
-/** Receives whether a group is durable. If it is not, the log must sync its segment instead. */
+/** Tells a log whether its write became durable in the journal. If not, the log must sync its segment instead. */
 export type OnRecorded = (isDurable: boolean) => void
 
-/** A log's permission to add the groups of one segment to a journal. Replay applies them while its file exists. */
+/** A log's permission to journal the writes to one segment. Recovery replays them if the `.ticket` file exists. */
 export class Ticket implements TicketName {
   readonly journal: Journal
   readonly holder: TicketHolder
   readonly segmentBase: Offset
   readonly journalId: string
   readonly number: number
-  /** The end offset of the log's newest group in the journal, and of its newest in each file, by index modulo. */
+  /** The end offset of the log's last write in the journal. `ends` has it per file, at `index % filesMax`. */
   end = 0
   readonly ends = new Array<number>(filesMax).fill(0)
-  /** {@link end} at the last check for idle logs. */
+  /** The value of {@link end} at the last check for idle logs. If it is still the same, the log is idle. */
   endSeen = 0
   onRecorded: OnRecorded | undefined
 
@@ -57,7 +57,7 @@ export interface JournalOptions {
   readonly id: string
   /** A multiple of 4 KiB. */
   readonly fileBytes: number
-  /** Reports each durable record with its number of groups. */
+  /** Called when a journal record is durable, with the number of log writes that it holds. */
   readonly onRecord: (groups: number) => void
   readonly onFailure: (error: unknown) => void
 }
@@ -74,22 +74,22 @@ export class Journal {
   #position = 0
   #spare: DiskFile | undefined
   #isSpareRequested = false
-  /** The record that accepts groups, and the tickets of those groups. */
+  /** The next journal record, which is still collecting writes, and the tickets of the logs that wait for it. */
   #next: RecordBuilder
   #waiting: Ticket[] = []
-  /** The same for the record in flight. The two pairs swap roles. */
+  /** The record being written, and the logs that wait for it. Each write swaps them with `#next` and `#waiting`. */
   #previous: RecordBuilder
   #writing: Ticket[] = []
   /** Whether a record is in flight or about to start. */
   #isBusy = false
   #whenIdle: PromiseWithResolvers<void> | undefined
-  /** Serializes the background work. Concurrent syncs of segments would take the slots that records need. */
+  /** Serializes the background work, so that segment syncs do not take the I/O slots that journal writes need. */
   #work: Promise<void> = Promise.resolve()
   #isSyncingIdle = false
-  /** The number of ticks since a group was added. The journal's manager counts them. */
+  /** The seconds since a log last added a write. `ThreadJournals` counts them to close an unused journal. */
   unusedTicks = 0
   hasEnded = false
-  /** Whether a log has closed without returning its ticket, so that it needs this journal when it opens again. */
+  /** Whether a log has closed with its `.ticket` file in place, so that it must replay this journal on reopening. */
   hasOrphans = false
 
   constructor (options: JournalOptions) {
@@ -103,7 +103,7 @@ export class Journal {
     })
   }
 
-  /** Whether the journal issues tickets. Its first file is then durable. */
+  /** Whether logs may start to use the journal: its first file is durable, and it has not been ended. */
   get isOpen (): boolean {
     return this.#current !== undefined && !this.hasEnded
   }
@@ -112,19 +112,19 @@ export class Journal {
     return this.#tickets.size > 0
   }
 
-  /** The holder must create the ticket's file durably before it adds a group. */
+  /** Lets a log use the journal for one segment. The log must durably create the ticket's file before it writes. */
   issue (holder: TicketHolder, segmentBase: Offset): Ticket {
     const ticket = new Ticket(this, holder, segmentBase, ++this.#ticketCount)
     this.#tickets.add(ticket)
     return ticket
   }
 
-  /** Forgets a ticket whose file is durably removed. */
+  /** Unregisters a log that has stopped using the journal and has durably removed its ticket file. */
   returned (ticket: Ticket): void {
     this.#tickets.delete(ticket)
   }
 
-  /** Forgets the ticket of a closing log that could not return it. Resolves when replay can read the files. */
+  /** Ends the journal because a closing log could not remove its ticket file. Resolves when replay is safe. */
   async orphan (ticket: Ticket, error: unknown): Promise<void> {
     this.hasOrphans = true
     this.fail(error)
@@ -133,8 +133,8 @@ export class Journal {
   }
 
   /**
-   * Adds a group that is already written to its segment at `position`. A ticket has one group in flight at a time.
-   * @returns false if the journal cannot take the group, in which case `onRecorded` is not called
+   * Adds a copy of the batches that a log has written at `position` of its segment. A log adds one write at a time.
+   * @returns false if the journal cannot take the write, in which case `onRecorded` is not called
    */
   add (
     ticket: Ticket,
@@ -153,7 +153,7 @@ export class Journal {
     return true
   }
 
-  /** Starts the record in a microtask, so that it includes the groups of all logs that flush in this turn. */
+  /** Writes the next record in a microtask, so that it includes all logs that flush in this event loop turn. */
   #writeSoon (): void {
     this.#isBusy = true
     Promise.resolve().then(this.#write)
@@ -202,7 +202,7 @@ export class Journal {
       this.#position = 0
       this.#inBackground(async () => await full.close())
     }
-    // A journal that is hardly used never needs a second file.
+    // Prepare the next file. The first file must be half full for this, so that a little-used journal has only one.
     if (!this.#isSpareRequested && (this.#index > 0 || this.#position + bytes > fileBytes / 2)) {
       this.#isSpareRequested = true
       const index = this.#index + 1
@@ -246,7 +246,7 @@ export class Journal {
     }
   }
 
-  /** Syncs the logs that have added no group since the last call, so that they no longer depend on the journal. */
+  /** Syncs the logs that have written nothing since the last call, so that they no longer depend on the journal. */
   syncIdle (): void {
     if (this.#isSyncingIdle) return
     this.#isSyncingIdle = true
@@ -267,7 +267,7 @@ export class Journal {
     this.end()
   }
 
-  /** Ends the journal, and tells its logs to return their tickets. */
+  /** Stops accepting writes, and tells each log that uses the journal to sync itself and remove its ticket file. */
   end (): void {
     this.hasEnded = true
     for (const { holder } of [...this.#tickets]) holder.journalEnded()

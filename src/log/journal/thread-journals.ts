@@ -13,19 +13,22 @@ import { removeJournal, unnamedJournals } from './journal-removal.ts'
 import { JournalReplay } from './journal-replay.ts'
 import { Journal } from './journal.ts'
 
-/** Simulations lower these, so that little traffic reaches every case. A tick is a second. */
+/** The journal's thresholds. A tick is a second. Simulations lower them to reach every case with little traffic. */
 export const journalPace = {
   fileBytes: 8 << 20,
-  /** Syncs are shared when this many logs have one in flight. Fewer are faster side by side than one after another. */
+  /** The journal is used once this many logs sync at the same time. With fewer, separate syncs are faster. */
   logsMin: 3,
-  /** A ticket costs two syncs of the log's folder, so a log takes one only after this many groups that could share. */
+  /** Using the journal costs a log two folder syncs, so it starts only after this many writes that would benefit. */
   groupsBeforeTicket: 8,
   idleTicks: 5,
-  /** A journal ends after this time without a group, so that one busy moment does not take its space for ever. */
+  /** A journal is closed after this many seconds without a write, so that it does not take disk space for ever. */
   unusedTicks: 60,
   retryTicks: 30
 }
-/** Sharing continues for this many lone groups, because the first group after each record is a lone one. */
+/**
+ * Logs stop using the journal after this many writes in a row that found too few other logs syncing. One such write
+ * proves nothing, because the first write after each shared sync is always alone.
+ */
 const loneGroupsMax = 8
 const sweepTicksMax = 300
 /** A thread creates no journal while this many of its earlier ones cannot be deleted. */
@@ -38,11 +41,11 @@ export interface ThreadJournalsOptions extends JournalOwner {
   readonly random: RandomSource
   /** Whether the cluster's feature level allows journals. Replay does not depend on it. */
   readonly isAllowed: () => boolean
-  /** Has the thread that opened the data folder call {@link markJournalUse}. Undefined on that thread. */
+  /** Asks the thread that opened the data folder to call {@link markJournalUse}. Undefined on that thread itself. */
   readonly markUse?: (() => Promise<void>) | undefined
-  /** Asks the indexes that all threads share. By default this thread scans the journals itself. */
+  /** Finds a log's writes in a journal, through an index shared by all threads. If unset, this thread scans it. */
   readonly findGroups?: FindGroups | undefined
-  /** Reports each durable record with its number of groups. */
+  /** Called when a journal record is durable, with the number of log writes that it holds. */
   readonly onRecord: (groups: number) => void
   readonly onFailure: (error: unknown) => void
 }
@@ -52,16 +55,16 @@ export class ThreadJournals {
   readonly #folder: string
   readonly #indexes: JournalIndexes
   readonly #replay: JournalReplay
-  /** It is replaced only after it has ended and all its tickets are gone. */
+  /** The thread's current journal. It is replaced only after it has ended and all logs have stopped using it. */
   #journal: Journal | undefined
   #syncsInFlight = 0
   #loneGroups = loneGroupsMax
   #ticks = 0
   #createAtTick = 0
-  /** The next search for journals to delete. The first one finds those of a crashed process or a dead thread. */
+  /** When to search next for journals to delete. The first search finds those left by a crashed process or thread. */
   #sweepAtTick = 0
   #sweepTicks = 1
-  /** The creation or deletion in progress. */
+  /** The creation or deletion of a journal that is in progress, if any. */
   #work: Promise<void> | undefined
 
   constructor (options: ThreadJournalsOptions) {
@@ -71,13 +74,13 @@ export class ThreadJournals {
     this.#replay = new JournalReplay(options.disk, this.#folder, options.findGroups ?? this.#indexes.find)
   }
 
-  /** See {@link JournalReplay.replay}. */
+  /** Restores the writes of the log in `directory` from its journal; see {@link JournalReplay.replay}. */
   async replay (directory: string): Promise<LogDamage | undefined> {
     return await this.#replay.replay(directory)
   }
 
   /**
-   * Counts a group that must be synced, until {@link groupEnded}.
+   * Counts a log write that needs a sync as in flight, until {@link groupEnded} is called.
    * @returns whether enough logs are syncing to share a sync
    */
   groupBegan (): boolean {
@@ -90,7 +93,7 @@ export class ThreadJournals {
     this.#syncsInFlight--
   }
 
-  /** Returns the journal that issues tickets. If there is none, it may start to create one for later calls. */
+  /** Returns the journal if it is ready for use. If there is none, this may start to create one for later calls. */
   request (): Journal | undefined {
     if (this.#journal !== undefined) return this.#journal.isOpen ? this.#journal : undefined
     if (this.#work === undefined && this.#ticks >= this.#createAtTick && this.#options.isAllowed()) {
@@ -150,7 +153,7 @@ export class ThreadJournals {
     if (!journal.hasOrphans && !journal.hasTickets) await removeJournal(this.#options.disk, this.#folder, journal.id)
   }
 
-  /** Deletes the ended journals of this thread, and on thread 0 those of earlier runs, if no ticket names them. */
+  /** Deletes this thread's old journals that no log refers to. Thread 0 also handles those of earlier processes. */
   async #sweep (): Promise<void> {
     const { disk, dataDir, run, thread } = this.#options
     this.#sweepAtTick = this.#ticks + this.#sweepTicks

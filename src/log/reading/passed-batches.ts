@@ -1,4 +1,4 @@
-/** Describes the batches that a read for a client has left out, for the case that it finds nothing else. */
+/** Tracks the broker-only and aborted batches that a read skips, so that a fetch which finds no others can advance. */
 import {
   batchBytesOf,
   isHidden,
@@ -13,10 +13,10 @@ import { markerBatch } from '../../record/transaction-marker.ts'
 
 /** The progress of a read that found nothing for the client. The fetch continues at `end`. */
 export interface Passed {
-  /** The batches from here to `end` are hidden. Any before it may be aborted ones, which other readers do receive. */
+  /** The skipped batches from here to `end` are broker-only. Earlier ones may be aborted, and visible to others. */
   readonly hiddenFrom: number
   readonly end: number
-  /** The term of the last batch, by which the log recognizes that it still has these batches. */
+  /** The term of the last skipped batch, with which the log checks that these batches were not replaced since. */
   readonly term: number
 }
 
@@ -27,7 +27,7 @@ export class PassedBatches implements Passed {
   bytes = 0
   /** The file position after the last batch. */
   endPosition = 0
-  /** These describe the last aborted batch. */
+  /** These four fields describe the last aborted batch that was skipped, and are used to build an abort marker. */
   #producerId = -1
   #epoch = 0
   #abortedTerm = 0

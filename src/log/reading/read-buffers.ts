@@ -9,16 +9,16 @@ import type { Passed } from './passed-batches.ts'
 const classBytesMin = 16384
 const smallBytes = 16384
 
-/** Bytes that are lent to one reader, which must release them exactly once, after their last use. */
+/** The result of a read, in a buffer that may be pooled. Release it exactly once, after the last use. */
 export interface ReadLease {
-  /** Whole batches, the first of which contains the plan's offset. They are valid until `release`. */
+  /** Whole batches, the first of which contains the requested offset. They are valid until `release`. */
   readonly bytes: Uint8Array
-  /** Set if the read found nothing for the client. `bytes` then holds at most an abort marker. */
+  /** Set if the read skipped batches but found none for the client. `bytes` then holds at most an abort marker. */
   readonly passed?: Passed | undefined
   release(): void
 }
 
-/** Returns a lease of bytes that are not from the pool. */
+/** Wraps bytes that are not from the buffer pool as a read result, whose `release` does nothing. */
 export const unpooledLease = (bytes: Uint8Array, passed?: Passed): ReadLease => ({ bytes, passed, release: () => {} })
 
 export interface ReadBuffer {
@@ -54,7 +54,7 @@ export class ReadBuffers {
     this.#bytesMax = bytesMax
   }
 
-  /** The total size of the pooled buffers, lent or free. */
+  /** The total size of the pooled buffers, whether in use or free. */
   get bytes (): number {
     return this.#bytes
   }

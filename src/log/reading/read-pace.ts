@@ -31,7 +31,7 @@ export class ReadPace {
   }
 
   /**
-   * Whether the read should run on this thread.
+   * Whether the read should run synchronously on this thread, rather than in libuv's pool.
    * @param hot  whether the bytes were written moments ago
    */
   isHere (file: Paced, hot: boolean, nowMs: number): boolean {

@@ -9,7 +9,7 @@ import type { Segment } from '../segments/segment.ts'
 
 export interface ReadPlan {
   readonly segmentBase: Offset
-  /** The {@link FileStat.id} of the segment's file. */
+  /** The {@link FileStat.id} of the segment's file, by which the reader detects that the file was replaced. */
   readonly fileId: number
   /**
    * The position of a batch at or before the one that contains `offset`. Unless `indexed` is set, it is 0, and the
@@ -25,13 +25,13 @@ export interface ReadPlan {
   /** The exclusive end of the read. The reader drops batches at or above it. */
   readonly endOffset: Offset
   readonly highWatermark: Offset
-  /** Whether the bytes are almost certainly in the page cache, so that the reactor thread may read them. */
+  /** Whether the bytes are almost certainly in the page cache, so that they may be read synchronously. */
   readonly hot: boolean
   /** Whether to omit the control batches that only brokers read. True in reads for clients. */
   readonly visibleOnly: boolean
   /**
-   * Set if the log knows that no such batch lies after `position`, so that the reader need not look at each header. It
-   * is the {@link OffsetIndex.landmark} of the read, or 0 unless `indexed` is set.
+   * Set if no broker-only batch lies after `position`. It is the position of a batch near the read's end, to which the
+   * reader may jump without checking each header; see {@link OffsetIndex.landmark}. It is 0 unless `indexed`.
    */
   readonly landmark: number | undefined
   /**
@@ -39,22 +39,15 @@ export interface ReadPlan {
    * for a reader of committed messages. If null, the reader loads them from the segment's `.aborted` file.
    */
   readonly aborted: readonly AbortedRange[] | null
-  /**
-   * Whether readable offsets follow in a later segment. A read ends with its segment, so waiting cannot lengthen it.
-   */
+  /** Whether more data follows in a later segment. A read stays in one segment, so the fetch should not wait. */
   readonly continues: boolean
-  /** Set by {@link planFiller}, to the term of the range's last batch. The reader then reads nothing. */
+  /** If set, the reader reads nothing and returns a placeholder batch with this term; see {@link planFiller}. */
   readonly fillerTerm: Term | undefined
-  /**
-   * The requested batches, if they are in the log's memory. They are valid only while the current message is handled.
-   */
+  /** The requested batches, if the log has them in memory. Valid only while the actor handles the current message. */
   readonly memory: Uint8Array | undefined
 }
 
-/**
- * This many of the newest bytes of the active segment are assumed to be in the page cache, because they were written
- * recently.
- */
+/** The active segment's newest bytes, up to this many, are assumed to still be in the page cache. */
 const hotBytes = 32 << 20
 
 /**
@@ -84,7 +77,8 @@ export function planRead (
     indexed: exact || segment.index !== undefined,
     version: segment.version,
     bytes: segment.writtenSize - position,
-    // `memory` skips leading hidden batches. A reader that started beyond its offset would take the plan for stale.
+    // `memory` may begin after `offset`, because it skips broker-only batches. Advance the offset to match, or a read
+    // of the file would start past the wanted offset and conclude that the file was replaced.
     offset: exact ? Math.max(offset, baseOffsetOf(memory, 0)) as Offset : offset,
     endOffset,
     highWatermark,
@@ -106,9 +100,9 @@ export function planRead (
 const fillerOffsetsMax = 2 ** 31 - 1
 
 /**
- * Returns the plan for a filler, a control batch that moves a client from `offset` past the hidden batches up to `end`.
- * Fillers are needed only during an upgrade, while the end offset still includes such batches. The plan counts as 0
- * bytes, so it does not make a waiting fetch respond early.
+ * Plans a read that returns a placeholder batch, which moves a client from `offset` past the broker-only batches up to
+ * `end`. This is needed only during an upgrade, while the end offset that clients see still includes such batches. The
+ * plan counts as 0 bytes, so it does not make a waiting fetch respond early.
  */
 export function planFiller (offset: Offset, end: Offset, log: { termAt(offset: Offset): Term | undefined }): ReadPlan {
   const endOffset = Math.min(end, offset + fillerOffsetsMax) as Offset

@@ -22,7 +22,7 @@ interface Waiting {
 }
 
 export interface ReadThrottleOptions {
-  /** See runtime/threads/shared-buckets.ts. */
+  /** The token bucket that all threads share; see runtime/threads/shared-buckets.ts. */
   readonly bucket: { reserve(bytes: number): () => boolean, charge(bytes: number): void }
   /** Calls `callback` periodically until the returned function is called. */
   readonly every: (periodMs: number, callback: () => void) => () => void
@@ -31,7 +31,7 @@ export interface ReadThrottleOptions {
 export class ReadThrottle {
   readonly #options: ReadThrottleOptions
   #waiting: Waiting[] = []
-  /** Tells whether the first waiting read may start. Only that one has a reservation, so the threads take turns. */
+  /** Tells whether the first waiting read may start. Only it reserves tokens, so that other threads get a share. */
   #isDue: (() => boolean) | undefined
   #stop: (() => void) | undefined
 

@@ -1,7 +1,7 @@
 /**
- * Lends ranges of segment files, which the kernel sends to a socket without a copy. Batch headers are read to find
- * the exact range, and the batches in it that a client must not see. If the plan rules those out, only the headers at
- * both ends are read. If a batch must be left out, or anything is in doubt, there is no range and the caller copies.
+ * Finds byte ranges of segment files that the kernel can send to a socket without a copy. Batch headers are read to
+ * find the exact range, and any batches in it that a client must not see. If the log knows that there are none, only
+ * the headers at both ends are read. If a batch must be omitted, or in any doubt, the caller copies instead.
  *
  * ```
  *  position   start                                 landmark
@@ -29,27 +29,30 @@ import type { ReadBuffers, ReadLease } from './read-buffers.ts'
 import type { ReadPlan } from './read-plan.ts'
 import type { OpenFile } from './segment-reading.ts'
 
-/** A smaller range costs more in system calls than its copy does. */
+/** The minimum size for `sendfile`. For a smaller range, the extra system calls cost more than copying it. */
 export const rangeBytesMin = 64 * 1024
-/** Reading the headers of smaller batches costs as much as copying them. A few markers are tolerated. */
+/**
+ * If batches average less than this, reading each header costs as much as copying them, so `sendfile` is not used. A
+ * few small batches, such as transaction markers, are tolerated.
+ */
 const averageBatchBytesMin = 8 * 1024
 const smallBatchesMax = 4
-/** A range ends after this many batches from its landmark on, even if more would fit. */
+/** After jumping to an index entry near the read's end, at most this many batches are added, even if more fit. */
 const endBatchesMax = 8
-/** The kernel caches and evicts long runs of pages, so one byte in this many shows whether a range is cached. */
+/** Probing one byte in this many shows whether a range is cached, as the kernel caches and evicts in large chunks. */
 const sampleBytes = 256 * 1024
-/** The size of a piece that is copied because it may not be cached, and of one that only waits for a full socket. */
+/** The bytes to copy when `sendfile` makes no progress: many if the file is not cached, few if the socket is full. */
 const pieceBytesMax = 64 * 1024
 const waitingPieceBytes = 1024
 
-/** The port to the kernel's page cache; see `linux/page-cache.ts`. Files and sockets are descriptors. */
+/** The interface to the kernel's page cache; see `linux/page-cache.ts`. Files and sockets are descriptors. */
 export interface CachedFiles {
   peek(file: number, position: number, bytesMin: number): Uint8Array | undefined
   send(file: number, socket: number, position: number, bytes: number): number
   sendAhead(socket: number, bytes: Uint8Array): number
 }
 
-/** The file's last batch in a range. If it is still in its place, so are all batches before it. */
+/** Identifies a range's last batch. If the file still has it at `position`, the earlier ones are unchanged too. */
 interface LastBatch {
   position: number
   nextOffset: number
@@ -60,9 +63,9 @@ interface LastBatch {
 export interface RangeParts {
   readonly cache: CachedFiles
   readonly buffers: ReadBuffers
-  /** The most files that ranges may keep open. Clients that do not read would otherwise use up the descriptors. */
+  /** The limit on files kept open for `sendfile`. Without it, clients that stop reading could use up descriptors. */
   readonly filesMax: number
-  /** Ends the use of a file that a range has taken over. */
+  /** Drops a range's reference to its open file, so that the file can be closed. */
   unuse(open: OpenFile): void
 }
 
@@ -76,7 +79,8 @@ export class SegmentRanges {
   }
 
   /**
-   * Returns the batches that the plan requests as a range, which takes over the caller's use of the file.
+   * Returns the requested batches as a file range for `sendfile`, or undefined if they must be copied. The range takes
+   * over the caller's reference to the open file.
    * @param position  the position of a batch at or before the one that contains the plan's offset
    */
   find (
@@ -89,7 +93,7 @@ export class SegmentRanges {
     const { fd } = open.file
     const end = plan.position + plan.bytes
     if (fd === undefined || end - position < rangeBytesMin || maxBytes < rangeBytesMin) return undefined
-    // The kernel reads the pages after the call has returned, and uncommitted batches may be overwritten by then.
+    // Send only committed batches: the kernel reads the pages after `sendfile` returns, and others may change by then.
     if (!plan.visibleOnly || plan.endOffset > plan.highWatermark) return undefined
     const lent = this.#lent.get(open) ?? 0
     if (lent === 0 && this.#lent.size >= this.parts.filesMax) return undefined
@@ -127,16 +131,15 @@ export class SegmentRanges {
         countMax = count + 1 + endBatchesMax
       }
     }
-    // If the batch at the landmark was not accepted, nothing shows that a batch ends there.
+    // The loop jumped ahead to `landmark` but accepted no batch there, so the end of the range is unverified.
     if (countMax < Infinity && last.position < landmark) return undefined
     if (at - start < rangeBytesMin) return undefined
-    // The header that follows the range shows as well as its last byte that the file has all of it.
+    // Check that the file holds the whole range by reading its last byte, unless the header after it was just read.
     if (peekedAt < at && this.parts.cache.peek(fd, at - 1, 1) === undefined) return undefined
     this.#lent.set(open, lent + 1)
     return new SegmentRange(this, open, start, at - start, last)
   }
 
-  /** Called by a range when it is released. */
   released (open: OpenFile): void {
     const lent = this.#lent.get(open)! - 1
     if (lent === 0) this.#lent.delete(open)
@@ -145,20 +148,20 @@ export class SegmentRanges {
   }
 }
 
-/** Returns the position up to which headers need not be read; 0 if all must be. */
+/** Returns the file position to which a read may jump without checking the batch headers in between, or 0. */
 function landmarkOf (open: OpenFile, plan: ReadPlan, positionEnd: number): number {
   if (plan.landmark === undefined) return 0
   return plan.indexed ? plan.landmark : open.index!.landmark(positionEnd, plan.endOffset)
 }
 
-/** Whole batches in an open segment file. It is its own lease, and implements the network layer's `FileRange`. */
+/** Whole batches in a segment file, which stays open until `release`. Implements the network layer's `FileRange`. */
 export class SegmentRange {
   readonly position: number
   readonly length: number
   readonly #ranges: SegmentRanges
   readonly #open: OpenFile
   readonly #last: LastBatch
-  /** After the release, the file may be closed and its descriptor number may belong to another file. */
+  /** A released range must not be read: its file may be closed, and the descriptor reused for another file. */
   #isReleased = false
   /** Whether the last {@link sendTo} found its bytes cached. */
   #wasReady = false
@@ -184,14 +187,14 @@ export class SegmentRange {
     return this.#ranges.parts.cache.sendAhead(socket, bytes)
   }
 
-  /** Sends `bytes` from `at` on, as far as neither the socket nor the disk makes it wait. @returns how many */
+  /** Sends up to `bytes` from `at` on, without blocking on the socket or the disk. Returns the number sent. */
   sendTo (socket: number, at: number, bytes: number): number {
     this.#wasReady = this.#isReady(at, bytes)
     if (!this.#wasReady) return 0
     return this.#ranges.parts.cache.send(this.#open.file.fd!, socket, this.position + at, bytes)
   }
 
-  /** Copies some bytes from `at` on. `done` may be called before this returns. */
+  /** Reads some bytes from `at` on into a buffer, as a fallback for `sendTo`. `done` may be called synchronously. */
   read (at: number, done: (piece: ReadLease | Error) => void): void {
     const { buffers } = this.#ranges.parts
     const { file } = this.#open
@@ -237,7 +240,7 @@ export class SegmentRange {
     const start = this.position + at
     const end = start + bytes
     const headerAt = this.#last.position
-    // The last header must be read anyway, so it serves as the last sample if it lies near the end.
+    // Probe the page cache at intervals. The last batch's header is read anyway, so near the end it counts as a probe.
     const isSample = headerAt >= Math.max(start, end - pieceBytesMax) && headerAt < end
     for (let sample = isSample ? headerAt - sampleBytes : end - 1; sample >= start; sample -= sampleBytes) {
       if (cache.peek(fd, sample, 1) === undefined) return false

@@ -33,8 +33,8 @@ const hintsPerFile = 8
 /** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
 const piecesInFlight = 4
 /**
- * The time for which the thread reads small pieces synchronously before it yields (a slice). If the page cache serves
- * them, a slice completes at least `sliceReadsMin` reads.
+ * `readPieces` reads synchronously for this long (a time slice) before it yields to the event loop. If the page cache
+ * serves the reads, a slice completes at least `sliceReadsMin` of them.
  */
 const sliceMs = 3
 /**
@@ -63,11 +63,11 @@ export interface SegmentReaderOptions {
    */
   readonly bufferBytesMax?: number
   readonly clock?: Clock
-  /** Lets {@link SegmentReader.readOrLend} lend ranges of files. */
+  /** Enables zero-copy sends: {@link SegmentReader.readOrLend} may then return file ranges for `sendfile`. */
   readonly pageCache?: CachedFiles | undefined
 }
 
-/** Receives a range in place of the outcome of a read. */
+/** The callback of a read that returns a file range for `sendfile` instead of a buffer. */
 type RangeDone = (error: undefined, range: SegmentRange) => void
 
 export class SegmentReader {
@@ -117,7 +117,7 @@ export class SegmentReader {
     this.#read(directory, plan, maxBytes, minOneBatch, done, undefined)
   }
 
-  /** As {@link read}, but the batches stay in their file if the kernel can send them from there. */
+  /** Like {@link read}, but returns a file range instead of a buffer if the batches can be sent with `sendfile`. */
   readOrLend (
     directory: string,
     plan: ReadPlan,
@@ -162,13 +162,13 @@ export class SegmentReader {
   }
 
   /**
-   * Reads any number of pieces of the plan's file, and concatenates them in a new buffer.
+   * Reads any number of byte ranges from the segment file that `plan` names, and concatenates them in a new buffer.
    * @param done  called exactly once with the buffer. Bytes that do not exist or could not be read are 0.
    */
   readPieces (directory: string, plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void {
     const bytes = new Uint8Array(pieces.reduce((sum, { bytes }) => sum + bytes, 0))
     const key = segmentPath(directory, plan.segmentBase, 'log')
-    // The pieces have exact positions, so no index is needed.
+    // The byte ranges have exact positions, so set `indexed` to avoid loading the segment's index.
     const exact = { ...plan, indexed: true }
     const open = this.#files.get(key)
     if (open !== undefined && canServe(open, exact)) this.#readPieces(this.#use(open), pieces, bytes, done)
@@ -260,8 +260,7 @@ export class SegmentReader {
   async #open (directory: string, key: string, plan: ReadPlan): Promise<OpenFile> {
     const present = this.#opening.get(key)
     if (present !== undefined) {
-      // Ignore a failure of the other read's open. Its plan may name a replaced file, while this plan names the new
-      // one.
+      // Another read is opening this path. Ignore its failure, because it may expect a file that has been replaced.
       const open = await present.catch(() => undefined)
       if (open !== undefined && canServe(open, plan)) return this.#use(open)
       return this.#open(directory, key, plan)
@@ -408,7 +407,7 @@ export class SegmentReader {
    */
   finished (open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void {
     if (nextOffset >= 0 && nextOffset <= plan.highWatermark) addHint(open, nextOffset, nextPosition)
-    // The hints may be wrong, if the log has lost batches in a disk failure and written others in their place.
+    // Nothing was found, so forget the cached positions. After a disk failure, other batches may be in their place.
     if (nextOffset < 0) open.hints.fill(-1)
     this.#unuse(open)
   }
@@ -425,7 +424,7 @@ function readNow (file: DiskFile, position: number, into: Uint8Array): void {
   try {
     file.readNow(into, position)
   } catch {
-    // Errors are ignored, as for a read in the pool.
+    // The caller detects the failure by the bytes that stay 0, as it does after an asynchronous read.
   }
 }
 

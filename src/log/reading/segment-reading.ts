@@ -1,4 +1,4 @@
-/** One read of a {@link SegmentReader}, which finds the whole batches that a plan requests in an open file. */
+/** One read of a {@link SegmentReader}, which finds the requested whole batches in an open segment file. */
 import type { DiskFile } from '../../disk/disk.ts'
 import {
   baseOffsetOf,
@@ -49,7 +49,7 @@ export interface OpenFile extends Paced {
   index: OffsetIndex | undefined
   indexVersion: number
   indexedBytes: number
-  /** The aborted ranges of a closed segment, loaded when a plan refers to their file, with that plan's version. */
+  /** The segment's aborted transactions, loaded on demand from its `.aborted` file, and its version at that time. */
   aborted: AbortedRanges | undefined
   abortedVersion: number
   /** The number of reads that use the file or are about to. The descriptor stays open for them even after eviction. */
@@ -89,7 +89,7 @@ export class Reading {
   /** The number of bytes that this read has fetched so far while skipping batches that the client must not see. */
   #searchedBytes = 0
   #startMs = 0
-  /** The hidden and aborted batches before the first batch for the client, if there are any. */
+  /** The broker-only and aborted batches that were skipped before the first batch for the client, if any. */
   #passed: PassedBatches | undefined
 
   constructor (
@@ -160,7 +160,8 @@ export class Reading {
         const left = this.#end - this.#position - at
         if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finish(undefined)
         if (this.#passed !== undefined) this.#searchedBytes += count
-        // In a run of large hidden batches, read only the headers and skip the bodies.
+        // Continue at the next header. While skipping large batches, read only a little, as their bodies are not
+        // needed.
         return this.#again(
           at,
           Math.min(at > count && this.#passed !== undefined ? slackBytes : this.#maxBytes + slackBytes, left),
@@ -191,7 +192,7 @@ export class Reading {
     }
     const start = at
     let end = at
-    /** The start of the last returned batch after it was moved down, and its end before the move. */
+    /** Kept batches are moved down over omitted ones. These are the last kept batch's new start and its old end. */
     let last = at
     let lastEnd = at
     do {
@@ -225,7 +226,7 @@ export class Reading {
     this.start(wanted, exactly)
   }
 
-  /** Ends a read that failed or found no visible batch. */
+  /** Ends a read that failed or found no batch to return. */
   #finish (error: Error | undefined): void {
     if (this.#buffer !== undefined) this.#buffers.give(this.#buffer)
     const passed = error === undefined ? this.#passed : undefined

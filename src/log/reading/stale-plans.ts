@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { errorCode, isMissing } from '../../disk/disk.ts'
 import type { ReadPlan } from './read-plan.ts'
 
-/** The position that a read reports if its plan was stale. It then has neither an error nor batches. */
+/** A read reports this position, with no error or batches, if its file was replaced or removed since planning. */
 export const stalePosition = -1
 /**
  * For this long after the first miss, a missing or replaced file is blamed on an outdated read plan. After that it
@@ -28,7 +28,7 @@ export class StalePlans {
     this.#clock = clock
   }
 
-  /** Whether the error of a read means only that its plan was stale. */
+  /** Whether a read's error means only that its file was replaced or removed after the read was planned. */
   explain (error: unknown, path: string, { fileId, version }: ReadPlan): boolean {
     if (!isMissing(error) && errorCode(error) !== 'ESTALE') return false
     const key = `${path} ${fileId} ${version}`

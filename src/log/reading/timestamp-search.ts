@@ -1,7 +1,4 @@
-/**
- * Finds records by timestamp. The search runs off the hot path and reads the files, following a plan from the log's
- * owner.
- */
+/** Finds records by timestamp. The search reads the files off the hot path, using a snapshot of the log's state. */
 import type { Offset } from '../../base/ids.ts'
 import { CompressionError } from '../../record/compression.ts'
 import {
@@ -32,7 +29,7 @@ interface SegmentView {
   readonly fileId: number
   /** The number of bytes written to the file. */
   readonly size: number
-  /** Undefined if it must be read from the segment's time index file. */
+  /** The segment's largest timestamp; undefined if it must be read from the segment's time index file. */
   readonly maxTimestamp: number | undefined
   /** The position at which the search begins, if the segment's indexes were in memory. */
   readonly start: number | undefined
@@ -68,7 +65,7 @@ export function planTimestampSearch (
   startOffset: Offset,
   endOffset: Offset
 ): TimestampPlan {
-  // Skip the segments that are kept below the log start.
+  // Skip empty segments and those outside `[startOffset, endOffset)`. Files can remain below the log start.
   const searched = segments.filter(({ base, writtenSize }, index) =>
     base < endOffset && writtenSize > 0 && (segments[index + 1]?.base ?? Infinity) > startOffset
   )
@@ -110,7 +107,7 @@ export async function findTimestamp (
       if (!isMissing(error)) throw error
       return undefined
     })
-    // Files are opened by path, so the result holds only if the searched segments are still the planned ones.
+    // Files are opened by path, so the result is valid only if no searched segment was replaced during the search.
     const searched = plan.timestamp === Infinity
       ? segments
       : segments.filter(({ base, maxTimestamp = Infinity }) =>
@@ -264,7 +261,7 @@ function findRecord (
     }
   } catch (error) {
     if (!(error instanceof CompressionError || error instanceof RecordError)) throw error
-    // The producer is responsible for a batch's content. An unreadable batch is treated as one record at its start.
+    // A producer may have sent records that cannot be decoded. Treat such a batch as one record at its first offset.
     return whole
   }
   return undefined

@@ -59,9 +59,9 @@ export interface CheckpointState {
    * in checkpoints of earlier versions.
    */
   readonly firstMs?: number | undefined
-  /** The visible ends of the log start and of the high watermark. Undefined in checkpoints of earlier versions. */
+  /** Where the client-visible batches end below the log start and the high watermark. Old checkpoints lack this. */
   readonly visible?: { readonly start: Offset, readonly end: Offset } | undefined
-  /** See {@link HiddenRuns.longest}. It is saved only together with `visible`. */
+  /** The longest range of broker-only batches, so that fetches can skip it. It is saved only with `visible`. */
   readonly longestRun?: HiddenRun | undefined
 }
 
@@ -124,13 +124,13 @@ export class Checkpoint {
       view.setUint32(168, crc32c(bytes.subarray(visibleAt, 168)))
     }
     const path = checkpointPath(this.#directory)
-    // The file appears only once its block is on disk, so that after a failed sync it is enough to write a slot again.
+    // Create the file atomically, so that its block is on disk. After a failed sync, rewriting a slot then suffices.
     if (this.#sequence === 0) await replaceWhole(this.#disk, path, [new Uint8Array(slotBytes), bytes])
     else {
       const file = this.#file ??= await this.#disk.open(path, 'write')
       const write = (): Promise<void> => writeAt(file, [bytes], (sequence % 2) * slotBytes, false)
       await write()
-      // The first sync may only report that the kernel failed to write an earlier checkpoint, long ago.
+      // Retry once, because the sync's error may stem from the kernel's failure to write a much earlier checkpoint.
       if (sync) await syncFile(file).catch(() => write().then(() => syncFile(file)))
     }
     this.#sequence = sequence

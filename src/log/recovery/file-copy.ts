@@ -26,13 +26,13 @@ export async function copyFile (disk: Disk, path: string, part: FilePart): Promi
   try {
     await copyRange(disk, path, part, freshPath, 0)
   } catch (error) {
-    // A partial copy would keep a full disk full.
+    // Remove the partial copy, so that it does not waste space on a disk that may be full.
     await disk.remove(freshPath).catch(() => {})
     throw error
   }
 }
 
-/** Durably writes a part of one file at `position` in another, which takes its modification time. */
+/** Durably copies a part of one file to `position` in another. The target gets the source's modification time. */
 export async function copyRange (
   disk: Disk,
   fromPath: string,
@@ -53,11 +53,11 @@ export async function copyRange (
       const failedAt = await tryRead(from, piece, at) ? undefined : await readBlocks(from, piece, at)
       if (failedAt !== undefined && failedAt < unsyncedFrom) throw readError(fromPath, failedAt)
       lostAt ??= failedAt
-      // Test the disk with the first piece. A long, futile copy could push the original out of the page cache.
+      // Sync the first chunk to fail early on a bad disk. A long copy could evict the original from the page cache.
       await writeAt(to, [piece], position + at - start, at === start && at + piece.length < end)
     }
     await syncFile(to)
-    // If the block can be read now, its failure has passed, and the next attempt copies it.
+    // If a block that was copied as zeros is readable now, the error was temporary. Fail, so that a retry copies it.
     if (lostAt !== undefined && await tryRead(from, buffer.subarray(0, 1), lostAt)) throw readError(fromPath, lostAt)
     await disk.setModified(toPath, modifiedMs)
   } finally {

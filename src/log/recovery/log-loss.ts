@@ -14,21 +14,21 @@ export interface LogLoss {
   readonly fromOffset: Offset
   /** The exclusive end of the lost offsets. More may have been lost without a trace. */
   readonly endOffset: Offset
-  /** The size of what recovery removes, and the number of whole segments in it. */
+  /** The number of bytes that recovery removes, and the number of whole segments among them. */
   readonly bytes: number
   readonly segments: number
 }
 
 /**
- * Called if the log may lack batches that it had called durable. `loss` is undefined if the files do not prove that.
- * Recovery continues when the promise resolves, and fails if it rejects.
+ * Called if the log may lack batches that it had reported as durable. `loss` is undefined if the files do not prove a
+ * loss. Recovery continues when the promise resolves, and fails if it rejects.
  */
 export type OnLoss = (loss: LogLoss | undefined) => Promise<void>
 
 export interface LossOptions {
   readonly disk: Disk
   readonly directory: string
-  /** The result of {@link SegmentSyncs.replaceSuspects}. */
+  /** The end of the acknowledged batches as recorded after a failed sync; 0 if unknown, undefined if none failed. */
   readonly markedEnd: number | undefined
   readonly onLoss: OnLoss | undefined
 }
@@ -37,7 +37,7 @@ export interface Remains {
   /** The end of the valid batches, and the number of bytes after it in that segment. */
   readonly end: LogPoint
   readonly tailBytes: number
-  /** The base offsets of the segments after it. */
+  /** The base offsets of the segments that follow the end of the valid batches. */
   readonly later: readonly Offset[]
   readonly checkpoint: FoundCheckpoint | undefined
   /** The files in the log's folder. */
@@ -48,28 +48,28 @@ export async function reportLoss (
   { disk, directory, markedEnd, onLoss }: LossOptions,
   { end, tailBytes, later, checkpoint, names }: Remains
 ): Promise<LogLoss | undefined> {
-  // If every write was synced before the next, invalid bytes belong to one that was never acknowledged.
+  // Whether writes were acknowledged without a sync. If not, invalid bytes belong to an unacknowledged write.
   const isRelaxed = checkpoint?.state.ordered === false
   const ends = [markedEnd ?? 0, checkpoint?.state.written.offset ?? 0]
   let bytes = tailBytes
   for (const base of later) bytes += (await disk.stat(segmentPath(directory, base, 'log')))!.size
   const endPath = segmentPath(directory, end.segmentBase, 'log')
-  // After a failed sync, zeros are likely to be what the disk held before the failed write.
+  // Trailing zeros count as harmless padding, except after a failed sync: then they probably stand for lost data.
   const isPadded = isRelaxed && markedEnd === undefined && await isPadding(disk, endPath, end.segmentSize, tailBytes)
   const isCut = later.length > 0 || (bytes > 0 && !isPadded)
-  // A log that has recorded the end of its acknowledged batches needs no estimate.
+  // The lost offsets must be estimated from the files, unless the log recorded the end of its acknowledged batches.
   const isEstimated = isRelaxed && (markedEnd ?? 0) === 0
   if (isEstimated) ends.push(...names.flatMap(name => offsetOfName(name, 'snapshot') ?? []))
   if (isEstimated && isCut) {
     const base = later.at(-1)
     const path = segmentPath(directory, base ?? end.segmentBase, 'log')
     ends.push(await endOfBatchesAfter(disk, path, base === undefined ? end.segmentSize : 0, base ?? end.offset))
-    // Only after a mere kill are the bytes likely to be a write that was never completed.
+    // After a reboot, assume that at least one record was lost. Without one, the tail is probably an unfinished write.
     if (!checkpoint.sameBoot) ends.push(end.offset + 1)
   }
   const endOffset = Math.max(...ends, later.at(-1) ?? 0) as Offset
   const loss = endOffset > end.offset ? { fromOffset: end.offset, endOffset, bytes, segments: later.length } : undefined
-  // After a power loss, even padding may stand where batches were.
+  // Also report a loss that is possible but unproven. After a reboot, zeros that look like padding may be lost data.
   const isUnsure = isCut || markedEnd === 0 || (isPadded && checkpoint?.sameBoot === false)
   if (loss !== undefined || (isEstimated && isUnsure)) await onLoss?.(loss)
   return loss

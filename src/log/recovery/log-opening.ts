@@ -28,9 +28,9 @@ export interface LogOptions {
   readonly pool: BlockPool
   readonly clock: Clock
   readonly config: LogConfig
-  /** Changes with each reboot or remount. Without it, unsynced data is scanned at every start. */
+  /** An id that changes with each reboot or remount. Without it, unsynced data is scanned at every start. */
   readonly bootId?: string
-  /** Lets the log share its syncs with others. A log that was once opened with journals must always be. */
+  /** Lets the log share syncs with other logs. Once used, it must always be passed, as recovery may need a journal. */
   readonly journals?: ThreadJournals | undefined
   readonly onGroup?: OnGroup
   readonly onExpired?: OnExpired
@@ -39,7 +39,7 @@ export interface LogOptions {
    * whenever segments could be deleted or compacted.
    */
   readonly keptFrom?: () => number
-  /** Runs the scans of whole segments. By default they run on this thread, in pieces. */
+  /** Runs the scans of whole segments. By default they run on this thread, a chunk at a time. */
   readonly scan?: Scan
   /** Runs the slow steps of compaction. By default they run on this thread. */
   readonly cleaner?: Cleaner
@@ -48,7 +48,7 @@ export interface LogOptions {
   readonly onLoss?: OnLoss
   /** Called when recovery has replaced the files whose sync had failed. */
   readonly onRepaired?: () => void
-  /** See the constructor of {@link SegmentSyncs}. */
+  /** The folders of logs whose sync failed and that could not record this in a file; see {@link SegmentSyncs}. */
   readonly unmarked?: Set<string>
 }
 
@@ -60,8 +60,8 @@ export async function openFiles (options: LogOptions, replay?: LogReplay): Promi
   try {
     return await recoverFiles(options, syncs, replay)
   } catch (error) {
-    // The kernel reports a failure only once, so the next attempt would not notice it. A failed read may be the first
-    // sign of a failed write.
+    // Mark the log for repair, because the kernel reports a failure only once and the next attempt to open it would not
+    // notice. A failed read counts too, because it may be the first sign of a failed write.
     if (isFailedSync(error) || isFailedRead(error)) await syncs.mark()
     throw error
   }
@@ -71,7 +71,7 @@ export async function openFiles (options: LogOptions, replay?: LogReplay): Promi
  * Recovers a log that has just closed with unsynced batches. Its next opening would do the same, but a reboot may empty
  * the page cache before then.
  *
- * @throws if some of them are not on disk afterwards
+ * @throws if some of the unsynced batches are not on disk afterwards
  */
 export async function salvageFiles (options: LogOptions): Promise<void> {
   const opened = await openFiles(options)
@@ -92,7 +92,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     disk,
     directory,
     indexIntervalBytes: config.indexIntervalBytes,
-    // A failed sync can leave the same gaps as a power loss.
+    // After a failed sync, recover as after a reboot (boot 0), because it can leave the same gaps as a power loss.
     boot: wasSuspect ? 0 : boot,
     markedEnd,
     onLoss: options.onLoss,
@@ -123,7 +123,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   )
   try {
     await openSegment(disk, directory, files.writing)
-    // Sync the data of the previous run, which may be unsynced under `os` or after a kill between write and sync.
+    // Sync what the previous process may have left unsynced, in flush mode `os` or if it was killed before a sync.
     if (!wasSuspect) await syncSegments(disk, directory, segments, checkpoint, logEndOffset)
     const isOutdated = checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')
     if (isOutdated || wasSuspect || recovered.loss !== undefined) await files.saveState()

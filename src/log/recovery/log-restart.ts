@@ -4,7 +4,7 @@
  * unsafe: a replica that forgot acknowledged entries or its group's members could help to elect a leader that lacks
  * committed entries.
  *
- * `restart` is a checked file: offset f64 | term of the entry before it u32 | the owner's states …
+ * `restart` is a checksummed file: offset f64 | term of the entry before it u32 | the owner's state snapshot …
  */
 import { join } from 'node:path'
 import type { Offset, Term } from '../../base/ids.ts'
@@ -26,19 +26,19 @@ export interface LogRestart {
   readonly offset: Offset
   /** The term of the entry before `offset`. */
   readonly previousTerm: Term
-  /** The owner's states as of `offset`. */
+  /** A snapshot of the state that the log's owner has built from the entries below `offset`. */
   readonly states: Uint8Array
   /**
-   * The end of the last visible batch below `offset`; by default `offset`. The file holds it only within `states`, so
-   * that earlier versions can complete the reset too.
+   * The end of the last client-visible batch below `offset`; by default `offset`. The `restart` file stores it only
+   * inside `states`, so that earlier versions can still read the file and complete the reset.
    */
   readonly visibleStart?: Offset | undefined
 }
 
-/** Returns the {@link LogRestart.visibleStart} that the states of an interrupted reset hold. */
+/** Extracts {@link LogRestart.visibleStart} from the state snapshot that an interrupted log reset has saved. */
 export type VisibleStartIn = (states: Uint8Array) => Offset | undefined
 
-/** The name of the intent file. */
+/** The name of the file that records a log reset in progress, so that the reset is completed after a crash. */
 export const restartName = 'restart'
 
 function restartPath (directory: string): string {
@@ -58,7 +58,7 @@ export async function noteRestart (
   await writeChecked(disk, restartPath(directory), formatVersion, bytes)
 }
 
-/** Returns the reset that an earlier run began; undefined if there is none. */
+/** Reads the unfinished log reset from the `restart` file; undefined if there is none. */
 async function notedRestart (disk: Disk, directory: string): Promise<LogRestart | undefined> {
   const bytes = await readChecked(disk, restartPath(directory), formatVersion)
   if (bytes === undefined) return undefined
@@ -70,7 +70,7 @@ async function notedRestart (disk: Disk, directory: string): Promise<LogRestart 
   }
 }
 
-/** Durably removes the intent file. The log may accept appends only after this. */
+/** Durably removes the file that marks a log reset as in progress. The log may accept appends only after this. */
 export async function restartDone (disk: Disk, directory: string): Promise<void> {
   await disk.remove(restartPath(directory))
   await disk.syncFolder(directory)
@@ -90,7 +90,7 @@ export async function removeAllSegments (disk: Disk, directory: string): Promise
   await disk.syncFolder(directory)
 }
 
-/** Completes a reset that an earlier run began. It must run before anything else reads the log's files. */
+/** Completes a log reset that was interrupted. It must run before anything else reads the log's files. */
 export async function finishRestart (
   disk: Disk,
   directory: string,

@@ -6,8 +6,8 @@
  *  [ closed: trusted ]    [ below the checkpoint | after it: scanned, every checksum ] torn | zeros
  *                                                                                     ^ truncated here
  * ```
- * Closed segments were synced before the next one received writes, so they are trusted. Under `os` the roll does not
- * wait for that sync, so the scan begins in the segment that holds the checkpoint's durable offset.
+ * Closed segments were synced before the next one received writes, so they are trusted. In flush mode `os` the roll
+ * does not wait for that sync, so the scan begins in the segment that holds the checkpoint's durable offset.
  *
  * Invalid bytes are a torn tail, and are truncated, only if they lie above the checkpoint and no valid batch of a later
  * write follows them. Anything else is damage, and the log is not opened. After a clean close the file ends where the
@@ -63,7 +63,7 @@ export interface RecoveredLog {
   readonly logEndOffset: Offset
   /** The number of bytes that were scanned to verify the log. */
   readonly scannedBytes: number
-  /** The number of bytes that were truncated from a torn tail. Preallocated zeros and a loss do not count. */
+  /** The number of bytes truncated from a torn tail. It is 0 if they were all zeros, or are reported in `loss`. */
   readonly cutBytes: number
   readonly loss: LogLoss | undefined
 }
@@ -73,7 +73,7 @@ export interface RecoveryOptions extends LossOptions {
   readonly boot: number
   readonly scan: Scan
   readonly wallMs: number
-  /** See {@link LogReplay}. */
+  /** Returns the owner's initial state, which is saved if the log is newly created; see {@link LogReplay}. */
   readonly first: LogReplay['first'] | undefined
 }
 
@@ -144,7 +144,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
     const found = await recoverSegment(options, segment, stat.size, checkpoint, next)
     scannedBytes += found.scannedBytes
     logEndOffset = found.endOffset
-    // Below the checkpoint the epoch file is authoritative, even if a lost index is rebuilt. Above it the batches are.
+    // Take terms from the scanned batches, except in segments below the checkpoint, where the epoch file is trusted.
     if (base >= scanFrom) epochs.correct(found.terms)
     if (found.endOffset === next) {
       // If the disk is too full for the indexes, readers scan the segment instead, and the next start tries again.
@@ -153,14 +153,14 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
       segment.close(segment.size)
       continue
     }
-    // Under `os` and `interval`, a power loss may tear any segment after the synced point. The log ends at the tear.
+    // The log ends in this segment. In flush modes `os` and `interval`, a power loss can tear any unsynced segment.
     const later = bases.slice(index + 1)
     const tailBytes = stat.size - segment.size
     const end = { offset: logEndOffset, segmentBase: base, segmentSize: segment.size }
     loss = await reportLoss(options, { end, tailBytes, later, checkpoint, names })
     if (found.isTorn && loss === undefined) cutBytes = tailBytes
     for (const one of later.toReversed()) await removeSegments(disk, directory, [new Segment(one, 0)])
-    // The index files may describe lost batches, and other batches will take their positions.
+    // Trim the index files, because they may describe lost batches whose positions new batches will take.
     if (found.wasScanned) await cutIndexes(disk, directory, segment, segment.indexSaved)
     if (tailBytes > 0) await cutFile(disk, segmentPath(directory, base, 'log'), segment.size)
     break
@@ -188,7 +188,7 @@ async function readEpochs (
   const saved = await readChecked(disk, epochsPath(directory), epochsFormatVersion)
   if (saved !== undefined) {
     const epochs = LeaderEpochs.decode(saved)
-    // The list may lack the terms of segments that were removed from the log but whose files still exist.
+    // Skip leftover segments below the log start, because the epoch list may no longer have their terms.
     const first = bases.findLast(base => base <= (checkpoint?.state.logStartOffset ?? 0)) ?? bases[0]!
     const suspect = await contradicted(options, epochs, bases.filter(base => base >= first), end)
     if (suspect.length === 0) return epochs
@@ -350,9 +350,7 @@ function proofDistance (checkpoint: FoundCheckpoint | undefined): number {
   return checkpoint?.sameBoot === true ? 1 : groupBytesMax
 }
 
-/**
- * Recovers `segment` up to its last valid batch. `next` is the base offset of the following segment, if there is one.
- */
+/** Recovers `segment` up to its last valid batch. `next` is the base offset of the following segment, if any. */
 async function recoverSegment (
   options: RecoveryOptions,
   segment: Segment,

@@ -41,13 +41,13 @@ export async function replayLog (
   const snapshot = await snapshots.newest()
   if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)
   if (segments[0]!.base > (snapshot?.offset ?? 0)) replay.gap?.()
-  // Replay even the batches below the log start. Clients no longer read them, but they may hold the group's
+  // Replay even the batches below the log start. Clients no longer read them, but they may hold the Raft group's
   // configuration.
   const from = Math.max(snapshot?.offset ?? 0, segments[0]!.base) as Offset
   await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
 }
 
-/** Calls `visit` for the batch that contains `from` and for every later one below `to`. The bytes are borrowed. */
+/** Calls `visit` for each batch that overlaps `[from, to)`. The bytes are valid only during the call. */
 export async function walkLog (
   disk: Disk,
   directory: string,

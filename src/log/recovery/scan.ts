@@ -54,9 +54,9 @@ export interface ScanResult {
   /** The position and offset after the last valid batch. */
   readonly endPosition: number
   readonly endOffset: Offset
-  /** Whether invalid bytes follow `endPosition`. Zeros up to the end of the scan are no fault. */
+  /** Whether invalid bytes follow `endPosition`. Zeros that reach to the end of the scan do not count as invalid. */
   readonly fault: boolean
-  /** Whether a valid batch lies at least `proofDistance` after the fault. */
+  /** Whether a valid batch lies at least `proofDistance` after the invalid bytes, which rules out a torn tail. */
   readonly batchAfterFault: boolean
   /**
    * Index entries about every `indexIntervalBytes`, as a flat array of (offset, position, largest timestamp so far,
@@ -72,7 +72,7 @@ export interface ScanResult {
 /** The fields of a scan result from which a segment builds its indexes. */
 export type ScannedIndex = Pick<ScanResult, 'endPosition' | 'index' | 'maxTimestamp' | 'maxTimestampOffset'>
 
-/** Runs a scan. By default it runs on the calling thread, in pieces between other work. */
+/** Verifies a segment's batches. By default this runs on the calling thread, in chunks between other work. */
 export type Scan = (request: ScanRequest) => Promise<ScanResult>
 
 const windowBytes = 1 << 20
@@ -202,7 +202,7 @@ async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
   }
 }
 
-/** Returns the offset after the last valid batch from `from` on, skipping invalid bytes; otherwise `offset`. */
+/** Returns the end offset of the last valid batch from position `from` on, skipping damage; `offset` if none. */
 export async function endOfBatchesAfter (disk: Disk, path: string, from: number, offset: Offset): Promise<Offset> {
   const file = await disk.open(path, 'read')
   try {
@@ -224,7 +224,7 @@ async function findValidBatch (window: Window, from: number, offset: Offset, end
   for (let position = from; position + batchHeaderBytes <= end; position++) {
     if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return -1
     let at = position - window.position
-    // The inner loop stays free of awaits: nearly every position fails the first comparison.
+    // Search the loaded bytes without awaiting, for speed: nearly every position fails the first comparison.
     while (
       at + batchHeaderBytes <= window.bytes.length && !couldBeBatch(window.bytes, at, offset, end - window.position)
     ) at++

@@ -5,8 +5,8 @@
  * ```
  *  copy the end to <base>-<position>.tail -> truncate the segment -> append the copy -> remove the copy
  * ```
- * Truncating frees the blocks whose write has failed. Each step is durable before the next begins, and an opening that
- * finds the copy repeats the steps after the first.
+ * Truncating frees the blocks whose write has failed. Each step is durable before the next begins. If the copy still
+ * exists when the log is opened, the last three steps are repeated.
  */
 import { join } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
@@ -21,15 +21,15 @@ const tailPattern = /^(\d{20})-(\d+)\.tail$/
 
 export const isTailName = (name: string): boolean => tailPattern.test(name)
 
-/** @param syncedBytes  the size up to which the segment was synced before the failure */
+/** Moves a segment's bytes after `syncedBytes`, its synced size before the failed sync, to new disk blocks. */
 export async function renewTail (disk: Disk, directory: string, base: Offset, syncedBytes: number): Promise<void> {
   const path = segmentPath(directory, base, 'log')
-  // The failed write may have begun in the last synced block.
+  // Start at a block boundary, because the failed write may have begun inside the last synced block.
   const start = syncedBytes - syncedBytes % blockBytes
-  // Recovery reports a file that lacks synced bytes as damaged.
+  // If the file is shorter than its synced size, leave it alone: recovery will report it as damaged.
   if ((await disk.stat(path))!.size < syncedBytes) return
   await copyFile(disk, path, { start, unsyncedFrom: syncedBytes })
-  // The indexes are appended without a sync, so they can have unreadable blocks too. Recovery rebuilds them.
+  // Index files are written without a sync, so they may be unreadable too. Remove those for recovery to rebuild.
   for (const index of [segmentPath(directory, base, 'index'), segmentPath(directory, base, 'timeindex')]) {
     if (await readWhole(disk, index).then(() => false, isFailedRead)) await disk.remove(index)
   }
@@ -39,7 +39,7 @@ export async function renewTail (disk: Disk, directory: string, base: Offset, sy
   await restoreTail(disk, directory, name, undefined)
 }
 
-/** @param durable  the synced point in the log's checkpoint */
+/** Writes a `.tail` copy back into its segment and deletes it. `durable` is the checkpoint's synced point. */
 export async function restoreTail (
   disk: Disk,
   directory: string,
@@ -48,7 +48,7 @@ export async function restoreTail (
 ): Promise<void> {
   const [base, start] = tailPattern.exec(name)!.slice(1).map(Number) as [Offset, number]
   const [path, tailPath] = [segmentPath(directory, base, 'log'), join(directory, name)]
-  // An earlier version ignores the copy, and may have written to the log since.
+  // The copy is obsolete if the log has grown since, which happens if an older broker version ran and ignored it.
   const isObsolete = durable !== undefined &&
     (durable.segmentBase > base || (durable.segmentBase === base && durable.segmentSize >= start + blockBytes))
   if (!isObsolete) {

@@ -1,7 +1,7 @@
 /**
- * Stores snapshots of the log owner's state as opaque bytes, in checked files named `<20-digit offset>.snapshot`. The
- * newest two are kept. A damaged snapshot is skipped, and one above the log end is removed. The table of pending
- * messages has its own files, which end in `.rows`.
+ * Stores snapshots of the log owner's state as opaque bytes, in checksummed files named `<20-digit offset>.snapshot`.
+ * The newest two are kept. A damaged snapshot is skipped, and one above the log end is removed. Snapshots of the table
+ * of pending messages have their own files, which end in `.rows`.
  */
 import { join } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
@@ -61,7 +61,6 @@ export class StateSnapshots {
     while (this.#offsets.length > keptMax) await this.#disk.remove(this.#path(this.#offsets.shift()!))
   }
 
-  /** Removes the snapshots of offsets below `start`. */
   async removeBelow (start: Offset): Promise<void> {
     while ((this.#offsets[0] ?? Infinity) < start) await this.#disk.remove(this.#path(this.#offsets.shift()!))
   }

@@ -39,7 +39,7 @@ export async function writeAborted (disk: Disk, directory: string, { segment, ra
   await writeChecked(disk, segmentPath(directory, segment.base, 'aborted'), formatVersion, bytes)
 }
 
-/** @throws if I/O fails */
+/** Reads a segment's `.aborted` file, or scans the batches if it is missing or damaged. @throws if I/O fails */
 export async function readAborted (disk: Disk, directory: string, base: Offset): Promise<AbortedRanges> {
   const bytes = await readChecked(disk, segmentPath(directory, base, 'aborted'), formatVersion)
   // A segment without aborted transactions gets no file, so an empty file counts as damaged.

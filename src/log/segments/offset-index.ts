@@ -71,8 +71,8 @@ export class OffsetIndex {
   }
 
   /**
-   * Returns the position of a batch near the end of a read: it ends at or before `positionEnd`, and lies below
-   * `endOffset`. Returns 0 if the index knows none.
+   * Returns the position of an indexed batch near the end of a read, so that the reader can jump there. The batch ends
+   * at or before `positionEnd` and lies below `endOffset`. Returns 0 if the index has no such batch.
    */
   landmark (positionEnd: number, endOffset: Offset): number {
     let low = 0
@@ -82,7 +82,7 @@ export class OffsetIndex {
       if (this.positionAt(middle) <= positionEnd) low = middle + 1
       else high = middle
     }
-    // The last entry within both limits shows only that the batch of the entry before it ends there too.
+    // Entry `low - 1` is the last within both limits, but its batch may extend past them, so use the entry before it.
     return low < 2 ? 0 : this.positionAt(low - 2)
   }
 
@@ -91,7 +91,6 @@ export class OffsetIndex {
     this.#count = this.floor(offset - 1 as Offset) + 1
   }
 
-  /** Keeps the first `count` entries. */
   keep (count: number): void {
     this.#count = Math.min(this.#count, count)
   }

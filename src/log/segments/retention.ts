@@ -24,7 +24,7 @@ export interface RetentionLimits {
   readonly retentionBytes: number
   readonly hiddenBytes: number
   /**
-   * Nothing at or above this offset is removed, because it is uncommitted or still needed for the group's
+   * Nothing at or above this offset is removed, because it is uncommitted or still needed for the Raft group's
    * configuration.
    */
   readonly limit: Offset

@@ -32,8 +32,8 @@ export async function openSegment (disk: Disk, directory: string, segment: Segme
 }
 
 /**
- * Syncs the data after the durable point, which an unclean stop may have left unsynced. The data is rewritten unchanged
- * first, in case a sync failed and the process was killed before it could mark the log as suspect.
+ * Syncs the data after the checkpoint's durable offset, which a crash may have left unsynced. The data is rewritten
+ * first, because a sync that failed just before the crash may have marked its pages clean without writing them.
  */
 export async function syncSegments (
   disk: Disk,
@@ -43,7 +43,7 @@ export async function syncSegments (
   logEndOffset: Offset
 ): Promise<void> {
   const durable = checkpoint?.state.durable
-  // Batches that the kernel has failed to write may have left no other trace than the error of the next sync.
+  // Sync even if no data seems unsynced: a sync error may be the only trace of batches the kernel failed to write.
   const mayHaveError = checkpoint?.sameBoot === true && !checkpoint.state.ordered
   if (durable?.offset === logEndOffset && !mayHaveError) return
   for (const segment of segments) {

@@ -25,10 +25,10 @@ export class SegmentSyncs {
   readonly #unmarked: Set<string>
   #last: Promise<void> = Promise.resolve()
   #inFlight = 0
-  /** The error that made the files suspect; undefined while they are not. */
+  /** The error of the failed sync. While it is set, the files cannot be trusted and every sync fails. */
   failure: unknown
 
-  /** @param unmarked  the folders of the suspect logs whose mark could not be created; it outlives this log */
+  /** @param unmarked the folders of logs whose `.suspect` file could not be created; the set outlives this log */
   constructor (disk: Disk, directory: string, unmarked = new Set<string>()) {
     this.#disk = disk
     this.#directory = directory
@@ -61,7 +61,7 @@ export class SegmentSyncs {
     return this.#last
   }
 
-  /** Leaves the mark for the next opening. It never throws. */
+  /** Creates the `.suspect` file, so that the segments are repaired when the log is next opened. It never throws. */
   async mark (acknowledgedEnd = 0): Promise<void> {
     try {
       await (await this.#disk.open(this.#markPath(acknowledgedEnd), 'write')).close()
@@ -71,10 +71,10 @@ export class SegmentSyncs {
   }
 
   /**
-   * If the log is marked, replaces the unsynced part of each segment by a synced copy. This must precede
+   * If a failed sync was recorded, replaces the unsynced part of each segment by a synced copy. This must precede
    * recovery, which then verifies what is on the disk, and not pages that the kernel may drop at any moment.
    *
-   * @returns the mark's offset; undefined if there is no mark
+   * @returns the end of the acknowledged batches at the failure (0 if unknown); undefined if no sync has failed
    */
   async replaceSuspects (): Promise<number | undefined> {
     const [disk, directory] = [this.#disk, this.#directory]
@@ -92,7 +92,10 @@ export class SegmentSyncs {
     return marks.at(-1) ?? 0
   }
 
-  /** Ends the suspicion once the files have been replaced. A mark that came back could report a loss, so it syncs. */
+  /**
+   * Clears the failure after the files have been repaired. The removal of the `.suspect` files is synced, because one
+   * that came back after a power loss could make recovery report a loss.
+   */
   async replaced (): Promise<void> {
     for (const offset of offsetsIn(await this.#disk.list(this.#directory), 'suspect')) {
       await this.#disk.remove(this.#markPath(offset))

@@ -17,7 +17,7 @@ export function offsetName (offset: number): string {
   return String(offset).padStart(20, '0')
 }
 
-/** Every read of a file calls this, so it avoids `join`, which examines each character. */
+/** Returns the path of a segment's file. Every file read calls this, so it avoids the slower `path.join`. */
 export function segmentPath (directory: string, base: number, kind: SegmentFileKind): string {
   return `${directory}${sep}${offsetName(base)}.${kind}`
 }
@@ -52,8 +52,8 @@ export class Segment {
   /** Bytes below this position existed when the log was opened, so they may not be in the page cache. */
   coldEnd = 0
   /**
-   * No hidden batch lies at or after this position. It is known only for batches that were appended since the log was
-   * opened.
+   * Clients may see all batches from this position on: none is a broker-only control batch. This is known only for
+   * batches that were appended since the log was opened.
    */
   visibleFrom = Infinity
   /**
@@ -79,7 +79,7 @@ export class Segment {
   timeIndex: TimeIndex | undefined
   /** Whether the segment's `.aborted` file was written since the log was opened. */
   hasAborted = false
-  /** The number of entries of each index that are in the files. */
+  /** How many entries of the offset index, and equally of the time index, have been written to the index files. */
   indexSaved = 0
   /** The file, open for writing. Undefined for a closed segment and for one that has not been created yet. */
   file: DiskFile | undefined

@@ -11,8 +11,8 @@
  * A small batch lies within one block, so that it can be read in one piece. A larger batch spans as many blocks as it
  * needs, with its whole header in the first. Each block belongs to one segment.
  *
- * A batch can be lent for a moment. It gets its blocks like any other, but the copies into those that it fills are put
- * off. If a group takes such a block first, the write reads the lent bytes, and the block stays hollow.
+ * A caller can lend a batch, promising not to change it until `copyLent`. Copies into the blocks that it fills are then
+ * deferred. If the write comes first, it uses the caller's bytes, and those blocks stay unfilled ("hollow").
  */
 import type { Offset, Term } from '../../base/ids.ts'
 import { assert } from '../../base/assert.ts'
@@ -47,17 +47,17 @@ export class Appender implements BlockHolder {
   /** The first block with unwritten bytes, and their position in it. */
   #unwritten: Block | undefined
   #unwrittenAt = 0
-  /** The last block of the group that is being written, and the position in it where the group ends. */
+  /** The last block of the write in flight, and the position in that block at which the write ends. */
   #groupLast: Block | undefined
   #groupUsed = 0
-  /** Whether the group has hollow blocks, which must be neither read nor written again. */
+  /** Whether the write took bytes straight from the caller, leaving unfilled blocks that must not be used. */
   #isHollow = false
   #hasLoan = false
   /** The position where the last read ended, which is where the next one most likely begins. */
   #hintBlock: Block | undefined
   #hintAt = 0
   #hintOffset = -1
-  /** A position in that block shortly before the last read, because other consumers often follow close behind. */
+  /** A position in `#hintBlock` shortly before the last read, where the search starts for consumers close behind. */
   #hintStart = 0
   /** The position where the last {@link gather} ended. Followers nearly always read sequentially. */
   #gatherBlock: Block | undefined
@@ -66,9 +66,7 @@ export class Appender implements BlockHolder {
   /** The position in the segment's file of the bytes that the last {@link read} returned. */
   readPosition = 0
   readonly #parts: Uint8Array[] = []
-  /**
-   * The file position and the offset at which the current group write ends. The offset is -1 if that is the log end.
-   */
+  /** The file position and the offset at which the current write ends. The offset is -1 if that is the log end. */
   groupEndPosition = 0
   groupEndOffset = -1
 
@@ -80,17 +78,17 @@ export class Appender implements BlockHolder {
     return this.#unwritten !== undefined
   }
 
-  /** Whether a group was taken for writing and its outcome has not been reported yet. */
+  /** Whether a write is in flight: {@link takeGroup} was called, and the outcome has not been reported yet. */
   get groupTaken (): boolean {
     return this.#groupLast !== undefined
   }
 
-  /** The base offset of the segment that the next group belongs to. */
+  /** The base offset of the segment that the next write goes to. */
   get unwrittenSegmentBase (): number {
     return this.#unwritten!.segmentBase
   }
 
-  /** The position of the next group in its segment's file. */
+  /** The position in the segment's file at which the next write begins. */
   get unwrittenPosition (): number {
     return this.#unwritten!.position + this.#unwrittenAt
   }
@@ -99,7 +97,7 @@ export class Appender implements BlockHolder {
    * Copies the batch to the end of the buffer, and stamps it with its offset and term. `position` is its future
    * position in the segment's file.
    *
-   * @param isLent  whether the batch stays unchanged until the caller calls {@link copyLent}
+   * @param isLent whether the caller leaves `batch` unchanged until {@link copyLent}, so that copying can wait
    */
   append (
     batch: Uint8Array,
@@ -139,7 +137,7 @@ export class Appender implements BlockHolder {
     }
   }
 
-  /** Makes the copies that were put off and are still needed. */
+  /** Copies the unwritten bytes that {@link append} left in the caller's buffer, so that the caller may reuse it. */
   copyLent (): void {
     if (!this.#hasLoan) return
     this.#hasLoan = false
@@ -150,7 +148,7 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Returns the byte ranges for the next group write. They are valid until the next call, or the end of a loan.
+   * Returns the bytes of the next write (a group), valid until the next call or until a lent batch's buffer is reused.
    *
    * No batch begins {@link groupBytesMax} or more after the group's start. Recovery relies on this: a valid batch that
    * far after an invalid one belongs to a later write, so the invalid one had been completely written and acknowledged.
@@ -185,8 +183,8 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Completes the group write. The pool may now reclaim the fully written blocks, and the remaining bytes start the
-   * next group.
+   * Completes the write in flight. The pool may now reclaim the fully written blocks, and the next write starts with
+   * the remaining bytes.
    */
   groupDone (): void {
     const last = this.#groupLast!
@@ -205,7 +203,7 @@ export class Appender implements BlockHolder {
       this.#unwrittenAt = 0
     }
     const keptBlocks = this.#isHollow ? 0 : tailBlocksMax
-    // The parts would keep the lender's whole buffer alive.
+    // Drop the views into the caller's batch, because they would keep its whole buffer from being garbage collected.
     if (this.#isHollow) this.#parts.length = 0
     this.#isHollow = false
     while (this.#blocks > keptBlocks && this.#first!.retired) {
@@ -215,7 +213,7 @@ export class Appender implements BlockHolder {
     }
   }
 
-  /** Abandons the group write. The group's bytes stay unwritten. */
+  /** Abandons the write in flight. Its bytes stay in the buffer and still count as unwritten. */
   groupFailed (): void {
     this.#groupLast = undefined
   }
@@ -248,8 +246,8 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Returns whole batches, from the one that contains `offset` up to `endOffset`, as a view that is valid until the
-   * caller's turn ends. Returns undefined if they are not in memory in one piece.
+   * Returns whole batches, from the one that contains `offset` up to `endOffset`, as a view that is valid for this
+   * event loop turn. Returns undefined if they are not contiguous in memory.
    *
    * @param endOffset    exclusive; a batch boundary above `offset`
    * @param maxBytes     the size limit, although at least one whole batch is returned
@@ -308,8 +306,8 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Adds views of whole batches to `into`, starting with the batch that begins at `offset` and spanning as many blocks
-   * as needed. The views are valid until the caller's turn ends. Returns undefined if the first batch is not in memory.
+   * Adds views of whole batches to `into`, starting with the batch at `offset` and spanning as many blocks as needed.
+   * The views are valid for this event loop turn. Returns undefined if the first batch is not in memory.
    *
    * @param endOffset  exclusive; a batch boundary above `offset`
    * @param bytesMax   the size limit, although at least one whole batch is returned
@@ -399,7 +397,7 @@ export class Appender implements BlockHolder {
     for (let at = 0;;) {
       const piece = Math.min(batch.length - at, block.bytes.length - block.used)
       const source = batch.subarray(at, at + piece)
-      // The first block is always copied, because its header is stamped.
+      // Defer the copy of whole blocks, except the first: the offset and term are written into the batch header there.
       if (isLent && at > 0 && piece === block.bytes.length) block.uncopied = source
       else copyBytes(source, block.bytes, block.used)
       block.used += piece

@@ -21,7 +21,7 @@ export interface BlockHolder {
 
 export class Block {
   readonly bytes: Uint8Array<ArrayBuffer>
-  /** The part of a lent batch that fills this block, until it is copied or taken for a write. */
+  /** The caller's bytes that belong in this block, while their copy is deferred in case they are written directly. */
   uncopied: Uint8Array | undefined
   /** The number of bytes in use, counted from the start. */
   used = 0
@@ -40,7 +40,7 @@ export class Block {
   holder: BlockHolder | undefined
   /** The next newer block of the same log. */
   next: Block | undefined
-  /** The block's neighbours in the pool's list of retired blocks. */
+  /** The block's neighbours in the pool's list of fully written blocks, which are reclaimed oldest first. */
   older: Block | undefined
   younger: Block | undefined
   retired = false
@@ -86,14 +86,14 @@ export class BlockPool {
     return this.#blocks * this.blockBytes
   }
 
-  /** Returns an empty, pinned block. Never fails. */
+  /** Returns an empty block, which cannot be reclaimed until it is written. Exceeds the pool's limit if it must. */
   take (holder: BlockHolder): Block {
     let block = this.#free.pop() ?? this.#takeOldest()
     if (block === undefined) {
       this.#blocks++
       block = new Block(this.blockBytes)
     }
-    // Shrink towards the limit if extra blocks were allocated while all blocks were pinned or lent.
+    // Shrink towards the limit, which was exceeded if all blocks once held unwritten bytes or were being read.
     if (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
     block.used = 0
     block.firstAt =
@@ -143,13 +143,13 @@ export class BlockPool {
     block.holder = undefined
     block.uncopied = undefined
     block.next = undefined
-    // A reader may still hold views of the block in this turn. The block is then left to the garbage collector, as is
-    // any block above the pool's limit.
+    // A reader may still hold views of the block in this event loop turn. The block is then left to the garbage
+    // collector, as is any block above the pool's limit.
     if (this.#blocks > this.#blocksMax || this.#isLent(block)) this.#blocks--
     else this.#free.push(block)
   }
 
-  /** Records that views of the block are in use until this turn ends. */
+  /** Records that a reader holds views of the block, so that it is not reused during this event loop turn. */
   lend (block: Block): void {
     block.lentIn = this.#turn()
   }

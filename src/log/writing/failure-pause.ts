@@ -4,7 +4,7 @@
  */
 import { backOffMs } from '../../base/back-off.ts'
 
-/** This many failures in a row cause no pause. */
+/** Appends are paused only after more than this many consecutive disk failures. */
 const failuresFree = 2
 const pause = { firstMs: 2000, msMax: 10_000 }
 
@@ -16,13 +16,13 @@ export class FailurePause {
     this.#failures = 0
   }
 
-  /** Counts a failure that was repaired, and returns whether a pause begins. */
+  /** Counts a disk failure after its repair, and returns whether the log must pause before it accepts appends. */
   repaired (): boolean {
     this.#endMs = undefined
     return ++this.#failures > failuresFree
   }
 
-  /** The pause counts from the first call. */
+  /** Whether the log may accept appends again. The pause is timed from the first call after the repair. */
   isOver (nowMs: number): boolean {
     this.#endMs ??= nowMs + backOffMs(pause, this.#failures - failuresFree)
     return nowMs >= this.#endMs

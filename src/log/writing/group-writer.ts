@@ -23,13 +23,13 @@ import { Padding } from './padding.ts'
 import type { Segment } from '../segments/segment.ts'
 
 /**
- * A group of up to this size may go into a journal. As a synced write that extends the file, it also preallocates zeros
- * after its data.
+ * A write of up to this size may share a sync through the journal. If it is synced by itself and extends the file, it
+ * also preallocates zeros after its data.
  */
 const smallGroupBytes = 65536
 const preallocateBytesMin = 65536
 const preallocateBytesMax = 1 << 20
-/** Allocated on first use, because it would stay resident on a thread that never needs it. */
+/** Zeros for preallocation and padding. They are allocated on first use, to save memory on threads that need none. */
 let zeros: Uint8Array | undefined
 const zerosOf = (bytes: number): Uint8Array => (zeros ??= new Uint8Array(preallocateBytesMax)).subarray(0, bytes)
 /**
@@ -40,7 +40,7 @@ const slowWriteMs = 5
 const slowTotalMsMax = 50
 const slowWindowMs = 1000
 
-/** Reports each group write for metrics: its size, its duration, and whether it was synced. */
+/** Reports each write of batches for metrics: its size, its duration, and whether it was synced. */
 export type OnGroup = (bytes: number, tookMs: number, synced: boolean) => void
 
 export interface GroupWriterOptions {
@@ -69,16 +69,16 @@ export class GroupWriter {
   /** The end of the written log once the current write completes. */
   end: LogPoint
   bytes = 0
-  /** Whether the group, and everything before it, is synced in the segment when the write completes. */
+  /** Whether the current write syncs itself, so that it and all earlier data are on disk when it completes. */
   synced = false
-  /** Whether the log must still sync the segment after the write has completed, to make the group durable. */
+  /** Whether the log must still sync the segment after the current write, to make its batches durable. */
   needsSync = false
-  /** Whether the flush mode requires the group to be durable. */
+  /** Whether the current write began in flush mode `always`, and so must be made durable. */
   #isAlways = false
-  /** The ticket under which the group goes into the journal once it is written, and the bytes for that. */
+  /** Set if the current write must also be copied to the shared journal. `#parts` holds the bytes to copy. */
   #ticket: Ticket | undefined
   #parts: readonly Uint8Array[] = []
-  /** The number of groups that could have shared a sync, since the log last asked for a ticket. */
+  /** The number of writes that could have shared a sync with other logs, since this log last asked for a journal. */
   #sharableGroups = 0
 
   constructor (appender: Appender, files: LogFiles, { clock, journals, onGroup = () => {} }: GroupWriterOptions) {
@@ -90,7 +90,7 @@ export class GroupWriter {
     this.end = files.written
   }
 
-  /** Returns the journal from which the log should take a ticket before its next group; usually undefined. */
+  /** Returns the shared journal if the log should start to use it before its next write; usually undefined. */
   journalToJoin (): Journal | undefined {
     if (this.#sharableGroups < journalPace.groupsBeforeTicket || !this.#files.canTakeTicket) return undefined
     this.#sharableGroups = 0
@@ -106,7 +106,7 @@ export class GroupWriter {
     const position = this.#appender.unwrittenPosition
     const startMs = this.#startMs = this.#clock.monotonicMs()
     const isSlow = startMs < this.#slowUntilMs
-    // The pool and the journal may read the group after lent bytes have changed.
+    // Copy any bytes still in the caller's buffer: an async write or the journal could read them after it is reused.
     if (sync || isSlow) this.#appender.copyLent()
     const parts = this.#parts = this.#appender.takeGroup()
     const { groupEndOffset, groupEndPosition } = this.#appender
@@ -172,7 +172,7 @@ export class GroupWriter {
     if (!this.#addToJournal(error)) this.#complete(this.#clock.monotonicMs())
   }
 
-  /** Handles the result of the segment's write. Returns whether the group now waits for the journal. */
+  /** Passes a successful write on to the shared journal, if it uses one. Returns whether it now waits for that. */
   #addToJournal (error: unknown): boolean {
     this.#message.error = error
     const ticket = this.#ticket
@@ -204,8 +204,8 @@ export class GroupWriter {
   }
 
   /**
-   * Adds zeros to a small group that extends the file. The following writes then change no file metadata, which halves
-   * their sync time. The preallocation doubles each time, up to 1 MiB.
+   * Appends zeros to a small write that extends the file. The following writes then change no file metadata, which
+   * halves their sync time. The preallocation doubles each time, up to 1 MiB.
    */
   #addZeros (segment: Segment, parts: Uint8Array[], config: LogConfig): void {
     const bytes = Math.min(this.#preallocateBytes, config.segmentBytesMax - segment.size)

@@ -1,19 +1,22 @@
 /**
- * The zeros with which a busy, unsynced log rounds its file up to whole units.
+ * Pads the unsynced writes of a busy log with zeros, so that its file grows in whole units of 64 KiB.
  *
- * Linux sizes the page cache's folios by the write that first touches them, and much of its work is per folio. Appends
- * of a few KiB thus pay for each page, whereas a padded write gets one folio for the whole unit.
+ * Linux caches files in folios (groups of pages), sized by the write that first touches them, and much of its work is
+ * per folio. Appends of a few KiB create a folio per page, whereas a padded write creates one for the whole unit.
  */
 import { readAt, syncFile } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
 
-/** Simulations change these, because their logs are short and slow. */
+/** The unit to which writes are padded, and when. Simulations change these, because their logs are short and slow. */
 export const paddingPace = {
   unitBytes: 64 * 1024,
-  /** A slower log saves little, and the kernel would often write its zeros to the disk before batches replace them. */
+  /**
+   * Only a log that fills a unit within this time is padded. A slower log would gain little, and the kernel would often
+   * write its zeros to the disk before batches replace them.
+   */
   unitMsMax: 100
 }
-/** A longer write gets large folios by itself. */
+/** A write longer than this many units is not padded, because the kernel caches it in large chunks anyway. */
 const writeUnitsMax = 4
 
 const roundedUp = (size: number): number => Math.ceil(size / paddingPace.unitBytes) * paddingPace.unitBytes
@@ -32,7 +35,7 @@ export class Padding {
 }
 
 /**
- * Whether exactly the padding follows the batches of a file, which end at `size`.
+ * Whether the `tailBytes` after a file's batches, which end at `size`, are exactly the zeros that padding adds.
  * @throws if a sync fails, as it does when the kernel could not write batches that had replaced these zeros
  */
 export async function isPadding (disk: Disk, path: string, size: number, tailBytes: number): Promise<boolean> {

@@ -2,8 +2,8 @@
 import type { LogFiles } from '../log-files.ts'
 
 /**
- * Under `os`, data is synced at this age. The kernel has usually written it by then, but only a sync tells whether that
- * failed, and a repair needs the pages while they are still cached.
+ * In flush mode `os`, data is synced at this age. The kernel has usually written it by then, but only a sync tells
+ * whether that failed, and a repair needs the pages while they are still cached.
  */
 const osSyncMs = 30_000
 

@@ -26,7 +26,7 @@ export interface Admission {
   closed(): void
 }
 
-/** {@link admit} with the security services of a thread. */
+/** The function {@link admit}, already bound to the security services of one thread. */
 export type Admit = (
   connection: Pick<Connection, 'remote' | 'channel'>,
   listener: ListenerConfig,
@@ -34,7 +34,7 @@ export type Admit = (
   resume: () => void
 ) => Admission
 
-/** @param resume  called when a throttle ends */
+/** Identifies a new client and decides whether to serve it. `resume` is called whenever its quota delay ends. */
 export function admit (
   connection: Pick<Connection, 'remote' | 'channel'>,
   listener: ListenerConfig,

@@ -59,11 +59,11 @@ export class Client implements JobRequester {
   readonly #queue = new ResponseQueue(commandsMax)
   readonly #reservations = new Reservations()
   #used = defaultTube
-  /** The tube that counts this client as a user. It differs from {@link #used} after a denied `use`. */
+  /** The tube whose statistics count this client as a user. It differs from {@link #used} after a denied `use`. */
   #referenced = defaultTube
   /** The watched tubes. The array is replaced, never mutated, because requests in flight refer to it. */
   #watched = initiallyWatched
-  /** The kinds of all commands that began since the last time no command was in flight. */
+  /** A bit mask of the kinds of all commands that began since the client last had no command in flight. */
   #kinds = 0
   /** The parameters of the put whose body is being received. */
   #putCommand!: Command
@@ -107,7 +107,7 @@ export class Client implements JobRequester {
     this.#endClaims()
   }
 
-  /** Sends a waiting reserve again if a change of the ACLs affects its tubes. */
+  /** Interrupts a waiting reserve, to be sent again, if new ACLs change which watched tubes the client may read. */
   checkRights (): void {
     if (this.#queue.count > 0 && this.#rights?.hasOtherTubes(this.#watched) === true) this.#endClaims()
   }
@@ -147,7 +147,7 @@ export class Client implements JobRequester {
     this.respondNow(responses.jobTooBig)
   }
 
-  /** @param memory  a pool buffer that starts with the body; this object owns it from now on */
+  /** Sends a put to the leader. The body is at the start of `memory`, a pool buffer that this object must release. */
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void {
     const { pool, isDraining } = this.#host
     if (!isEnded || isDraining) {
@@ -308,7 +308,7 @@ export class Client implements JobRequester {
     if (tube === undefined) return this.badFormat()
     if (!this.#begin(command, 0, put | ownDelete)) return false
     if (this.#rights?.allows(command, tube) === false) {
-      // The client may have sent puts without waiting for this response. They must not go to the previous tube.
+      // Switch tubes despite the denial: puts that the client has pipelined must not go to the previous tube.
       this.#used = tube
       return this.respondNow(responses.notPermitted)
     }
@@ -418,8 +418,8 @@ export class Client implements JobRequester {
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])
     } else if (command.name === 'delete' && !(reply as JobDone).isDone && open.reservation !== undefined) {
-      // The reservation had expired. beanstalkd still deletes the job, unless another client has reserved it. The work
-      // is done, so this must not cancel the job's flow.
+      // The reservation had expired. beanstalkd still deletes such a job unless another client has reserved it, so
+      // retry without the token. `isLate` says that the work was done, so the job's flow is not cancelled.
       open.reservation = undefined
       this.#send(part, {
         kind: 'finish-job',
@@ -470,7 +470,7 @@ export class Client implements JobRequester {
     return this.#host.port.nextToken()
   }
 
-  /** Returns a token by which a new leader recognises a repeated request about a job that is not reserved. */
+  /** Returns a token by which a new leader detects a retry, for requests that have no reservation token. */
   retryToken (): RetryToken {
     return { sender: 'beanstalkd', sequence: this.#host.port.nextToken(), ageMs: 0, timeoutMs: 0 }
   }
@@ -498,5 +498,5 @@ export class Client implements JobRequester {
 
 const isReserve = ({ name }: Command): boolean => name === 'reserve' || name === 'reserve-with-timeout'
 const isClaim = (command: Command): boolean => isReserve(command) || command.name === 'reserve-job'
-/** The requester for requests whose reply is not needed. Unlike a message sent with `tell`, they are retried. */
+/** Discards the reply to a request. A one-way message (`tell`) would not do, since only requests are retried. */
 const ignoreReply: JobRequester = { onReply: () => {} }

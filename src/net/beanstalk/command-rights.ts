@@ -32,7 +32,7 @@ export interface CommandRightsParts {
 export class CommandRights {
   readonly #caller: Caller
   readonly #parts: CommandRightsParts
-  /** The tubes of the last reserve. */
+  /** The tubes that the client's last reserve waited on: those that it watched and was allowed to read. */
   #claimed: readonly string[] = []
 
   constructor (caller: Caller, parts: CommandRightsParts) {
@@ -40,19 +40,19 @@ export class CommandRights {
     this.#parts = parts
   }
 
-  /** Checks a command that sends no request to the leader. */
+  /** Whether the client may run a command on `tube`. It is for commands that send no request to the leader. */
   allows ({ name, right }: Command, tube: string): boolean {
     return this.#allows(name, right as Operation, tube)
   }
 
-  /** As {@link JobsPort.ask}, for a command. A denied request gets TOPIC_AUTHORIZATION_FAILED at once. */
+  /** Sends a command's request to the leader if allowed, or else replies TOPIC_AUTHORIZATION_FAILED at once. */
   ask (command: Command, requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
     const allowed = this.#apply(command, request)
     if (allowed === undefined) requester.onReply(part, denied)
     else this.#parts.port.ask(this.#audited(command, allowed, requester), part, allowed, waitMs)
   }
 
-  /** Whether a reserve would now wait for other tubes than the last one does. */
+  /** Whether the watched tubes that the client may read have changed since its last reserve was sent. */
   hasOtherTubes (watched: readonly string[]): boolean {
     const tubes = this.#readable(watched)
     return tubes.length !== this.#claimed.length || tubes.some((tube, index) => tube !== this.#claimed[index])
@@ -103,7 +103,7 @@ export class CommandRights {
   }
 }
 
-/** Returns '' if the request selects a job by its id, or lists all tubes. The leader then checks the rights. */
+/** Returns the request's tube, or '' if it names a job id or lists all tubes. For '', the leader checks the rights. */
 const tubeOf = (request: JobRequestBody): string =>
   request.kind === 'put-jobs' ? request.jobs[0]!.tube : (request as { readonly tube: string }).tube
 

@@ -8,8 +8,8 @@ export interface Command {
   /** The command's index in the metric `jobCommands`. */
   readonly index: number
   /**
-   * An operation on the tube, or `cluster` for Describe on the cluster. By default, a command needs the right that its
-   * request to the leader declares, or none if it sends no request.
+   * The permission that the command needs: an operation on the tube, or `cluster` for Describe on the cluster. The
+   * default is the right that its request to the leader declares, or none if it sends no request.
    */
   readonly right?: Operation | 'cluster'
   /** Writes the response, given a reply from the leader that has no error. */

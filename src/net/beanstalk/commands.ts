@@ -11,7 +11,7 @@ import { responses, type ResponseText, words } from './response-text.ts'
 import { jobStats, serverStats, tubeStats, yamlTubes } from './stats.ts'
 
 interface Declaration extends Omit<Command, 'name' | 'index'> {
-  /** Reads the arguments from the line and starts the command. It returns the same as {@link startCommand}. */
+  /** Parses the arguments and starts the command. Returns false if it must wait for earlier commands to finish. */
   readonly start: (client: Client, command: Command, line: Line) => boolean
 }
 
@@ -19,8 +19,8 @@ interface Declaration extends Omit<Command, 'name' | 'index'> {
 const tubesMax = 1_000_000
 
 /**
- * The commands by the text that their lines begin with. Their order is that of beanstalkd's `stats`, which ends before
- * `reserve-job`, so a new command goes after that one.
+ * The commands, keyed by the text that their lines begin with. `stats` shows a counter for each command above
+ * `reserve-job`, in this order, and must match beanstalkd's output. So add new commands below `reserve-job`.
  */
 const declarations: Readonly<Record<string, Declaration>> = {
   'put ': {
@@ -109,7 +109,7 @@ const commands = Object.entries(declarations).map(([text, { start, right, respon
   const name = text.trim()
   return { name, text: Buffer.from(text), index: countedCommands.indexOf(name), start, right, respond, change }
 })
-// A text that begins another must be tried last, or `reserve-job 1` would be taken for a malformed `reserve`.
+// Counts the commands that start with `text`. Prefixes are tried last, or `reserve` would match `reserve-job 1`.
 const extensions = ({ text }: { text: Buffer }): number =>
   Object.keys(declarations).filter(other => other.startsWith(text.toString())).length
 commands.sort((a, b) => extensions(a) - extensions(b))
@@ -126,17 +126,17 @@ export function startCommand (client: Client, line: Line): boolean {
   return client.respondNow(responses.unknownCommand)
 }
 
-/** Sends one request to the leader. `requestOf` returns undefined if the arguments are malformed. */
+/** Builds a handler that sends one request to the leader. `requestOf` returns undefined for malformed arguments. */
 function asks (requestOf: (line: Line, usedTube: string) => JobRequestBody | undefined): Declaration['start'] {
   return (client, command, line) => client.ask(command, requestOf(line, client.used))
 }
 
-/** Sends one request to the leader, for a command whose only argument is a job id. */
+/** Builds a handler that sends one request to the leader, for a command whose only argument is a job id. */
 function asksById (requestOf: (id: number, client: Client) => JobRequestBody): Declaration['start'] {
   return (client, command, line) => client.askById(command, line.lastId(), requestOf)
 }
 
-/** Responds from the client's own state, for a command without arguments. */
+/** Builds a handler that responds from the client's own state, for a command without arguments. */
 function shows (responseOf: (client: Client) => Uint8Array): Declaration['start'] {
   return (client, command, line) => line.isOver ? client.show(command, responseOf) : client.badFormat()
 }
@@ -166,6 +166,6 @@ function foundJob (text: ResponseText, { jobs: [job] }: Leader.JobFound): void {
   else text.bytes(responses.notFound)
 }
 
-/** beanstalkd has no results, so a job that is kept only for its result does not exist for its clients. */
+/** beanstalkd has no job results, so its clients do not see a finished job that is kept only for its result. */
 const isShown = (job: Leader.SeenJob | undefined): job is Leader.SeenJob => job !== undefined && job.state !== 'done'
 const yaml = (text: string): Uint8Array => Buffer.from(`OK ${Buffer.byteLength(text)}\r\n${text}\r\n`)

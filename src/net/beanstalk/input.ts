@@ -37,7 +37,7 @@ export interface InputOwner {
   /** Whether the owner can accept one more command. */
   readonly hasCapacity: boolean
   /**
-   * Handles the line `bytes[start..end)`, which is borrowed.
+   * Handles the command line `bytes[start..end)`. The bytes are valid only during the call.
    * @returns false if the line must be offered again after {@link Input.resume}
    */
   takeLine(bytes: Uint8Array, start: number, end: number): boolean
@@ -79,7 +79,7 @@ export class Input implements FrameWaiter {
   readonly #pool: FramePool
   readonly #backlog: Backlog
   readonly #owner: InputOwner
-  /** The start of an incomplete line. */
+  /** The bytes received so far of a command line whose end has not arrived yet. */
   #line: Uint8Array | undefined
   #lineEnd = 0
   /** Whether the current line is too long and is being skipped. */
@@ -88,7 +88,7 @@ export class Input implements FrameWaiter {
   /** The size of the expected body, including its CRLF; 0 if no body is expected. */
   #bodyBytes = 0
   #body: Uint8Array | undefined
-  /** The start of a body that has no pool buffer yet. */
+  /** A small temporary buffer for the first bytes of a job body, until the body gets a buffer from the pool. */
   #stub: Uint8Array | undefined
   #bodyEnd = 0
   #bodyMs = -1
@@ -117,14 +117,14 @@ export class Input implements FrameWaiter {
     return this.#kept !== undefined || this.#waitsForMemory
   }
 
-  /** Called while a line is handled: a body of `bytes` and a CRLF follow, for {@link InputOwner.takeBody}. */
+  /** Announces that a job body of `bytes` and a CRLF follow the current line, for {@link InputOwner.takeBody}. */
   expectBody (bytes: number): void {
     this.#bodyBytes = bytes + endBytes
     this.#bodyEnd = 0
     this.#bodyMs = -1
   }
 
-  /** Called while a line is handled: the body that follows must be discarded. */
+  /** Announces that a job body of `bytes` follows the current line and must be discarded. */
   skipBody (bytes: number): void {
     this.#skipBytes = bytes + endBytes
   }
@@ -184,7 +184,7 @@ export class Input implements FrameWaiter {
     }
   }
 
-  /** Buffers `chunk` from `start` on. Only a client that sends ahead of its responses causes this copy. */
+  /** Copies `chunk` from `start` on, to handle it later. This happens only if the client pipelines its commands. */
   #keep (chunk: Uint8Array, start: number): void {
     const size = chunk.length - start
     if (!this.#backlog.add(size)) {

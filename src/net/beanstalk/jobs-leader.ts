@@ -7,7 +7,7 @@
  * leader change. The request's token makes the retry idempotent. Puts and kicks have no token, so they are retried only
  * if they were certainly not applied.
  *
- * A leader that loses power rejects nothing. Its requests count as undelivered soon after another broker leads.
+ * A leader that loses power cannot reject requests, so those sent to it count as undelivered soon after a failover.
  */
 import { isRepeatable, type JobDone, type UseTubes } from '../../actors/jobs/messages.ts'
 import type { TopicsCreated } from '../../actors/controller/messages.ts'
@@ -42,7 +42,7 @@ const retryMsMax = 10_000
  * are given up one check after the change is seen, so a leader that hands over has this long to respond.
  */
 const watchMs = 250
-/** How long a request waits for other threads to report their tubes. It then goes ahead with their earlier reports. */
+/** How long a request waits for other threads to report the tubes in use. After that, their older reports count. */
 const reportMsMax = 5000
 
 export class JobsLeader implements JobsPort, TimeWaiter {
@@ -51,7 +51,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   readonly #logger: Logger
   readonly #others: readonly ActorId[]
   #token: number
-  /** The term of the last known leader, which has been sent {@link #tubes}. */
+  /** The term of the last known leader. That leader has been told which tubes this thread's clients use. */
   #term = 0
   #tubes: UseTubes | undefined
   /** The earliest time for the next attempt to create the topic. */
@@ -60,7 +60,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   #problem: string | null = null
   /** The rejected requests and those that arrived after them, in the order in which they will be sent. */
   #waiting: JobAttempt[] = []
-  /** The requests in flight to another broker, by correlation. */
+  /** The requests in flight to another broker, by correlation id. */
   readonly #remote = new NumberMap<JobAttempt>()
   readonly #watcher: TimeWaiter = { timeUp: () => this.#watch() }
   #isWatching = false
@@ -101,15 +101,15 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     else this.#begin(requester, part, request, waitMs)
   }
 
-  /** Calls back when the leader has handled the tubes that this thread has sent so far, or cannot be reached. */
+  /** Calls back when the leader has processed this thread's reports of the tubes in use, or cannot be reached. */
   confirmTubes (done: () => void): void {
-    // Any request would do, as it takes the same path. This one changes nothing.
+    // This read-only request travels behind the reports, so its reply proves that they have arrived.
     this.#begin({ onReply: done }, 0, { kind: 'list-tubes', tube: 'default', limit: 1 }, 0)
   }
 
   /**
-   * Calls back when the other threads have reported their tubes. They respond to `use` and `watch` without waiting for
-   * the leader, yet a later command of any client must find the tube.
+   * Calls back when the other threads have told the leader which tubes their clients use. A thread responds to `use`
+   * and `watch` without waiting for the leader, yet a later command of any client must find the tube.
    */
   #afterReports (done: () => void): void {
     let left = this.#others.length
@@ -178,8 +178,8 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 
   /**
-   * Returns the current leader, after sending this thread's tubes to it if it is new. Returns undefined if there is no
-   * leader or the topic does not exist.
+   * Returns the current leader, or undefined if there is none or the topic does not exist. A new leader is first told
+   * which tubes this thread's clients use.
    */
   #findLeader (): Leader | undefined {
     const { metadata } = this.#gateway
@@ -240,7 +240,7 @@ class JobAttempt implements Requester {
   number = 0
   /** The term of the leader that has the request; 0 if the request is not in flight. */
   term = 0
-  /** 0 unless the request is in flight to another broker. */
+  /** The request's correlation id while it is in flight to another broker; otherwise 0. */
   correlation = 0
   readonly #jobs: JobsLeader
   readonly #requester: JobRequester

@@ -12,7 +12,7 @@ export type JobNotice = Exclude<JobMessage, JobRequest>
 export interface JobRequester {
   /**
    * @param part   the number that the requester gave the request
-   * @param reply  borrowed, including its bytes; undefined if no leader replied, so that the outcome is unknown
+   * @param reply valid only during the call, as are its bytes; undefined if no leader replied (outcome unknown)
    */
   onReply(part: number, reply: Reply | undefined): void
 }
@@ -20,7 +20,7 @@ export interface JobRequester {
 export interface JobsPort {
   /** Monotonic milliseconds. */
   readonly now: number
-  /** Identifies this sender to the leader. Each incarnation of the network actor has a different id. */
+  /** Identifies this sender to the leader. The id changes each time the thread's network actor starts. */
   readonly self: ActorId
   /**
    * Sends a request to the current leader of the job queue. The reply may come before this returns. The request's
@@ -35,8 +35,8 @@ export interface JobsPort {
   tell(notice: JobNotice): void
   /** Returns an unused token, the number by which the leader identifies a reserve and the jobs that it gets. */
   nextToken(): number
-  /** As {@link Gateway.flushAtTurnEnd}. */
+  /** Has the session flush its responses at the end of this event loop turn; see {@link Gateway.flushAtTurnEnd}. */
   flushAtTurnEnd(session: Flushable): void
-  /** Requests {@link JobsServer.turnEnded} at the end of this turn. */
+  /** Requests a call of {@link JobsServer.turnEnded} at the end of this event loop turn. */
   turnEnd(): void
 }

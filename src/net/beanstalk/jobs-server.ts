@@ -37,7 +37,7 @@ const sharedReadBytes = 68 * 1024
  * such memory buffers one socket read. A client whose input would exceed the limit is disconnected.
  */
 const backlogShare = 4
-/** `stats` shows only the commands that beanstalkd's own statistics have, which come first. */
+/** How many commands `stats` has counters for: the first ones of the list, which beanstalkd itself counts. */
 const shownCommands = countedCommands.indexOf('reserve-job')
 
 /** `connectionsMax` limits the job clients of all threads together. */
@@ -79,7 +79,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #sockets: ClientSockets | undefined
   readonly #admit: Admit | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
-  /** Each flush writes a single buffer, so the joiner needs no memory. */
+  /** A connection requires a joiner to merge small writes. Sessions write one buffer at a time, so it has size 0. */
   readonly #joiner = new WriteJoiner(0)
   readonly #sessions = new Map<Session, Client>()
   #next = 1
@@ -151,7 +151,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.tubes.maybeTell()
   }
 
-  /** Closes slow connections and resends the tube references. Must be called every few seconds. */
+  /** Closes slow connections and tells the leader again which tubes are in use. Call it every few seconds. */
   sweep (elapsedMs: number): void {
     for (const [session, { meter }] of this.#sessions) {
       meter.add(session.connection.takeTraffic(), this.port.now)

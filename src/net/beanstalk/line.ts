@@ -63,7 +63,7 @@ export class Line {
     return this.isOver ? id : -1
   }
 
-  /** As {@link lastId}, but more may follow. */
+  /** Returns the next job id, 0 if it is too large for any job to have, or -1 if the text is not a uint64. */
   id (): number {
     const start = this.#at
     const value = this.#number()
@@ -78,8 +78,8 @@ export class Line {
   }
 
   /**
-   * Returns the result of C's `strtol` (63 bits) or `strtoul` (64 bits) assigned to an int: the lowest 32 bits, signed.
-   * Text after the number is ignored. Returns NaN if the number overflows, and undefined if there is no number.
+   * Parses a number as beanstalkd does, with C's `strtol` (63 bits) or `strtoul` (64 bits) cast to a signed 32-bit int.
+   * Text after the number is ignored. Returns NaN on overflow, and undefined if there is no number.
    */
   looseInteger (bits: 63 | 64): number | undefined {
     const bytes = this.#bytes

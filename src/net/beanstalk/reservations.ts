@@ -19,7 +19,7 @@ export interface Reservation {
 
 export class Reservations {
   readonly #byId = new NumberMap<Reservation>()
-  /** A lower bound for the end of all unexpired reservations. */
+  /** No running reservation expires before this time. It is a lower bound, so the first expiry may be later. */
   #soonestMs = Infinity
   #sweepSize = sweepSizeMin
 

@@ -1,6 +1,6 @@
 /**
  * The connection of one beanstalkd client. It passes the input to the {@link Client}, and sends the responses of each
- * turn in one write.
+ * event loop turn in one write.
  */
 import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../connection.ts'
 import type { Admission } from './admission.ts'
@@ -10,7 +10,7 @@ import { Input, type InputOwner } from './input.ts'
 import { Line } from './line.ts'
 import type { ClientHost } from './client-host.ts'
 
-/** No further command begins while this many response bytes wait for the end of the turn. */
+/** No further command begins while this many response bytes wait to be sent at the end of the event loop turn. */
 const textBytesMax = 1024 * 1024
 
 export interface SessionHost extends ClientHost {
@@ -31,7 +31,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   #hasEnded = false
   /** Whether further input from the client is ignored. */
   #ignoresInput: boolean
-  /** Whether the client has asked for a job under a quota. From then on, its responses count as consumed. */
+  /** Whether the client has sent a reserve or peek under a quota. All later responses count against its read quota. */
   #reads = false
 
   /**
@@ -92,7 +92,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     if (this.#ignoresInput) return true
     const throttle = this.#admission?.throttle
     if (throttle?.select('') !== true) return startCommand(this.#client, this.#line.reset(bytes, start, end))
-    // The protocol cannot announce a throttle, so the command just waits.
+    // The beanstalkd protocol cannot tell a client that it is over its quota, so the command is just delayed.
     if (isPut(bytes, start)) throttle.holdIfExhausted('producer_byte_rate')
     else if (isRead(bytes, start)) {
       this.#reads = true
@@ -105,7 +105,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     return isTaken
   }
 
-  /** A web page can make a browser send a POST to this port, and its body must not run as commands. */
+  /** Closes the connection if the line is HTTP. Otherwise a web page could make a browser POST commands here. */
   checkLine (bytes: Uint8Array, start: number, end: number): void {
     if (this.#ignoresInput || !isHttp(bytes, start, end)) return
     this.#ignoresInput = true
@@ -170,7 +170,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#host.port.flushAtTurnEnd(this)
   }
 
-  /** Sends the responses of this turn. */
+  /** Sends the responses that were produced during this event loop turn. */
   flush (): void {
     this.#isDirty = false
     const { text } = this.#client
@@ -196,10 +196,10 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 }
 
-/** No other command begins with "pu". */
+/** Whether the line is a `put`. Two bytes are enough, as no other command begins with "pu". */
 const isPut = (bytes: Uint8Array, start: number): boolean => bytes[start] === 112 && bytes[start + 1] === 117
 
-/** Only the peeks begin with "pe", and only the reserves with "res". */
+/** Whether the line is a peek or reserve command. No other commands begin with "pe" or "res". */
 const isRead = (bytes: Uint8Array, start: number): boolean =>
   bytes[start + 1] === 101 && (bytes[start] === 112 || (bytes[start] === 114 && bytes[start + 2] === 115))
 
@@ -207,7 +207,7 @@ const isRead = (bytes: Uint8Array, start: number): boolean =>
 const httpLine = /^(?:[A-Z]+ (?:\/|\S+ HTTP\/\d)|[Hh][Oo][Ss][Tt]:)/
 
 function isHttp (bytes: Uint8Array, start: number, end: number): boolean {
-  // Commands begin with a lower-case letter, and none with "h".
+  // Skip the regular expression for normal commands, which all begin with a lower-case letter other than "h".
   const first = bytes[start]!
   return (first < 97 || first === 104) && httpLine.test(String.fromCharCode(...bytes.subarray(start, end)))
 }

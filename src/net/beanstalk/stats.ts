@@ -18,7 +18,7 @@ const yamlName = (tube: string): string => /^[\w+/;.$()][\w+/;.$()-]*$/.test(tub
 export const yamlTubes = (tubes: readonly string[]): string =>
   '---\n' + tubes.map(tube => `- ${yamlName(tube)}\n`).join('')
 
-/** @param wallMs  the current wall-clock time */
+/** Returns the response to `stats-job`. `wallMs` is the current wall-clock time. */
 export const jobStats = (job: SeenJob, wallMs: number): string => yaml({
   id: job.id,
   tube: yamlName(job.tube),
@@ -36,7 +36,7 @@ export const jobStats = (job: SeenJob, wallMs: number): string => yaml({
   kicks: job.kicks
 })
 
-/** beanstalkd has no flows, so a job that waits for its children counts as delayed. */
+/** beanstalkd has no state for a parent job that waits for its child jobs, so such a job counts as delayed. */
 const delayedIn = ({ delayed, blocked = 0, failed = 0 }: TubeCounts): number => delayed + blocked + failed
 
 export const tubeStats = (tube: TubeCounts): string => yaml({

@@ -14,7 +14,7 @@ const tubesMax = 100_000
 /** The tube that always exists. */
 const defaultTube = 'default'
 
-/** Whether a request must find the tubes that have no jobs, and exist only because clients refer to them. */
+/** Whether a request must also see empty tubes, which exist only because a client uses or watches them. */
 export const dependsOnReferences = ({ kind }: JobRequestBody): boolean => kind === 'list-tubes' || kind === 'pause-tube'
 
 export class TubeReferences {

@@ -10,7 +10,7 @@ import type { ClientsRequest } from './client-reports.ts'
 import type { QueryMonitor } from './monitor-queries.ts'
 import type { ReportSecurity } from './security-report.ts'
 
-/** Asks the network actor of another thread to send its job clients' tubes to the leader, and to reply afterwards. */
+/** Asks another thread to tell the job queue's leader which tubes its beanstalkd clients use, and then to reply. */
 export interface ReportTubes extends Request {
   readonly kind: 'report-tubes'
 }

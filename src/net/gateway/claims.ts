@@ -1,9 +1,9 @@
 /**
- * Decides whether a topic's claim on a group's failed messages counts. Operators redrive such a topic into the group
- * with their own rights, so a claim needs those of a member: Read on the original topic and on the group.
+ * A claim is a setting by which a topic declares that it holds a consumer group's failed messages. Operators redrive
+ * those with their own rights, so the claim's owner needs a member's: Read on the original topic and on the group.
  *
- * The claim of a group's own topic outlives the member or tool that has set it up, because the group's consumers write
- * there. Any other claim is stored, but ignored while its owner lacks the rights. One without an owner always counts.
+ * A claim is stored but ignored while its owner lacks those rights. The claim of a group's own topic stays valid,
+ * however, because the group's consumers write there. A claim without an owner is always valid.
  */
 import { claimOwnerKey } from '../../config/topic-config.ts'
 import { Operation, ResourceType } from '../../domain/acl.ts'
@@ -12,7 +12,7 @@ import type { Owner } from '../../domain/owner.ts'
 import { isDeleted, type Secured } from './owner-rights.ts'
 
 export interface ClaimOwner extends Owner {
-  /** Whether it had the rights to set up one of the group's own topics. */
+  /** Whether the owner had the rights to set up a group's own topic. The claim of such a topic outlives its owner. */
   readonly isLasting: boolean
 }
 
@@ -21,14 +21,14 @@ interface Topic {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** Returns a topic's settings without a claim that has lapsed, so that clients of any version disregard it. */
+/** Returns a topic's settings, hiding a lapsed claim on a group's failed messages so even old clients ignore it. */
 export function settingsInForce (topic: Topic, gateway: Secured): Topic['config'] {
   if (lapseOf(topic, gateway) === undefined) return topic.config
   const { [claimSetting]: _lapsed, ...others } = topic.config
   return others
 }
 
-/** Returns what `security status` says about a topic's claim, or undefined if nothing is amiss. */
+/** Returns the warning of `security status` if a topic's claim on a group's failed messages has no valid owner. */
 export function claimWarning (topic: Topic, gateway: Secured): string | undefined {
   const { name, config: { [claimSetting]: value = '' } } = topic
   const claim = parseClaim(value)
@@ -55,7 +55,7 @@ function lapseOf (topic: Topic, gateway: Secured): string | undefined {
     : `its owner ${owner.principal} ${problem}`
 }
 
-/** While security is off, a client can store any text as the owner. */
+/** Parses the claim's owner defensively, because a client can store any text there while security is off. */
 function ownerIn ({ config }: Topic): ClaimOwner | undefined {
   try {
     const owner = JSON.parse(config[claimOwnerKey] ?? '{}')

@@ -54,7 +54,7 @@ export type ClientsReply = ConnectionsListed | ConnectionClosed | AuditListed
 
 export type ConnectionRow = ReturnType<typeof rowOf>
 
-/** Clients choose their ids, which can have 32 KiB. */
+/** Client ids are cut to this length in the list of connections, because a client can send one of 32 KiB. */
 const clientIdLengthMax = 255
 
 export const busiestFirst = (a: ConnectionRow, b: ConnectionRow): number =>
@@ -75,7 +75,7 @@ export function respondAboutClients (
   const search = request.search.toLowerCase()
   const matches = (text: string | null): boolean => text?.toLowerCase().includes(search) === true
   if (request.kind === 'list-audit') {
-    // Each line begins with its time.
+    // Each line begins with its timestamp, so a reversed text sort puts the newest first.
     const lines = (audit.recent?.(request.event) ?? []).filter(matches).sort().reverse()
     return { kind: 'audit-listed', correlation, lines: lines.slice(0, request.limit) }
   }
@@ -85,7 +85,7 @@ export function respondAboutClients (
   return { kind: 'connections-listed', correlation, total: rows.length, connections }
 }
 
-/** The time keeps an id from naming another connection after a restart, when the numbers begin again. */
+/** Returns a connection's id for the admin API. It includes the start time, as numbers are reused after a restart. */
 const idOf = ({ protocol, connection, meter }: ConnectedClient): string =>
   `${protocol === 'beanstalk' ? 'b' : 'k'}${connection.id}.${Math.floor(meter.startedAtMs).toString(36)}`
 

@@ -90,7 +90,7 @@ export function clusterStatus (cluster: ClusterImage, topics: Iterable<TopicImag
   return { controller, featureLevel: cluster.featureLevel, brokers, ...sums, topics: lines }
 }
 
-/** Counts partitions of which this broker holds a replica. */
+/** The numbers of unhealthy partitions among those that have a replica on this broker. */
 export interface OwnPartitions {
   /** Partitions without a leader, as far as this broker knows. */
   readonly leaderless: number

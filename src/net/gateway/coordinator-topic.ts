@@ -32,7 +32,7 @@ export class CoordinatorTopic {
     return this.isKnown && this.image === undefined
   }
 
-  /** Returns the broker that clients are sent to, or undefined while there is none. */
+  /** Returns the broker that coordinates the key, or undefined while no live broker does. */
   brokerOf (key: string): BrokerImage | undefined {
     const partition = this.#partitionOf(key)
     const broker = partition === undefined ? undefined : this.#metadata.broker(partition.leader)

@@ -37,13 +37,13 @@ export class Coordinators {
     return topic !== undefined && isClosed(topic) ? this.#metadata.broker(topic.partitions[0]!.replicas[0]!) : undefined
   }
 
-  /** Whether the topic's partitions coordinate the groups. */
+  /** Whether groups are coordinated by the leaders of the internal topic, rather than in one broker's memory. */
   get #isOpen (): boolean {
     const topic = this.#topic.image
     return this.#topic.isKnown && topic !== undefined && !isClosed(topic)
   }
 
-  /** Returns the broker that clients are sent to, or undefined while there is none. */
+  /** Returns the broker that coordinates the group, or undefined while no live broker does. */
   brokerOf (groupId: string): BrokerImage | undefined {
     if (this.#isOpen) return this.#topic.brokerOf(groupId)
     const holder = this.#holder

@@ -4,9 +4,9 @@
  * ```
  *  kafka, beanstalk, http -> Gateway.request -> actor ... Gateway.receive -> Requester -> session -> flush at turn end
  * ```
- * The gateway keeps the thread's copy of the metadata, the requests in flight, their credit and the timers. It knows no
- * protocol. A request that carries bytes is admitted only with credit of its targets; without credit, the gateway
- * makes the connection wait.
+ * The gateway keeps the thread's copy of the metadata, the requests in flight and the timers. It knows no protocol. A
+ * request that carries bytes needs flow-control credit from the actors that it goes to. Without that credit, the
+ * gateway makes the connection wait.
  */
 import type {
   MetadataChanged,
@@ -51,16 +51,16 @@ const resubscribeMs = 5
 const subscribeDeadlineMs = 5000
 const sweepMs = 5000
 /**
- * The most bytes of batches that this thread may have in flight to all partitions together. It is below the amount that
- * a link to another thread may buffer, and that is held for partitions while they move.
+ * The most bytes of batches that this thread may have in flight to all partitions together. It is low enough to fit in
+ * the buffer of a link to another thread, and in the buffer for requests to partitions that are moving.
  */
 export const bytesInFlightMax = 16 * 1024 * 1024
-/** The number of free slots for actor requests that a client request needs to be admitted, as it can fan out widely. */
+/** A client request can fan out to many actors, so it is admitted only if this many more requests may be in flight. */
 const requestsPerFrame = 2048
 
 export interface GatewayOptions {
   readonly self: ActorId
-  /** The incarnation of this actor. */
+  /** A number that changes each time this actor restarts, so that replies meant for earlier instances are dropped. */
   readonly incarnation: number
   readonly controller: ActorId
   /** The coordinator that keeps all groups in memory, see {@link Coordinators}. */
@@ -73,9 +73,9 @@ export interface GatewayOptions {
    */
   readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget' | 'stateOf'>
   readonly credits: Credits
-  /** Collects the writes of all sessions at the end of a turn. */
+  /** Batches the socket writes of all sessions at the end of an event loop turn. */
   readonly writes?: WriteBatch | undefined
-  /** Undefined if security is off. */
+  /** Creates this thread's cache of users and ACLs, and its permission checks. Undefined if security is off. */
   readonly openRights?: ((source: SecuritySource) => { security: SecurityCache, rights: Rights }) | undefined
   readonly audit?: Audit
 }
@@ -84,7 +84,7 @@ export interface GatewayOptions {
 export interface ProtocolServer {
   /** Called every few seconds, to close idle and stuck connections. */
   sweep(elapsedMs: number): void
-  /** Called at the end of a turn, after the sessions were flushed. */
+  /** Called at the end of an event loop turn, after the sessions have written their responses. */
   turnEnded?(): void
   /** Called when a topic is deleted, just before it is removed from this thread's metadata. */
   topicDeleted?(id: TopicId): void
@@ -94,12 +94,12 @@ export interface ProtocolServer {
   end(): void
 }
 
-/** A session that collects the responses of a turn and writes them together. */
+/** A session that collects its responses during an event loop turn and writes them together. */
 export interface Flushable {
   flush(): void
 }
 
-/** A session whose next request may have to wait for credit or capacity. */
+/** A session whose next request may have to wait, for flow-control credit or until fewer requests are in flight. */
 export interface Waiter {
   readonly connection: Pick<Connection, 'resume'>
   /** True from when the gateway makes the session wait until it resumes the connection. */
@@ -115,7 +115,7 @@ export interface TimeWaiter {
   timeUp(): void
 }
 
-/** This message never leaves the actor, so it may hold an object. */
+/** A timer's message. It is never copied to another thread, so it may hold an object with methods. */
 interface NetworkTimer extends Message {
   readonly kind: 'network-timer'
   readonly waiter: TimeWaiter
@@ -146,13 +146,13 @@ export class Gateway implements Actor {
   quotas: Quotas | undefined
   /** Calls back when the job queue's leader knows the tubes of this thread's clients. Set by the first job client. */
   reportTubes: ((done: () => void) => void) | undefined
-  /** Set while a server handles a request of a client whose connection can move to another thread. */
+  /** Counts where the current client's requests go. Set only while serving a client that can move to another thread. */
   tally: RequestTally | undefined
-  /** The history and the alerts. Set only on thread 0, and only if they are on. */
+  /** Answers queries about the metrics history and the alerts. Set only on thread 0, and only if monitoring is on. */
   monitor: { respond(query: MonitorQuery): Promise<object> } | undefined
-  /** Lists the schedules of this thread that have no owner or are suspended. Undefined if security is off. */
+  /** Returns warnings about this thread's schedules that have no owner or are suspended. Unset if security is off. */
   scheduleWarnings: (() => string[]) | undefined
-  /** Lists what the certificates of this thread's clients have revealed. */
+  /** Returns warnings about the TLS certificates of this thread's clients, for `security status`. */
   tlsWarnings: (() => string[]) | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
@@ -270,13 +270,13 @@ export class Gateway implements Actor {
     }
   }
 
-  /** Responses that are not encoded yet are dropped: the actor may have crashed while it encoded one. */
+  /** Closes all connections. Responses not yet encoded are dropped, as the actor may have crashed encoding one. */
   async close (): Promise<void> {
     for (const server of this.#servers) server.end()
   }
 
   #subscribe (): void {
-    // The controller starts later than this actor, and each request until then would count as a mailbox refusal.
+    // The controller starts after this actor. Wait for it, or each attempt would be counted as a refused message.
     if (this.#runtime.stateOf(this.controller) !== ActorState.running) {
       this.#out.timer(resubscribeMs, resubscribe)
       return
@@ -331,8 +331,8 @@ export class Gateway implements Actor {
    * in flight it fails at once, as if the actor's mailbox were full.
    *
    * @param part   passed back with the response, for a requester with several requests
-   * @param bytes  the credit that was taken for the request; the response gives it back
-   * @returns the correlation, for {@link forget}
+   * @param bytes the flow-control credit that was taken for the request; it is given back when the response arrives
+   * @returns the request's correlation id, for {@link forget}
    */
   request (
     requester: Requester,
@@ -356,12 +356,12 @@ export class Gateway implements Actor {
     return correlation
   }
 
-  /** As {@link request}, off the hot path: without credit, and with a callback. */
+  /** Sends a request to an actor and calls back with the reply. It skips flow control, and is not for hot paths. */
   call (target: ActorId, request: ActorRequest, deadlineMs: number, callback: (reply: Reply) => void): number {
     return this.request({ handleResponse: (_part, reply) => callback(reply) }, 0, target, request, 0, deadlineMs)
   }
 
-  /** As {@link call}, with a promise. Only for responses without bytes, because those are borrowed. */
+  /** The promise form of {@link call}. The reply must contain no buffers, as they are reused before the caller runs. */
   async callAsync (target: ActorId, request: ActorRequest, deadlineMs: number): Promise<Reply> {
     return await new Promise(resolve => this.call(target, request, deadlineMs, resolve))
   }
@@ -379,12 +379,12 @@ export class Gateway implements Actor {
 
   // ---- admission: after a result of false, the gateway resumes the connection when it is worth trying again
 
-  /** Whether there is capacity for all requests that one frame of a client can turn into. */
+  /** Whether there is room for all the actor requests that one client request may cause. If not, the session waits. */
   admitFrame (waiter: Waiter): boolean {
     return this.#inFlight.capacity >= requestsPerFrame || this.#waitForCapacity(waiter)
   }
 
-  /** Takes credit for a request of `bytes` to one actor. Returns false if the session must wait until it is resumed. */
+  /** Takes flow-control credit to send `bytes` to an actor. Returns false if the session must wait to be resumed. */
   admit (target: ActorId, bytes: number, waiter: Waiter): boolean {
     if (!this.#fits(bytes)) return this.#waitForCapacity(waiter)
     if (!this.#credits.take(target, bytes)) return this.#waitForCredit([{ target, bytes }], waiter)
@@ -392,7 +392,7 @@ export class Gateway implements Actor {
     return true
   }
 
-  /** Takes credit for requests to all of these actors, or takes none. */
+  /** Takes flow-control credit for all of these actors, or takes none and returns false so that the session waits. */
   admitAll (wanted: readonly CreditWanted[], waiter: Waiter): boolean {
     let bytes = 0
     for (const one of wanted) bytes += one.bytes
@@ -402,13 +402,13 @@ export class Gateway implements Actor {
     return true
   }
 
-  /** Gives back credit that was taken for a request that was not sent. */
+  /** Gives back the flow-control credit of a request that has ended or was never sent. */
   release (target: ActorId, bytes: number): void {
     this.#bytesInFlight -= bytes
     this.#credits.give(target, bytes)
   }
 
-  /** A request that exceeds the limit by itself is admitted when nothing else is in flight. */
+  /** Whether `bytes` more may be in flight. A request above the limit is admitted if nothing else is in flight. */
   #fits (bytes: number): boolean {
     return this.#bytesInFlight === 0 || this.#bytesInFlight + bytes <= bytesInFlightMax
   }
@@ -421,7 +421,7 @@ export class Gateway implements Actor {
     return false
   }
 
-  /** Queues the session for credit, unless it is already waiting because something else resumed it in the meantime. */
+  /** Queues the session for flow-control credit. It may be queued already, if something else made it retry early. */
   #waitForCredit (wanted: readonly CreditWanted[], waiter: Waiter): false {
     if (!waiter.waitsToBegin) {
       waiter.waitsToBegin = true
@@ -449,9 +449,9 @@ export class Gateway implements Actor {
     }
   }
 
-  // ---- time and turns
+  // ---- timers and event loop turns
 
-  /** Monotonic milliseconds at the beginning of this turn. */
+  /** Monotonic milliseconds at the beginning of this event loop turn. */
   get now (): number {
     return this.#runtime.now
   }
@@ -465,13 +465,13 @@ export class Gateway implements Actor {
     this.#out.cancel(timer)
   }
 
-  /** Flushes the session at the end of this turn. A session calls this once before each flush. */
+  /** Flushes the session at the end of this event loop turn. A session calls this once for each flush it needs. */
   flushAtTurnEnd (session: Flushable): void {
     this.#dirty.push(session)
     this.#out.turnEnd()
   }
 
-  /** Begins a turn if the thread is idle, and requests {@link ProtocolServer.turnEnded} at its end. */
+  /** Requests {@link ProtocolServer.turnEnded} at the end of this event loop turn, waking the thread if it is idle. */
   turnEnd (): void {
     this.#out.turnEnd()
   }

@@ -29,12 +29,13 @@ export function forwardToLeader (router: Router, request: AskLeader): void {
   forward(router, request, reply => router.tell(request.replyTo, { ...reply, correlation: request.correlation }))
 }
 
-/** As {@link forwardToLeader}, but the reply goes to `respond`. */
+/** Sends a request to the leader of the partition that it names, and passes the reply to `respond`. */
 export function forward (router: Router, { place, body, waitMs }: AskLeader, respond: (reply: Reply) => void): void {
   const leader = findLeader(router.metadata, place)
   if (leader === undefined) respond(moved)
   else if (leader === 'no-topic') {
-    // The topic may be new. It is gone for certain only if current metadata lacks it too; otherwise the sender retries.
+    // The cache may lack a new topic. Report it as unknown only if fresh metadata lacks it too; else the sender
+    // retries.
     router.call(router.controller, { kind: 'read-metadata', timeoutMs: waitMs }, waitMs, reply => {
       const isCurrent = reply.kind === 'metadata-read' && (reply as MetadataRead).errorCode === ErrorCode.NONE
       respond(isCurrent && findLeader(router.metadata, place) === 'no-topic' ? topicUnknown : moved)

@@ -11,7 +11,7 @@ const joinOf = ({ body }: AskLeader): JoinTransaction => body as JoinTransaction
 
 export class MergedJoins {
   readonly #router: Router
-  /** The requests of this turn. Consecutive ones of the same producer share a list. */
+  /** The requests of this event loop turn. Consecutive requests of one producer form a list, to be sent as one. */
   #queued: AskLeader[][] = []
 
   constructor (router: Router) {
@@ -19,8 +19,8 @@ export class MergedJoins {
   }
 
   /**
-   * Queues a request until {@link send}, if it adds partitions to a transaction. Those get the same reply whether they
-   * are added alone or together, unlike partitions that are only verified.
+   * Queues a request for merging in {@link send}, if it adds partitions to a transaction. Requests that only verify a
+   * partition are not merged, because their replies can differ from one partition to the next.
    * @returns false for any other request
    */
   take (request: AskLeader): boolean {
@@ -32,7 +32,7 @@ export class MergedJoins {
     return true
   }
 
-  /** Call it at the end of the turn. */
+  /** Merges the queued requests and sends them to their coordinators. Call it at the end of the event loop turn. */
   send (): void {
     if (this.#queued.length === 0) return
     const queued = this.#queued

@@ -34,7 +34,7 @@ export class MetadataCache {
   ready = false
   /** False until an active controller has been known. Until then, the metadata is that from before the restart. */
   hasSeenController = false
-  /** Is replaced at every change, so that values derived from the metadata can be cached. */
+  /** A marker object that is replaced whenever the metadata changes, so that derived caches can tell they are stale. */
   revision: object = {}
 
   replace (topics: readonly TopicImage[], cluster: ClusterImage): void {
@@ -131,6 +131,6 @@ export function seemsEmpty (topic: TopicImage | undefined, index: number): boole
 /** Returns the error for a partition that is missing or internal. @param byId  whether the client used a topic id */
 export function noPartition (topic: TopicImage | undefined, byId: boolean): ErrorCode {
   if (topic === undefined) return byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  // On an authorization error, every client stops retrying and reports which topic it may not use.
+  // An internal topic gets an authorization error, since that makes every client stop retrying and name the topic.
   return isInternal(topic) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }

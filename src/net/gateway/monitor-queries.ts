@@ -1,4 +1,4 @@
-/** The messages by which any thread queries the history and the alerts, which thread 0 holds. */
+/** The messages by which any thread queries the metrics history and the alerts, which thread 0 holds. */
 import type { ActorId } from '../../base/ids.ts'
 import type { HistoryRange, SeriesName } from '../../base/metrics/series.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'

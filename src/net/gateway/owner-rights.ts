@@ -1,4 +1,4 @@
-/** Applies a thread's users, ACLs and quotas to the owners of stored work, who have no connection. */
+/** Applies ACLs and quotas to the user who owns stored work, such as a schedule, which runs without a connection. */
 import type { Owner } from '../../domain/owner.ts'
 import { adminPrincipal, type Caller, principalOf } from '../../security/caller.ts'
 import { clientIdLengthMax, clientLimits } from '../../security/quota-limits.ts'
@@ -10,8 +10,8 @@ export type Secured = Pick<Gateway, 'security' | 'rights' | 'quotas'>
 const userOf = ({ principal }: Owner): string => principal.slice(principalOf('').length)
 
 /**
- * Returns undefined if security is off, and for an anonymous client that the mode `migrate` tolerates. Its work would
- * otherwise stop at the switch to `on`, even though its program has got a user by then.
+ * Returns the owner to store with a client's work, such as a schedule. There is none if security is off, or for an
+ * anonymous client in the mode `migrate`: its work would stop in the mode `on`, even if its program logs in by then.
  */
 export function ownerOf (
   { caller, clientId }: { readonly caller: Caller, readonly clientId: string | null },
@@ -20,7 +20,7 @@ export function ownerOf (
   if (rights === undefined || (caller.mechanism === 'none' && !rights.restricts(caller))) return undefined
   const { principal, host, listener, mechanism } = caller
   return {
-    // A principal that is cut stays too long for any ACL to name it.
+    // Truncate to one character more than any ACL can name, so that the result cannot match another user's ACLs.
     principal: principal.slice(0, nameLengthMax + 1),
     host,
     listener,
@@ -29,14 +29,14 @@ export function ownerOf (
   }
 }
 
-/** Whether the thread's users and ACLs are current enough to decide about an owner. They are not just after a start. */
+/** Whether this thread's users and ACLs are current enough to check an owner. They may be stale just after a start. */
 export const canDecide = (owner: Owner, { security, rights }: Secured): boolean =>
   security!.isCurrent || !(owner.isStoredUser || rights!.restricts(owner))
 
 export const isDeleted = (owner: Owner, { security }: Secured): boolean =>
   owner.isStoredUser && !security!.tables.users.has(userOf(owner))
 
-/** Charges the owner's produce quota, and returns the time until it is out of debt. */
+/** Charges `bytes` to the owner's produce quota. Returns the milliseconds until the owner is within the quota again. */
 export function chargeProduced (owner: Owner, bytes: number, { quotas }: Secured): number {
   const client = { user: userOf(owner), clientId: owner.clientId }
   const limit = clientLimits(quotas!.stored, client).get('producer_byte_rate')

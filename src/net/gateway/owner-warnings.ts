@@ -1,11 +1,11 @@
-/** Lists, for `security status`, the stored work that has no owner or whose owner has lost its rights. */
+/** Lists, for `security status`, the stored work (such as schedules) whose owner is missing or has lost its rights. */
 import { claimWarning } from './claims.ts'
 import type { Gateway } from './gateway.ts'
 
-/** For the schedules of each thread, and for the claims of each broker. */
+/** The most warnings that a thread lists about schedules, or a broker about topics' claims on failed messages. */
 const warningsMax = 200
 
-/** @param noun  what the warnings are about, in the plural */
+/** Caps the list of warnings and adds a line that counts the rest. `noun` names their subject, in the plural. */
 export function firstWarnings (warnings: Iterable<string>, noun: string): string[] {
   const first: string[] = []
   let count = 0
@@ -14,7 +14,7 @@ export function firstWarnings (warnings: Iterable<string>, noun: string): string
   return first
 }
 
-/** All brokers know all claims, so each reports those of the topics whose first partition it leads. */
+/** Warns about topics' claims on failed messages. To avoid duplicates, only the leader of partition 0 reports. */
 export function claimWarnings (gateway: Gateway): string[] {
   const { metadata, rights } = gateway
   if (rights === undefined) return []

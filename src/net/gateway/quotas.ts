@@ -1,4 +1,4 @@
-/** Enforces client quotas on one thread. The threads exchange their spending, so that a quota holds per broker. */
+/** Enforces client quotas on one thread. Threads report their usage to each other, so a quota applies per broker. */
 import type { Clock } from '../../base/clock.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Message } from '../../base/effect.ts'
@@ -12,7 +12,7 @@ import { addressLimits, type Limit } from '../../security/quota-limits.ts'
 import type { SecurityCache } from './security-cache.ts'
 import { Throttle, type ThrottleHost } from './throttle.ts'
 
-/** Sent to the other network actors. A lost report only lets its spending go unnoticed there. */
+/** Tells the other threads how much of each quota this thread has used. If it is lost, they merely undercount. */
 export interface QuotaReport extends Message {
   readonly kind: 'quota-report'
   readonly spent: readonly Spending[]
@@ -59,7 +59,7 @@ export class Quotas implements ThrottleHost {
 
   /**
    * Admits a new connection by the quotas of its address.
-   * @param resume  called when a throttle that {@link Throttle.admits} has reported ends
+   * @param resume called when a connection that had to wait for its quota may try again
    * @returns the connection's throttle, which must be closed with it, or the reason to reject the connection
    */
   open (remote: string, resume: () => void): Throttle | string {
@@ -77,7 +77,7 @@ export class Quotas implements ThrottleHost {
     return new Throttle(this, key, resume)
   }
 
-  /** As {@link open}, for a connection that another thread has admitted. No limit applies to it a second time. */
+  /** Creates the throttle of a connection that moved here from another thread, without checking its limits again. */
   reopen ({ host, principal }: Caller, throttleMs: number, resume: () => void): Throttle {
     this.addConnection(addressKey(host), undefined)
     const throttle = new Throttle(this, addressKey(host), resume)

@@ -2,9 +2,9 @@
  * The requests that the gateway has sent to actors and that have no response yet.
  *
  * They are kept in flat arrays indexed by slot, so that a request costs no object of its own. The gateway therefore
- * chooses its correlations itself, unlike actors that send requests through their outbox. A correlation carries the
- * slot, its use count and the gateway's incarnation, so that a response is dropped if it comes late, twice or for an
- * earlier incarnation:
+ * chooses its own correlation ids, unlike actors that send requests through their outbox. An id encodes the slot, how
+ * often the slot has been used, and the gateway's incarnation (its restart count). A response can thus be dropped if it
+ * comes late, comes twice, or was meant for the gateway before a restart:
  *
  * ```
  *  bit 30          19 18         16 15         0
@@ -28,8 +28,8 @@ const incarnationMask = (1 << incarnationBits) - 1
 const useShift = slotBits + incarnationBits
 const useMask = (1 << 31 - useShift) - 1
 /**
- * A free slot is reused only when more than this many are free, so a correlation repeats after a quarter of a million
- * requests at the earliest.
+ * A free slot is reused only when more than this many are free, so a correlation id repeats after a quarter of a
+ * million requests at the earliest.
  */
 const restingSlots = 64
 
@@ -38,7 +38,7 @@ export class RequestsInFlight {
   readonly #parts: number[] = []
   readonly #targets: ActorId[] = []
   readonly #bytes: number[] = []
-  /** The use count and incarnation of each slot's current or last request: its correlation without the slot bits. */
+  /** For each slot, the upper bits of its latest correlation id: the slot's use count and the gateway's incarnation. */
   readonly #uses = new Uint16Array(slotsMax)
   readonly #free = new Mailbox<number>(slotsMax, restingSlots * 2)
   readonly #incarnation: number
@@ -59,8 +59,8 @@ export class RequestsInFlight {
   }
 
   /**
-   * Adds a request and returns its correlation, never 0.
-   * @param bytes  the credit that the request took from the target
+   * Adds a request and returns its correlation id, which is never 0.
+   * @param bytes the flow-control credit that the request took from the target actor
    */
   add (requester: Requester, part: number, target: ActorId, bytes: number): number {
     const rested = this.#free.count > restingSlots || this.#requesters.length === slotsMax
@@ -69,7 +69,7 @@ export class RequestsInFlight {
     this.#parts[slot] = part
     this.#targets[slot] = target
     this.#bytes[slot] = bytes
-    // Use 0 is left out, so that no correlation is 0.
+    // The slot's use counter skips 0 when it wraps around, so that no correlation id is 0.
     const use = ((this.#uses[slot]! >>> incarnationBits) + 1 & useMask) || 1
     this.#uses[slot] = use << incarnationBits | this.#incarnation
     return this.#uses[slot]! << slotBits | slot

@@ -8,7 +8,7 @@ import { adminPrincipal } from '../../security/caller.ts'
 import type { SecurityCache } from './security-cache.ts'
 
 export interface RightsPolicy {
-  /** False in the mode `migrate`. */
+  /** Whether denied requests are rejected. False in the security mode `migrate`, which only logs them. */
   readonly isEnforced: boolean
   /** The principals that bypass the ACLs, besides the administrator. */
   readonly superUsers: readonly string[]
@@ -38,20 +38,20 @@ export class Rights {
     return this.#isEnforced && !this.isSuperUser(client)
   }
 
-  /** Whether the client has the right, whatever the mode. Nothing is reported, as another right may be enough. */
+  /** Whether the client has the right, in any security mode. It audits no denial, as another right may be enough. */
   holds (client: AuditedClient, operation: Operation, type: ResourceType, name: string): boolean {
     return this.isSuperUser(client) || this.#security.authorizer.allows(client, operation, type, name)
   }
 
   /**
-   * Whether to serve a request that needs the right. A missing right is reported.
+   * Whether to serve a request that needs the right. A missing right is recorded in the audit log.
    * @param api  the name of the API, command or route, for the audit log
    */
   allows (client: AuditedClient, api: string, operation: Operation, type: ResourceType, name: string): boolean {
     return this.holds(client, operation, type, name) || this.#deny(client, api, operation, type, name, this.#isEnforced)
   }
 
-  /** As {@link allows}, but also denies in the mode `migrate`, so that clients cannot plant users or ACLs. */
+  /** Like {@link allows}, but denies even in the log-only mode `migrate`, so clients cannot add users or ACLs. */
   allowsStrictly (client: AuditedClient, api: string, operation: Operation, type: ResourceType, name: string): boolean {
     return this.holds(client, operation, type, name) || this.#deny(client, api, operation, type, name, true)
   }
@@ -62,7 +62,7 @@ export class Rights {
       this.#deny(client, api, operation, type, wildcard, this.#isEnforced)
   }
 
-  /** Whether a listing includes the resource. Nothing is reported, because the client did not ask for it. */
+  /** Whether the client may see the resource in a listing. It audits no denial, as the client did not ask for it. */
   shows (client: AuditedClient, operation: Operation, type: ResourceType, name: string): boolean {
     return !this.#isEnforced || this.holds(client, operation, type, name)
   }

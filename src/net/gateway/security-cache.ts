@@ -1,9 +1,9 @@
 /**
  * This thread's copy of the users, ACLs and quotas, so that no request leaves its thread for a decision.
  *
- * The local controller pushes each change. A push is dropped if the ring to this thread is overloaded, and a lost
- * revocation must not go unnoticed, so the cache also compares its version with the controller's: after a gap, and
- * every few seconds. It never goes back to an older version, which a restarted controller has until it finds a leader.
+ * The local controller pushes each change, but a push is dropped if this thread's queue is full. So that no revocation
+ * is missed, the cache also compares versions with the controller, after a gap and every few seconds. It never goes
+ * back to an older version, which a restarted controller has until it finds a leader.
  */
 import type { SecurityChanged, SecuritySynced } from '../../actors/controller/messages.ts'
 import type { ScramMechanism } from '../../sasl/mechanisms.ts'
@@ -22,7 +22,7 @@ export interface SecurityChange {
   readonly disconnected: ReadonlySet<string>
 }
 
-/** The cache's way to the controller. */
+/** The interface through which the cache asks the controller for updates. */
 export interface SecuritySource {
   /** Calls back with the controller's reply, or with undefined if there was none. */
   sync(version: number, done: (reply: SecuritySynced | undefined) => void): void
@@ -40,14 +40,14 @@ export class SecurityCache {
   /** The highest version that the controller has announced. */
   #announced = 0
   #isSyncing = false
-  /** Whether the cache has what this broker has stored, which may be outdated. Listeners open only after that. */
+  /** Whether the users and ACLs stored on this broker are loaded, even if outdated. Listeners open only after that. */
   isLoaded = false
   /**
    * Whether the active controller has confirmed that the cache holds everything that was committed before this broker
    * started. It stays true during a later outage of the controller.
    */
   isCurrent = false
-  /** The end of the metadata log that the cache reflects, or -1. Without changes, it lags by a few seconds. */
+  /** The metadata log offset up to which the cache is current, or -1. Without security changes, it lags by seconds. */
   appliedOffset = -1
 
   /** @param onCurrent  called when {@link isCurrent} becomes true */
@@ -56,17 +56,17 @@ export class SecurityCache {
     this.#onCurrent = onCurrent
   }
 
-  /** The object is replaced now and then, so do not keep it. */
+  /** Evaluates the current ACLs. A full reload replaces the object, so do not keep a reference to it. */
   get authorizer (): Authorizer {
     return this.#authorizer
   }
 
-  /** The object is replaced now and then, so do not keep it. */
+  /** The current users, ACLs and quotas. A full reload replaces the object, so do not keep a reference to it. */
   get tables (): Pick<SecurityTables, 'version' | 'users' | 'acls' | 'quotas'> {
     return this.#tables
   }
 
-  /** Returns a stored user's verifier. The administrator of the security folder is not stored. */
+  /** Returns a user's SCRAM verifier. The built-in administrator has none here, as it is in the security folder. */
   credential (user: string, mechanism: ScramMechanism): ScramVerifier | undefined {
     return this.#tables.users.get(user)?.credentials[mechanism]
   }

@@ -1,4 +1,4 @@
-/** The messages by which the thread that a client asks for the security status collects the part of each thread. */
+/** The messages by which one thread collects the security status of all threads, to answer a client's request. */
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Findings } from '../../security/audit.ts'
 
@@ -9,7 +9,7 @@ export interface ReportSecurity extends Request {
 
 export interface SecurityReported extends Reply, Findings {
   readonly kind: 'security-reported'
-  /** The end of the metadata log that the thread's users and ACLs reflect, or -1. */
+  /** The offset in the metadata log up to which the thread's users and ACLs are current, or -1. */
   readonly appliedOffset: number
   readonly warnings: readonly string[]
 }

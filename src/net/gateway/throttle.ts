@@ -1,6 +1,6 @@
 /**
- * Applies the quotas to one connection, as in KIP-219: a request is served and charged, and the connection then admits
- * nothing until the debt at that moment is paid. Connections that share a quota therefore take turns.
+ * Applies the quotas to one connection, as in KIP-219: a request is served and charged, and the connection then waits
+ * for as long as the quota needs to recover from the excess (its debt). Connections that share a quota thus take turns.
  */
 import { adminPrincipal, principalOf } from '../../security/caller.ts'
 import type { Quota, QuotaName } from '../../security/quota.ts'
@@ -14,7 +14,7 @@ export interface ThrottleHost {
   nowMs(): number
   /** Returns a function that cancels the call. */
   later(delayMs: number, callback: () => void): () => void
-  /** Returns the time until the quota is out of debt. */
+  /** Charges `amount` to a quota, and returns the milliseconds until usage is within the quota again. */
   charge(limit: Limit, amount: number): number
   countThrottle(name: QuotaName): void
   /** Counts a connection, or returns why the limit rejects it. */
@@ -22,11 +22,11 @@ export interface ThrottleHost {
   removeConnection(key: string): void
 }
 
-/** Clients time out after about this long. */
+/** The longest that a connection is throttled at a time, because clients time out after about this long. */
 export const throttleMsMax = 30_000
-/** Kafka's bound. Even a tiny `request_percentage` then leaves an administrator a way to remove it. */
+/** The longest delay for `request_percentage`, as in Kafka, so that an administrator can still remove a tiny quota. */
 const workThrottleMsMax = 1000
-/** A connection that waits checks this often, so that it notices a raised quota. */
+/** How often a throttled connection checks its quota again, so that it notices if the quota was raised. */
 const recheckMs = 1000
 
 export class Throttle {
@@ -40,7 +40,7 @@ export class Throttle {
   #limits: ReadonlyMap<QuotaName, Limit> = new Map()
   /** The monotonic time at which the throttle ends, or 0 if there is none. */
   #untilMs = 0
-  /** The same for the next read of a worker; see {@link chargeRead}. */
+  /** The monotonic time from which a worker may next ask for jobs; 0 if not computed yet. See {@link chargeRead}. */
   #readAtMs = 0
   #cancelTimer: (() => void) | undefined
   /** The exhausted quota that the connection waits for. */
@@ -60,7 +60,7 @@ export class Throttle {
     if (this.#principal !== undefined || this.#counted.length === 0) return undefined
     this.#principal = principal
     this.select('')
-    // The administrator must be able to remove a default quota that is too low.
+    // The administrator is exempt from the connection limit, so as to be able to remove a default that is too low.
     const limit = principal === adminPrincipal ? undefined : this.#limits.get('ringmq.connections')
     const rejection = this.#host.addConnection(principal, limit)
     if (rejection === undefined) this.#counted.push(principal)
@@ -75,7 +75,7 @@ export class Throttle {
     if (remainingMs > 0) this.#untilMs = this.#host.nowMs() + remainingMs
   }
 
-  /** Selects the quotas for a request. Returns whether there are any. */
+  /** Looks up the quotas for this user and a request's client id, for later calls to use. Returns whether any apply. */
   select (clientId: string): boolean {
     const { revision, stored } = this.#host
     if (this.#principal !== undefined && (revision !== this.#revision || clientId !== this.#clientId)) {
@@ -114,27 +114,27 @@ export class Throttle {
     return Math.min(remainingMs, throttleMsMax)
   }
 
-  /** Charges a quota without throttling, and returns the time until it is out of debt. */
+  /** Charges a quota without throttling, and returns the milliseconds until usage is within the quota again. */
   spend (name: QuotaName, amount: number): number {
     const limit = this.#limits.get(name)
     return limit === undefined ? 0 : this.#host.charge(limit, amount)
   }
 
-  /** Charges a quota, and throttles the connection if that leaves a debt. */
+  /** Charges a quota, and throttles the connection if the quota is then exceeded. */
   charge (name: QuotaName, amount: number): void {
     this.#throttle(name, this.spend(name, amount))
   }
 
   /**
-   * Charges the consume rate for jobs or check-backs. Only the next such read waits for the debt, because the client
-   * must be able to finish in time what it has received.
+   * Charges delivered jobs or transaction check-backs to the consume quota. An excess delays only the next request for
+   * more of them, not the whole connection, because the client must be able to finish in time what it has received.
    */
   chargeRead (bytes: number): void {
     this.spend('consumer_byte_rate', bytes)
     this.#readAtMs = 0
   }
 
-  /** Returns 0, or the time until such a read may try again. It waits only for the debt that its first try has met. */
+  /** Returns how long a read of jobs or check-backs must wait, or 0. Quota use after its first try adds no delay. */
   readDelayMs (): number {
     if (!this.#limits.has('consumer_byte_rate')) return 0
     const nowMs = this.#host.nowMs()
@@ -145,15 +145,15 @@ export class Throttle {
     return Math.min(Math.max(0, Math.ceil(this.#readAtMs - nowMs)), recheckMs)
   }
 
-  /** Throttles the connection for that time. */
+  /** Throttles the whole connection until the consume quota allows the next read; see {@link readDelayMs}. */
   holdRead (): void {
     this.#throttle('consumer_byte_rate', this.readDelayMs())
   }
 
   /**
-   * Throttles the connection before its request is served, if a quota's debt exceeds the longest throttle. Otherwise a
-   * low quota would not hold, and neither would one whose client escapes each throttle by reconnecting.
-   * @returns whether it has
+   * Throttles the connection before its request is served, if a quota is exceeded by more than the longest throttle
+   * makes up for. Otherwise a client could exceed a low quota, or escape each throttle by reconnecting.
+   * @returns whether the connection was throttled
    */
   holdIfExhausted (name: QuotaName): boolean {
     if (this.spend(name, 0) <= throttleMsMax) {
@@ -165,12 +165,12 @@ export class Throttle {
     return true
   }
 
-  /** Whether {@link holdIfExhausted} has held the connection, without a break, for longer than clients wait. */
+  /** Whether an exhausted quota has blocked the connection, without a break, for longer than clients wait. */
   get isHeldTooLong (): boolean {
     return this.#hold !== undefined && this.#host.nowMs() - this.#hold.sinceMs >= throttleMsMax
   }
 
-  /** Returns the start time for {@link endWork}, or 0 if the client's work is not limited. */
+  /** Starts timing a request for the `request_percentage` quota. Returns the start time, or 0 without that quota. */
   beginWork (): number {
     return this.#limits.has('request_percentage') ? this.#host.nowMs() : 0
   }

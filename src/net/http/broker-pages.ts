@@ -24,7 +24,7 @@ import type { HttpPages } from './http-server.ts'
 import { type MetricsPage, metricsPage } from './metrics-page.ts'
 import { readTubes } from './tube-counts.ts'
 
-/** The longest wait for thread 0. The metrics page must still load when part of the broker hangs. */
+/** The longest wait for the gauges that thread 0 samples. The metrics page must load even if that thread hangs. */
 const monitorMsMax = 1000
 
 export interface PageOptions {
@@ -121,7 +121,7 @@ export class BrokerPages implements HttpPages {
     const { isAlone, total } = this.#options
     const { metadata } = this.#gateway
     const counts = ownPartitions(metadata.cluster, metadata.topics())
-    // Without a majority the metadata does not learn that a leader is gone, but the replicas notice it.
+    // Without a quorum, the metadata cannot record that a leader is gone, so also use the replicas' own count.
     return isAlone ? counts : { ...counts, leaderless: Math.max(counts.leaderless, total(metrics.leaderlessReplicas)) }
   }
 }

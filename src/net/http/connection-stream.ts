@@ -8,23 +8,23 @@ import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection, Receiver } from '../connection.ts'
 
-/** Tokens that list many groups, and the cookies of a company's other sites, take tens of kilobytes. */
+/** The limit for HTTP headers. It is high, as tokens with many groups and company-wide cookies take tens of KiB. */
 export const headerBytesMax = 64 * 1024
-/** The most bytes before a request begins: the headers, plus the overhead that Node does not count in their size. */
+/** The most bytes read before a request's headers must be complete. It allows for overhead that Node does not count. */
 const headBytesMax = 2 * headerBytesMax
 /** The most bytes that the parser gets at once. */
 const sliceBytes = 16 * 1024
-/** Longer than the minute for which load balancers reuse a connection, so that they are the ones to close it. */
+/** The idle timeout. It exceeds the minute for which load balancers reuse a connection, so that they close first. */
 const idleMsMax = 75_000
-/** The time for which a client may read nothing of a response. */
+/** The connection is closed if the client reads nothing of a response for this long. */
 const stalledMsMax = 60_000
 
 export interface HttpClient {
   readonly connection: Connection
   readonly listener: ListenerConfig
-  /** Names the client, and ends its time limit for a login. */
+  /** Records who the client is, and cancels the deadline by which it had to log in. */
   readonly admit?: ((caller: Caller) => void) | undefined
-  /** Whether the connection is above a limit, so that the API serves only the administrator. */
+  /** Whether this connection exceeds a connection limit, in which case the API serves only the administrator on it. */
   readonly isSurplus?: boolean
 }
 
@@ -64,7 +64,7 @@ export class ConnectionStream extends Duplex implements Receiver {
     client.connection.onClosed = () => this.destroy()
   }
 
-  /** Replaces the time limit. @param reason  for the log; empty for none */
+  /** Closes the connection after `delayMs`, replacing any earlier timeout. `reason` is logged unless it is empty. */
   limit (delayMs: number, reason = `an HTTP request timed out after ${delayMs} ms`): void {
     clearTimeout(this.#timer)
     this.#isIdle = false
@@ -82,7 +82,7 @@ export class ConnectionStream extends Duplex implements Receiver {
     this.#newest = response
     this.#headBytes = 0
     response.once('close', () => this.#responded())
-    // The parser is running, and must not get more bytes before it returns.
+    // Resume on the next tick: this call comes from the HTTP parser, which must not get more bytes until it returns.
     process.nextTick(() => this.#resume())
     if (response.socket !== null) return serve()
     response.once('socket', () => {
@@ -102,14 +102,14 @@ export class ConnectionStream extends Duplex implements Receiver {
     this.#resume()
   }
 
-  /** Makes the current response the last. Input is still read, because unread bytes would cause a reset. */
+  /** Ends the connection after this response. Input is read and discarded, as unread bytes would cause a TCP reset. */
   dropInput (): void {
     this.#dropsInput = true
     this.#backlog.length = 0
     this.#connection.resume()
   }
 
-  /** Ends the connection of a client that sent invalid HTTP, after the response to a complete request before that. */
+  /** Ends the connection of a client that sent invalid HTTP. An earlier, complete request still gets its response. */
   reject (errorCode: string | undefined): void {
     this.#isInvalid = true
     if (this.#dropsInput || !this.writable) return
@@ -129,7 +129,7 @@ export class ConnectionStream extends Duplex implements Receiver {
   receive (chunk: Uint8Array): void {
     if (this.#dropsInput) return
     if (this.#isIdle) this.#limitRequest()
-    // The chunk is borrowed, so the slices are copies.
+    // Copy the slices, because the chunk's buffer is reused after this call.
     for (let at = 0; at < chunk.length; at += sliceBytes) {
       this.#backlog.push(Buffer.from(chunk.subarray(at, at + sliceBytes)))
     }
@@ -164,7 +164,7 @@ export class ConnectionStream extends Duplex implements Receiver {
     connection.lend({
       release: () => {
         clearTimeout(stall)
-        // A flush runs inside the network actor, where the next request must not begin.
+        // Defer `done`: it can start the next request, which must not happen while the network actor is flushing.
         process.nextTick(done)
       }
     })

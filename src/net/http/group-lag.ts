@@ -33,7 +33,7 @@ export class GroupLagReader {
     this.#partitionsMax = partitionsMax
   }
 
-  /** Returns undefined on a timeout, or if the limit is 0. Concurrent calls share one read. */
+  /** Returns the groups' lag, or undefined on a timeout or if `partitionsMax` is 0. Concurrent calls share one read. */
   async read (): Promise<GroupLags | undefined> {
     if (this.#partitionsMax === 0) return undefined
     this.#reading ??= this.#read().finally(() => {
@@ -67,7 +67,7 @@ export class GroupLagReader {
     }
   }
 
-  /** Queries the coordinators one at a time, because they share the limit on partitions. */
+  /** Collects the committed offsets from one coordinator at a time, so that together they stay in `partitionsMax`. */
   async #committed (): Promise<{ readonly groups: readonly CommittedGroup[], readonly omitted: number }> {
     const groups: CommittedGroup[] = []
     let partitionsMax = this.#partitionsMax

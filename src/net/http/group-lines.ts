@@ -20,7 +20,7 @@ export interface TopicLag {
   readonly partitions: ReadonlyArray<{
     readonly index: number
     readonly committed: number
-    /** Both are undefined if the partition's leader did not respond. */
+    /** `lag` and `end` (the high watermark) are undefined if the partition's leader did not respond. */
     readonly lag: number | undefined
     readonly end?: number | undefined
   }>
@@ -46,7 +46,7 @@ export function groupLines ({ groups, omitted }: GroupLags): string {
         sum += lag ?? NaN
       }
     }
-    // A sum without some of its partitions would look as if the group had caught up.
+    // Omit the total if any partition's lag is unknown. A partial sum could look as if the group had caught up.
     if (!Number.isNaN(sum)) sums += `ringmq_consumergroup_lag_sum{${group}} ${sum}\n`
   }
   return offsets + lags + sums + sizes +

@@ -30,7 +30,7 @@ export function healthOf (facts: HealthFacts): Health {
   const healthy = metadata.ready && admitsUsers &&
     quarantinedPartitions + refusingPartitions + stalledPartitions === 0 && isLed
   const counts = { quarantinedPartitions, refusingPartitions, leaderlessPartitions }
-  // The field is omitted when it is 0, because some health checks compare the whole body.
+  // `stalledPartitions` is omitted when it is 0, because some health checks compare the whole body to a fixed text.
   const stalled = stalledPartitions > 0 ? { stalledPartitions } : {}
   const waiting = admitsUsers ? {} : { waitsFor: 'controller' }
   return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...stalled, ...waiting } }

@@ -34,7 +34,7 @@ export interface Rejection {
 export const challenges = { basic: 'Basic realm="RingMQ", charset="UTF-8"', bearer: 'Bearer realm="RingMQ"' } as const
 export type Scheme = keyof typeof challenges
 
-/** Monitoring matters most during an outage, so a broker without a controller goes by the users that it has stored. */
+/** Lets logins use possibly stale users while there is no controller, since monitoring matters most in an outage. */
 const attempt = { mayBeStale: true }
 
 /** Returns undefined if the request is allowed. */
@@ -55,19 +55,19 @@ export async function guard (
   }
   if (listener.login === 'required' && caller.mechanism === 'none') return unauthorized('this page requires a login')
 
-  // A connection carries one request, so it is not listed as open.
+  // Audit any insecure access, and mark it as ended right away, since the connection closes after this request.
   for (const kind of insecureKinds(caller, listener)) audit.insecure({ kind, ...caller })()
   if (rights.allows(caller, `GET ${path}`, Operation.Describe, ResourceType.Cluster, clusterResource)) return undefined
   return { status: 403, error: `${caller.principal} needs Describe on the cluster for this page` }
 }
 
-/** Basic sends the password itself, so without TLS it is offered only where PLAIN is. */
+/** Returns the HTTP login schemes on offer. Basic exposes the password, so without TLS it requires SASL PLAIN. */
 export function schemesOf ({ mechanisms }: ListenerConfig, { isTls }: Pick<Caller, 'isTls'>): Scheme[] {
   const hasBasic = mechanisms.includes('PLAIN') || (isTls && mechanisms.some(isScram))
   return [...hasBasic ? ['basic' as const] : [], ...mechanisms.includes('OAUTHBEARER') ? ['bearer' as const] : []]
 }
 
-/** Returns undefined if the header is missing, or its scheme is not offered. */
+/** Logs in with the `Authorization` header. Returns undefined if it is missing, or its scheme is not offered. */
 export async function logInByHeader (
   logins: HttpGuardParts['logins'],
   origin: Caller,

@@ -1,8 +1,8 @@
 /**
  * HTTP on the broker's port: a connection whose first bytes are an HTTP request is handed to node:http.
  *
- * It serves GET /health and /ready, which are public, and /metrics and /cluster/status itself, because monitoring needs
- * them when other things fail. Requests for /ui and /api go to the console's gate.
+ * It serves GET /health and /ready (both public), /metrics and /cluster/status itself, because monitoring needs them
+ * when other things fail. Requests for /ui and /api are checked and forwarded to the console's process.
  */
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
@@ -81,7 +81,7 @@ export class HttpServer {
 
   /**
    * @param openConsole  absent if the broker has no console
-   * @param pathPrefix  every path is also served under it, so a proxy may keep or remove it
+   * @param pathPrefix every path works with and without this prefix, so a reverse proxy may keep or strip it
    */
   constructor (pages: HttpPages, limits: HttpLimits = httpLimits, openConsole?: OpenConsole, pathPrefix = '') {
     this.#pages = pages
@@ -90,7 +90,7 @@ export class HttpServer {
     this.#pathPrefix = pathPrefix
   }
 
-  /** Serves a connection from its first bytes on, which are borrowed. */
+  /** Takes over a connection as HTTP. `first` holds the bytes already read, and is valid only during the call. */
   serve (
     connection: Connection,
     first: Uint8Array,
@@ -118,7 +118,7 @@ export class HttpServer {
         this.#route(exchange).catch(() => response.destroy())
       })
     }
-    // With a timeout, Node would announce a shorter idle limit to clients than the stream enforces.
+    // Turn off Node's keep-alive timeout, or it would announce a shorter idle limit than ConnectionStream enforces.
     return createServer({ maxHeaderSize: headerBytesMax, keepAliveTimeout: 0 }, onRequest(false))
       .on('checkContinue', onRequest(true))
       .on('clientError', (error: NodeJS.ErrnoException, socket) => streamOf(socket).reject(error.code))
@@ -131,7 +131,7 @@ export class HttpServer {
     if (/^\/(ui|api)(\/|$)/.test(path) || (isVisit && hasConsole)) {
       return hasConsole ? await this.#serveConsole(exchange) : respondWithProblem(exchange, noConsole)
     }
-    // Pipelined requests get no response: a page ends the connection, and each page costs memory.
+    // Ignore pipelined requests: the connection closes after a monitoring page, and rendering more would cost memory.
     stream.dropInput()
     if (exchange.expectsContinue) response.writeContinue()
     await this.#respond(request, response, hasConsole)

@@ -35,11 +35,11 @@ export interface BrokerFacts {
   /** The tubes of the job queue, if this broker leads it; undefined if they are unavailable or disabled. */
   readonly tubes: ShownTubes | undefined
   readonly deadLetterTopics: readonly string[]
-  /** The gauges of the newest sample for history and alerts; empty if these are off. */
+  /** The gauges from the latest sample taken for the metrics history and the alerts; empty if those are off. */
   readonly sampled: readonly Gauge[]
 }
 
-/** Names the values of labels that are counted by number. A number without a name is shown only if it was counted. */
+/** Maps numeric label values, such as API keys, to names. An unnamed value is shown only if its count is not 0. */
 type LabelNames = Readonly<Record<string, (value: number) => string | undefined>>
 
 export interface MetricsPage {
@@ -60,7 +60,7 @@ export async function metricsPage (
   const { Registry } = await import('prom-client')
   const registry = new Registry()
   const add = (name: string, type: string, help: string, values: readonly Sample[]): void => {
-    // The registry prints any object with a name and `get`. prom-client's own classes only count up from zero.
+    // prom-client's counters cannot be set to a value, so register a plain object; a name and `get` are enough.
     const metric = {
       name,
       type,

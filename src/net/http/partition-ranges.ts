@@ -1,7 +1,7 @@
 /**
- * Reads the log start offset and the high watermark of many partitions from their leaders. They get actor messages,
- * over the links if they are on other brokers. Below the feature level for that, other brokers get ListOffsets requests
- * on their client port.
+ * Reads the log start offset and the high watermark of many partitions from their leaders, by actor messages. If the
+ * cluster's feature level is too low to send those messages between brokers, other brokers get Kafka ListOffsets
+ * requests on their client port instead.
  */
 import { setImmediate } from 'node:timers/promises'
 import type { BrokerImage, PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
@@ -26,7 +26,7 @@ const imageOf = ({ topic, index }: WantedPartition): PartitionImage => topic.par
 
 /** Offsets by partition. A partition is missing if its leader returned no offset. */
 type Offsets = Map<PartitionImage, number>
-/** Resolves to undefined if the broker is silent, so that further queries would only add to the wait. */
+/** Reads offsets from one broker. Resolves to undefined if it times out, so that the caller stops querying it. */
 type ReadOffsets = (partitions: readonly WantedPartition[], timestamp: number) => Promise<Offsets | undefined>
 
 /** The most partitions in one query to a broker. The limit lets its threads serve clients between queries. */
@@ -73,7 +73,8 @@ async function askLeaders (
   timestamp: number
 ): Promise<Offsets | undefined> {
   const offsets: Offsets = new Map()
-  // A consumer cannot read waiting delayed messages, so at the end of a partition they must not count as its lag.
+  // `visibleOnly` leaves out trailing delayed messages that are not due. Consumers cannot read them, so they are no
+  // lag.
   const query = { kind: 'list-offset', timestamp, leaderEpoch: -1, visibleOnly: true } as const
   const expired = await Promise.all(partitions.map(async partition => {
     const leader = leaderOf(gateway.metadata, partition.topic, partition.index)

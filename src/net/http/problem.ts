@@ -15,7 +15,7 @@ export const tooManyConnections: Problem = {
   detail: 'the broker has too many connections; its log names the limit'
 }
 
-/** Responds, and ends the connection. */
+/** Sends the problem as a JSON error response, and ends the connection. */
 export function respondWithProblem ({ request, response, stream }: HttpExchange, problem: Problem): void {
   const { status, detail, headers = {}, members } = problem
   if (response.destroyed) return

@@ -10,7 +10,7 @@ export interface TubeMetric {
   readonly value: (tube: TubeCounts) => number | undefined
 }
 
-/** The counters restart from zero when another broker leads the queue. */
+/** The metrics of each tube. The counters restart from zero when another broker becomes the job queue's leader. */
 export const tubeMetrics: readonly TubeMetric[] = [
   { name: 'ready', help: 'Jobs that wait for a worker', value: ({ ready }) => ready },
   { name: 'delayed', help: 'Jobs that are not due yet', value: ({ delayed }) => delayed },

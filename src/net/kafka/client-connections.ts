@@ -19,21 +19,21 @@ import type { ThreadAddresses } from './thread-addresses.ts'
 
 /** The size of the read buffer that all connections share. Frames within one read are handled without a copy. */
 const sharedReadBytes = 256 * 1024
-/** A connection's responses of one turn are joined into one buffer if they total at most this size. */
+/** A connection's responses of one event loop turn are joined into one buffer if they total at most this size. */
 const joinedBytesMax = 16 * 1024
 /** A client that sends nothing for this long in the middle of a frame is disconnected. */
 const midFrameMsMax = 60_000
 
-/** `connectionsMax` holds for all threads together, because all clients may need the same thread. */
+/** `connectionsMax` is one limit for all threads, not split among them, since all clients may need the same thread. */
 export interface ConnectionOptions extends ConnectionCapacity {
   /** Returns the sum of a gauge over the other threads. */
   readonly elsewhere: (metric: Metric) => number
   readonly limits: ConnectionLimits
-  /** How many connections above `connectionsMax` are kept open for HTTP. */
+  /** How many connections above `connectionsMax` are accepted for HTTP only, so that monitoring still works. */
   readonly surplusMax: number
   readonly idleMs: number
   readonly requestMemoryBytes: number
-  /** If absent, connections stay on this thread. */
+  /** The options for moving connections to other threads. If absent, connections stay on this thread. */
   readonly moves?: MoveOptions | undefined
 }
 
@@ -122,14 +122,14 @@ export class ClientConnections {
     else if (thread === undefined && !isTls && delegated === undefined) this.moves?.watch(session)
   }
 
-  /** Returns why there is no place for a new connection. Threads that accept at once may each take the last one. */
+  /** Returns why a new connection must be rejected, if so. Threads that accept at once can overshoot the limit. */
   #findPlace (handle: unknown): string | undefined {
     const { elsewhere } = this.#options
     const count = this.#placesTaken
     if (rejectionOf(handle, count, this.#options) === undefined) return undefined
-    // Closing a stranger frees a place, but this connection's descriptor may still be a reserved one.
+    // Make room by closing a client that has not logged in. The check for a shortage of descriptors still applies.
     if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
-    // This thread cannot close the strangers of others, and they must not keep its clients out.
+    // Ignore other threads' clients that have not logged in: we cannot close them, and they must not lock ours out.
     return rejectionOf(handle, count - elsewhere(metrics.pendingLogins), this.#options)
   }
 
@@ -147,10 +147,10 @@ export class ClientConnections {
     return this.#surplus.has(session)
   }
 
-  /** Continues a session that another thread has sent. */
+  /** Takes over a connection, with its session state, that another thread has moved to this one. */
   #adopt (handle: unknown, { unread, session: moved }: Parcel): void {
     const { gateway } = this.#parts
-    // Begin a turn, because `gateway.now` can be seconds old on an idle thread.
+    // This call refreshes `gateway.now`, which can be seconds old on an idle thread.
     gateway.turnEnd()
     const listener = this.#options.moves!.listeners.find(({ name }) => name === moved.listener)!
     const session = this.#open(this.#host, handle, moved.remote, listener, moved)
@@ -166,7 +166,7 @@ export class ClientConnections {
 
   #open (host: SessionHost, handle: unknown, remote: string, listener: ListenerConfig, moved?: MovedSession): Session {
     const { gateway, logins } = this.#parts
-    // No Kafka request fits into zero bytes, so only HTTP gets through.
+    // An HTTP-only listener limits Kafka requests to zero bytes, which rejects them all.
     const limits = listener.protocol === 'http' ? { ...this.#options.limits, requestBytesMax: 0 } : this.#options.limits
     const create = (pool: FrameMemory): Session => {
       const session = new Session(host, gateway, this.#writer, listener, owner => new Connection({
@@ -213,7 +213,7 @@ export class ClientConnections {
   /** Closes all connections after the responses that are already encoded. */
   end (): void {
     for (const { connection } of this.#sessions) connection.end(stopReason)
-    // This comes last, because a session whose move ends would otherwise begin the requests that it has held back.
+    // Cancel moves to other threads last. A session that was still open would start the requests queued for its move.
     this.moves?.stop()
   }
 

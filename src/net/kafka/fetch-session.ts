@@ -34,7 +34,7 @@ export interface FetchTarget {
 /** Returns each partition once, in order of first occurrence. If a partition is repeated, its last values count. */
 export const fetchTargets = (topics: Request['topics']): Map<string, FetchTarget> => byKey(listTargets(topics))
 
-/** Like {@link fetchTargets}, for a fetch without a session. Building a key is a noticeable part of a small fetch. */
+/** Lists the distinct partitions of a sessionless fetch. For a single one, it skips the cost of building map keys. */
 export function sessionlessTargets (topics: Request['topics']): FetchTarget[] {
   const targets = listTargets(topics)
   return targets.length < 2 ? targets : [...byKey(targets).values()]

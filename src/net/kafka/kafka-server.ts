@@ -39,7 +39,7 @@ import { handleWithQuotas } from './throttling.ts'
 export type KafkaServerOptions = RequestOptions & ConnectionOptions
 
 export interface HttpPort {
-  /** Serves the connection as HTTP from its first bytes on, and calls `admit` before each request for the console. */
+  /** Takes over a connection as HTTP. Before each console request, `admit` is called with the client's identity. */
   serve(
     connection: Connection,
     first: Uint8Array,
@@ -96,11 +96,11 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   /**
    * Starts a session on an accepted socket.
-   * @param ofThread  whether the client connected to this thread's own address
+   * @param ofThread whether the client connected to this thread's own port instead of the broker's shared port
    */
   accept (handle: unknown, remote: string, listener: ListenerConfig, ofThread = false): void {
-    // Begin a turn, which updates `gateway.now`. On an idle thread that time can be seconds old, and transaction
-    // coordinators compare the opening times of a producer's connections to detect stale requests.
+    // This call refreshes `gateway.now`, which can be seconds old on an idle thread. The time must be right, because
+    // transaction coordinators compare the opening times of a producer's connections to detect stale requests.
     this.gateway.turnEnd()
     if (this.#closing) this.connections.turnAway(handle, remote, listener)
     else {
@@ -109,8 +109,8 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   }
 
   /**
-   * Starts a session for the caller that a console acts for. It sees the brokers as clients of `listener` do, but no
-   * threads, because it cannot connect to them.
+   * Starts a Kafka session for the web console, on behalf of one of its users. The session gets the broker addresses of
+   * `listener`, but not the ports of individual threads, because the console cannot connect to those.
    */
   acceptDelegated (handle: PreparedHandle, listener: ListenerConfig): void {
     const remote = formatAddress({ host: handle.channel.delegated!.host, port: 0 })

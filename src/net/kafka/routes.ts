@@ -81,9 +81,9 @@ export type Routes = { readonly [Name in ApiName]?: Handler<Name> }
 
 /** What the server needs to enforce rights. It is loaded only if security is not off. */
 export interface Guard {
-  /** The handlers, each behind its rule. */
+  /** The handlers, each wrapped in its authorization rule. */
   readonly routes: Routes
-  /** Called after the ACLs have changed. */
+  /** Ends the fetch sessions and long polls that are no longer allowed. Called after the ACLs have changed. */
   reviewSessions(sessions: Iterable<Session>, context: RequestContext): void
 }
 
@@ -102,7 +102,7 @@ function loadedLate<Name extends keyof typeof securityRoutes> (name: Name): Hand
   }
 }
 
-/** The server handles ApiVersions itself, because that request may come in an unsupported version. */
+/** ApiVersions is missing here: the server handles it itself, because it may come in an unsupported version. */
 export const routes: Routes = {
   produce: handleProduce,
   fetch: handleFetch,

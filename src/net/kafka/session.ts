@@ -39,17 +39,17 @@ export interface SessionHost {
   handleClosed(session: Session): void
 }
 
-/** A completed login as plain data, for another thread. */
+/** A completed login as plain data, so that it can move to another thread with its connection. */
 export interface SavedLogin {
-  /** The monotonic time from which only a new login is accepted. */
+  /** The monotonic time at which the login expires. From then on, the client may only log in again. */
   readonly expiresAt: number
-  /** Tells whether the user has been disconnected since. */
+  /** A value that changes when the user's connections must be closed, so that the new thread can detect that. */
   readonly epoch: string | number | undefined
 }
 
 /** The login of a session, unless security is off. */
 export interface SessionLogin {
-  /** Sees a frame before it is decoded. Returns undefined to let it pass, and otherwise as `handleFrame`. */
+  /** Sees each frame first. Returns undefined to let it pass, true if it is consumed, or false to retry it later. */
   intercept(bytes: Uint8Array, start: number, end: number): boolean | undefined
   /** Shortens a long poll, so that it ends when the login expires. */
   limitWait(request: { maxWaitMs?: number }): void
@@ -60,12 +60,12 @@ export interface SessionLogin {
   closed(): void
 }
 
-/** A field that outlives a request must also be in moves/moved-session.ts, or a move to another thread loses it. */
+/** The state of one Kafka connection. Add lasting fields to moves/moved-session.ts, or a thread move loses them. */
 export class Session implements ConnectionOwner, Flushable, Waiter {
   readonly connection: Connection
   /** The listener that accepted the connection. */
   readonly listener: ListenerConfig
-  /** Counts only the traffic on this thread. */
+  /** Counts the connection's traffic, starting anew if the connection moves to another thread. */
   readonly meter: TrafficMeter
   readonly #host: SessionHost
   readonly #gateway: Gateway
@@ -75,9 +75,9 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   #stalled = false
   #fetches = 0
   #largeResponse = false
-  /** Set while the session begins no requests, because it is about to move. */
+  /** Set while the session drains its requests to move to another thread. Called when responses have been sent. */
   #onProgress: (() => void) | undefined
-  /** Undefined if the connection cannot move to another thread. */
+  /** Tracks which thread would serve this connection best. Undefined if it cannot move to another thread. */
   affinity: Affinity | undefined
   fetchSession: FetchSession | undefined
   redirectedFetches = new RedirectedFetches()
@@ -147,7 +147,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     }
   }
 
-  /** If this is true, the connection is resumed when the throttle ends. */
+  /** Whether the client is paused for exceeding a quota. If so, the connection is resumed when the pause ends. */
   get isThrottled (): boolean {
     return this.throttle?.admits() === false
   }
@@ -166,7 +166,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     return false
   }
 
-  /** As {@link admits}, for one more fetch. The fetch counts until {@link fetchEnded}. */
+  /** Counts a fetch until {@link fetchEnded}. At the limit it returns false, and the connection is resumed later. */
   beginFetch (): boolean {
     if (this.#fetches === fetchesMax) {
       this.#stalled = true
@@ -198,7 +198,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     const { connection, meter, caller, clientId, openedAt: openedAtMs, openExchanges: requestsInFlight } = this
     const protocol = this.#speaksHttp ? 'http' : connection.channel.delegated === undefined ? 'kafka' : 'console'
     const throttleMs = this.throttle?.remainingMs ?? 0
-    // Without security there is no login, which would take the caller from the channel.
+    // For the console's connections, take the caller from the channel: with security off, no login has copied it.
     return {
       protocol,
       connection,
@@ -227,7 +227,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.advance()
   }
 
-  /** Called when an exchange is done. If the oldest exchange is done, its response is sent at the end of this turn. */
+  /** Called when a request is done. If the oldest one is, its response is sent at the end of this event loop turn. */
   advance (): void {
     if (this.#exchanges.peek()?.done === true) this.handleDirty()
   }
@@ -263,7 +263,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.connection.end(reason)
   }
 
-  /** Begins no more requests until {@link carryOn}, and calls `onProgress` whenever responses have been sent. */
+  /** Drains the session: no request begins until {@link carryOn}. Calls `onProgress` whenever responses are sent. */
   settle (onProgress: () => void): void {
     this.#onProgress = onProgress
   }
@@ -292,13 +292,13 @@ export interface Polled {
   readonly producerGroup?: string
 }
 
-/** The handler's state for an exchange that lends memory to its response or waits for actors. */
+/** A handler's state for a request that waits for actors, or whose response uses memory that must be released. */
 export interface Work extends Lender {
   /** Called when the client disconnects before the response is ready, so that any waiting can stop. */
   abandoned(): void
   /** Called when the broker is stopping: a request that is only waiting must respond now. */
   stopWaiting?(): void
-  /** Called on a long poll when the ACLs have changed. */
+  /** Returns the resources that a long poll waits for, so that they can be checked again when the ACLs change. */
   polled?(): Polled
   /** Called when the client has lost a right on what it polls: the poll must respond with what it has. */
   interrupt?(): void
@@ -314,11 +314,11 @@ export class Exchange {
   readonly startedAt: number
   /** The fields of the response, once there is one. */
   response: unknown
-  /** Whether the exchange is ready to be written, or to be skipped if it is silent. */
+  /** Whether the request is complete, so that its response, if it gets one, can be written. */
   done = false
   /** Whether the request gets no response (acks=0). */
   silent = false
-  /** Set by a handler that needs to know how the exchange ends. */
+  /** Set by a handler that must be told when the response has been sent or the client has disconnected. */
   work: Work | undefined
   /** Whether the request, or an entry of it, was denied. */
   isDenied = false
@@ -348,7 +348,6 @@ export class Exchange {
     this.respond(response)
   }
 
-  /** Completes the exchange with a response. */
   respond (response: unknown): void {
     if (this.#amend !== undefined) response = this.#amend(response)
     if (this.session.connection.closed) {

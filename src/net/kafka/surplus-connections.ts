@@ -1,8 +1,8 @@
 /**
- * Connections above the limit. They may still send an HTTP request, because health checks matter most when a broker is
- * full. With security they may also log in, because the administrator must be able to lift a limit, and the login
- * closes those of other users. Without it, the first Kafka request does. When there are too many, the oldest one that
- * is not being served is closed.
+ * Connections above the connection limit. They may still send an HTTP request, because health checks matter most when a
+ * broker is full. With security they may log in, so that the administrator can lift a limit; other users are
+ * disconnected at login. Without security, the first Kafka request closes the connection. If there are too many such
+ * connections, the oldest one that is not being served is closed.
  */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'

@@ -7,8 +7,8 @@
  *  id 1000001  thread 0's port     produces and fetches of the partitions on thread 0
  *  id 2000001  thread 1's port     …
  * ```
- * Only Metadata and leader hints, by which clients find leaders, name threads. DescribeCluster and the replica lists,
- * which tools read, name brokers.
+ * Threads appear only where clients look for leaders: in Metadata and leader hints. DescribeCluster and the replica
+ * lists, which tools read, show real brokers.
  */
 import { type BrokerImage, noActor, type PartitionImage } from '../../actors/controller/messages.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'

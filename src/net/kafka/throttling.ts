@@ -23,11 +23,11 @@ const producing = new Set<AnyApi>([
 ])
 
 /**
- * Handles the request of a client that has quotas. A request is charged only once it is taken, because one that has to
- * wait is offered again.
+ * Handles the request of a client that has quotas. A request is charged only once the handler accepts it, because a
+ * request that has to wait passes through here again.
  *
  * @param bytes  the size of the request
- * @returns whether the request was taken, as a handler does
+ * @returns false if the request must be offered again later
  */
 export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   handler: (exchange: Exchange, request: Request, context: Context) => boolean,
@@ -40,8 +40,8 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   const isProducing = producing.has(exchange.api)
   const quota = isProducing ? 'producer_byte_rate' : asksForContent(exchange.api, request) && 'consumer_byte_rate'
   if (quota && throttle.holdIfExhausted(quota) && !throttle.admits()) {
-    // The client has timed out by now, which a paused socket does not show. Each of its retries would leave another
-    // request that holds memory, and that is later stored and charged after the client has given up.
+    // After so long a pause the client has timed out, which a paused socket does not show, so close it. Otherwise each
+    // retry would leave a request that holds memory, and is stored and charged after the client has given up.
     if (throttle.isHeldTooLong) exchange.session.end(`the client is far over its ${quota}`)
     return false
   }
@@ -51,22 +51,22 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   }
   const startedMs = throttle.beginWork()
   if (exchange.api === apis.fetch) {
-    // A second's worth at a time keeps the throttles short.
+    // Limit the fetch to one second's worth of the quota, so that the pause which follows it is short.
     const fetch = request as RequestOf<typeof apis.fetch>
     fetch.maxBytes = Math.min(fetch.maxBytes, throttle.valueOf('consumer_byte_rate') ?? Infinity)
   }
   if (!handler(exchange, request, context)) return false
-  // The leader charges a schedule when it stores it, as it rejects a thread's first request while it loads its code.
+  // The leader charges for a schedule once it stores it, since it rejects the first try while loading schedule code.
   if (isProducing && exchange.api !== apis.scheduleSet) throttle.charge('producer_byte_rate', bytes)
   throttle.endWork(startedMs)
   return true
 }
 
-/** Called before a response is encoded. What it returns is charged here, because its size is not known earlier. */
+/** Charges the data in a response to the client's quota, and sets its `throttleTimeMs`. Called before encoding. */
 export function throttleResponse (throttle: Throttle, exchange: Throttled): void {
   if (throttle.valueOf('consumer_byte_rate') !== undefined) {
     const bytes = consumedBytes(exchange)
-    // A consumer that has reached the end must not wait for the debt of others.
+    // An empty response is not charged, so a caught-up consumer is not throttled for others that share its quota.
     if (bytes > 0) throttle.charge('consumer_byte_rate', bytes)
     const taken = takenBytes(exchange)
     if (taken > 0) throttle.chargeRead(taken)
@@ -76,7 +76,7 @@ export function throttleResponse (throttle: Throttle, exchange: Throttled): void
   if (throttleTimeMs > 0) exchange.response = { ...exchange.response as object, throttleTimeMs }
 }
 
-/** Whether a request reads stored bodies, which it could do again and again, as a fetch can. */
+/** Whether a request reads stored bodies. Like a fetch it can be repeated at will, so the consumer quota applies. */
 function asksForContent (api: AnyApi, request: unknown): boolean {
   if (api === apis.delayedQuery) return (request as RequestOf<typeof apis.delayedQuery>).withContent
   if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck) return true
@@ -105,7 +105,7 @@ function consumedBytes ({ api, response }: Throttled): number {
   return bytes
 }
 
-/** Returns the size of the jobs, results or check-backs in a response, which the client must act on in time. */
+/** Returns the bytes in a response that the client must act on in time: jobs, results or undecided half messages. */
 function takenBytes ({ api, response }: Throttled): number {
   let bytes = 0
   if (api === apis.jobReserve) {

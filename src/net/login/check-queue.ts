@@ -1,20 +1,20 @@
 /**
- * Limits the costly checks that a stranger can cause: PBKDF2 for a password, and the signature of a token. They run in
- * libuv's pool, which also syncs the logs, so a thread runs one at a time and all threads share a few slots.
+ * Limits the costly checks that an unauthenticated client can cause: PBKDF2 for a password, and a token's signature.
+ * They run in libuv's pool, which also syncs the logs, so each thread runs one at a time, under a shared semaphore.
  */
 import type { Clock } from '../../base/clock.ts'
 import { ByAddress } from '../by-address.ts'
 
 const countMax = 1024
 const bytesMax = 8 * 1024 * 1024
-/** An older check is dropped, because its connection would time out soon after it, or has already gone. */
+/** A check that has waited longer is dropped, because its connection is about to time out or has already closed. */
 const waitMsMax = 5000
 const pollMs = 1
 
 export interface CheckQueueParts {
   readonly clock: Clock
   readonly sleep: (delayMs: number) => Promise<void>
-  /** This thread's access to the semaphore of all threads. */
+  /** The semaphore that limits how many checks run at once across all threads. */
   readonly slots: { readonly areAllTaken: boolean, take(): boolean, release(): void }
 }
 
@@ -36,7 +36,7 @@ export class CheckQueue {
   }
 
   /**
-   * Runs `check` when it is the address's turn.
+   * Queues `check` and runs it. Client addresses take turns, so that none can starve the others.
    * @param bytes  the memory that the check holds meanwhile
    * @returns undefined if the queue was overloaded and dropped the check
    */

@@ -33,7 +33,7 @@ import { surplusReason, type Verdict } from './verdict.ts'
 
 /** A rejection takes at least this long. That slows guessing, and hides how long the check itself took. */
 const failureMs = 100
-/** A stranger chooses the name that a failed login leaves in the audit log. */
+/** The audit log cuts the name in a failed login to this length, because an unauthenticated client chooses it. */
 const auditedLengthMax = 300
 const keyWaitMsMax = 3000
 const keyPollMs = 100
@@ -52,23 +52,23 @@ export interface Accepted {
   readonly expiresAtMs: number
 }
 
-/** The server's move in a SASL login. A challenge comes with the function that takes the client's next message. */
+/** The server's next step in a SASL login. A challenge comes with the function that takes the client's reply. */
 export type SaslStep =
   { readonly kind: 'challenge', readonly message: Uint8Array, readonly next: Conversation } |
   (Accepted & { readonly message: Uint8Array }) |
   Exclude<LoginResult, Accepted>
 
-/** Takes one message of the client, which is borrowed only until the call returns. */
+/** Handles one SASL message of the client. The bytes are valid only until the call returns. */
 export type Conversation = (message: Uint8Array) => Promise<SaslStep>
 
 export interface AttemptOptions {
-  /** Accepts a user that this broker has stored even if {@link Logins.isReady} is false. */
+  /** Accepts a stored user even if the controller has not confirmed the users since this broker started. */
   readonly mayBeStale?: boolean
-  /** The principal that the connection already has, and must keep. */
+  /** When a connection logs in again, its current principal. A login as any other principal fails. */
   readonly principal?: string | undefined
   /**
-   * Whether the connection is above a limit. Only the administrator's password is then checked, which is too long to
-   * guess, so that a quota on connections also limits the guesses at all others.
+   * Whether the connection is above a connection limit. Only the administrator, whose password is too long to guess,
+   * may then log in. A quota on connections thus also limits the guesses at other users' passwords.
    */
   readonly isSurplus?: boolean | undefined
 }
@@ -76,7 +76,7 @@ export interface AttemptOptions {
 export interface Users extends StoredUsers {
   /** Whether the controller has confirmed the users since this broker started. */
   readonly isCurrent: boolean
-  /** Returns a number that changes when the user is disconnected, or undefined if there is no such user. */
+  /** Returns a number that changes when an operator disconnects the user, or undefined if there is no such user. */
   epochOf(user: string): number | undefined
   onChange(listener: (change: Readonly<Record<'users' | 'disconnected', ReadonlySet<string>>>) => void): void
 }
@@ -112,7 +112,7 @@ export class Logins {
   readonly #tokens: Tokens
   /** The open connections that logged in with a password, by principal. */
   readonly #watched = new Map<string, Set<Close>>()
-  /** Stops following the security files, which outlive this object if the network actor restarts. */
+  /** Unsubscribes from changes of the security files, which outlive this object if the network actor restarts. */
   readonly close: () => void
 
   constructor (options: LoginOptions, parts: LoginParts) {
@@ -134,14 +134,14 @@ export class Logins {
     })
   }
 
-  /** False while a starting broker could still have users or ACLs that were deleted during its absence. */
+  /** Whether logins can be decided. False while a starting broker may still have users or ACLs that were deleted. */
   get isReady (): boolean {
     return this.#parts.users.isCurrent || !this.#options.isEnforced
   }
 
   /**
-   * Returns the identity that a client has from its certificate or its listener. Without one, the mechanism is
-   * `none`. The protocol must check that against `listener.login`, and must check {@link isReady}.
+   * Returns the identity that a client has from its certificate or its listener. Without one, the mechanism is `none`.
+   * The protocol's server must then check whether `listener.login` allows that. It must also check {@link isReady}.
    */
   identify (connection: Pick<Connection, 'remote' | 'channel'>, listener: ListenerConfig): Caller {
     const origin = originOf(connection, listener.name)
@@ -165,7 +165,7 @@ export class Logins {
     return await this.#decide(attempt, async () => await this.#checkToken(attempt, token))
   }
 
-  /** Ends a sign-in through the identity provider. Its verified claims give the principal that a token's would. */
+  /** Completes a sign-in through the identity provider. Its verified claims map to a principal as a token's do. */
   async bySignIn (
     origin: Origin,
     found: { readonly claims: Record<string, unknown> } | { readonly failure: string, readonly isTemporary?: boolean }
@@ -192,7 +192,7 @@ export class Logins {
   }
 
   /**
-   * Calls `close` if the caller's user is deleted or disconnected. Call this in the turn in which the login succeeded.
+   * Calls `close` if the caller's user is deleted or disconnected. Call this in the event loop turn of the login.
    * @returns a function to call when the connection closes
    */
   watch ({ principal, mechanism }: Caller, close: Close): () => void {
@@ -212,7 +212,7 @@ export class Logins {
       : this.#parts.users.epochOf(principal.slice(principalOf('').length))
   }
 
-  /** Returns a text that is the same on all brokers, and changes with the caller's password or its epoch. */
+  /** Returns a text, equal on all brokers, that changes when the user gets a new password or is disconnected. */
   stampOf (caller: Caller): string {
     if (!usesPassword(caller.mechanism)) return ''
     const user = caller.principal.slice(principalOf('').length)
@@ -238,7 +238,7 @@ export class Logins {
       return withMessage(await this.#decide(attempt, () => ({ ...surplus, principal: principalOf(user) })), noBytes)
     }
     const verifier = this.#passwords.verifier(user, mechanism)
-    // The challenge may use an outdated verifier even if the users are current by the time of the proof.
+    // Decide now whether a failure is retriable: this verifier may be stale even if the users are current later.
     const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
     const next: Conversation = async final => {
       let signature: Uint8Array | undefined
@@ -295,7 +295,7 @@ export class Logins {
     const { jwks, jwksLoadedAtMs = 0 } = files.current
     const verdict = await this.#queue.run(origin.host, token.length, check) ?? overloaded
     if (verdict.wantsKeys !== true || this.#clock.wallMs() - jwksLoadedAtMs < keyReloadMsMin) return verdict
-    // The reload is due now. Waiting for it spares the first client after a rotation its failure.
+    // The issuer's keys are about to be reloaded. Wait, so that the first login after a key rotation does not fail.
     const isLoading = (): boolean =>
       files.current.jwksLoadedAtMs === jwksLoadedAtMs && files.current.jwksProblem === undefined
     for (let waitedMs = 0; waitedMs < keyWaitMsMax && isLoading(); waitedMs += keyPollMs) await sleep(keyPollMs)
@@ -304,7 +304,7 @@ export class Logins {
 
   // ---- decisions
 
-  /** Runs a check, whose first part runs before this returns, and applies the rules that all mechanisms share. */
+  /** Starts `check` synchronously. Then applies the rules of all mechanisms: restrictions, audit and failure delay. */
   async #decide (attempt: Attempt, check: () => Verdict | Promise<Verdict>): Promise<LoginResult> {
     const startMs = this.#clock.monotonicMs()
     let verdict: Verdict
@@ -318,7 +318,7 @@ export class Logins {
       const { principal, expiresAtMs = Infinity } = verdict
       return { kind, caller: callerOf(attempt.origin, principal, attempt.mechanism), expiresAtMs }
     }
-    // Nothing was checked, and a connection that lingers could displace the administrator's.
+    // Above the connection limit, fail at once: nothing was checked, and lingering could displace the administrator.
     if (verdict.failure === surplusReason) return { kind }
     await this.#parts.sleep(Math.max(0, startMs + failureMs - this.#clock.monotonicMs()))
     return { kind }

@@ -37,7 +37,7 @@ export class Passwords {
   readonly #users: StoredUsers
   readonly #files: SecurityFiles
   readonly #key = randomKey()
-  /** At most one entry for each existing user. */
+  /** Caches each existing user's last confirmed password, so that further logins skip PBKDF2. */
   readonly #confirmed = new Map<string, Confirmed>()
 
   constructor (users: StoredUsers, files: SecurityFiles) {
@@ -89,7 +89,7 @@ export class Passwords {
     this.#confirmed.delete(user)
   }
 
-  /** Kafka's tools change one mechanism at a time, which leaves the previous password in the other one. */
+  /** Whether this verifies the newest password. Kafka's tools set one mechanism, so the other may keep an old one. */
   #isNewest (user: string, mechanism: ScramMechanism, verifier: ScramVerifier): boolean {
     return this.isInForce(user, mechanism, verifier) &&
       (user === adminUser || this.#users.newestMechanism(user) === mechanism)
@@ -100,7 +100,7 @@ export class Passwords {
     return this.#files.current.adminVerifiers?.map(parseVerifier).find(one => one?.mechanism === mechanism)?.verifier
   }
 
-  /** A real salt is the same on every broker and after every restart, so the invented one derives from a secret. */
+  /** Fakes a verifier. Its salt derives from a secret, to be the same across brokers and restarts like a real one. */
   #invent (user: string, mechanism: ScramMechanism): ScramVerifier {
     const { clusterSecrets, tls } = this.#files.current
     const secret = clusterSecrets?.[0] ?? (tls === undefined ? this.#key : bytesOf(tls.key))

@@ -1,17 +1,17 @@
 /**
- * Divides a thread's memory for partial requests, so that neither strangers nor a single principal can make the other
- * clients wait for it.
+ * Divides a thread's memory for partly received requests, so that neither unauthenticated clients (strangers) nor a
+ * single principal can make the other clients wait for it.
  */
 import { type FrameMemory, FramePool, type FrameWaiter } from '../frame-pool.ts'
 
 const strangerBytesMax = 4 * 1024 * 1024
 const strangerIdleBytesMax = 64 * 1024
-/** Enough for a usual token, which clients in Go split over several TLS records. */
+/** Buffers up to this size bypass the pool. It fits a usual token, which Go clients split over several TLS records. */
 const ownBytes = 8 * 1024
 
 /**
- * The memory of connections that have not logged in. A few of them can exhaust it, so ordinary login messages do not
- * depend on it. Their memory is bounded by the number of such connections.
+ * The memory pool of connections that have not logged in. A few of them can exhaust it, so ordinary login messages get
+ * small buffers outside the pool. The number of such connections bounds the total size of those buffers.
  */
 class StrangerPool extends FramePool {
   override acquire (bytes: number): Uint8Array | undefined {
@@ -34,7 +34,7 @@ export class RequestMemory {
     this.#shareBytes = bytesMax / 2
   }
 
-  /** Returns the share that all connections of a principal use, until this one calls {@link leave}. */
+  /** Returns the memory pool that a principal's connections share. Each must call {@link leave} when it is done. */
   join (principal: string): FramePool {
     const share = this.#shares.get(principal) ?? { pool: this.whole.share(this.#shareBytes), connections: 0 }
     this.#shares.set(principal, share)

@@ -13,7 +13,7 @@ const algorithms = ['RS', 'PS', 'ES'].flatMap(family => [256, 384, 512].map(bits
   .concat('EdDSA', 'Ed25519')
 /** How far the issuer's clock may be ahead. A token's expiry gets no such allowance. */
 const skewS = 30
-/** Bounds the signature checks that one token can cause. */
+/** The most keys that are tried on one token, which bounds the signature checks that it can cause. */
 const candidatesMax = 16
 const subjectPattern = /^\P{Cc}{1,1024}$/u
 
@@ -53,7 +53,7 @@ export class Tokens {
       return this.verdictOn(payload, nameClaim)
     } catch (error) {
       if (error instanceof jose.errors.JWKSNoMatchingKey) return this.#unknownKey(jose, token, jwksLoadedAtMs)
-      // The issuer may have replaced a key and kept its id.
+      // A bad signature triggers a reload of the keys, because the issuer may have replaced a key and kept its id.
       const wantsKeys = error instanceof jose.errors.JWSSignatureVerificationFailed
       if (wantsKeys) this.#options.onUnknownKey()
       return { principal: '', failure: `the token is invalid: ${problemOf(jose, error)}`, wantsKeys }
@@ -73,15 +73,15 @@ export class Tokens {
   }
 
   /**
-   * An issuer may sign with a new key before this broker has loaded it. Such a token is not rejected, since Java
-   * clients would give up, until the keys are newer than the token. Its unverified claims only select the failure.
+   * An issuer may sign with a new key before this broker has loaded it. Java clients give up on a rejection, so the
+   * failure is temporary until the loaded keys are newer than the token. The unverified claims only choose the error.
    */
   #unknownKey (jose: typeof Jose, token: string, loadedAtMs: number): Verdict {
     let claims: Jose.JWTPayload = {}
     try {
       claims = jose.decodeJwt(token)
     } catch {
-      // A token without readable claims has no issuer.
+      // The claims stay empty, so the issuer check below rejects the token.
     }
     if (claims.iss !== this.#options.issuer) return { principal: '', failure: 'the token is from another issuer' }
     const issuedAtS = typeof claims.iat === 'number' ? claims.iat : Infinity

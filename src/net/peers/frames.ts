@@ -43,7 +43,7 @@ export const openingBytesMax = 64 * 1024
 /** The maximum size of a response to a broker that is not a peer yet. */
 export const responseBytesMax = 4 * 1024 * 1024
 
-/** 'RMQP' */
+/** The ASCII bytes 'RMQP', which start the body of a hello frame and identify this protocol. */
 const magic = 0x524d5150
 
 /** Why a connection or a request on it is rejected. The numbers are part of the protocol and must never change. */
@@ -80,7 +80,7 @@ export interface Hello {
   readonly purpose: Purpose | typeof Purpose.client
   /** The sender's thread. That thread's next connection with the same purpose replaces this one. */
   readonly thread: number
-  /** The caller for which the console acts, if the purpose is `client`. */
+  /** The user on whose behalf the web console sends requests, if the purpose is `client`. */
   readonly caller?: Caller
 }
 
@@ -178,7 +178,7 @@ export function rejectionFrame (correlation: number, { code, reason }: Rejection
   })
 }
 
-/** The size of a beat frame, including its length field. */
+/** The size of a heartbeat frame, including its length field. */
 export const beatBytes = prefixBytes + 8
 
 /**
@@ -190,7 +190,7 @@ export function writeBeat (view: DataView, offset: number, version: number, inca
   view.setBigInt64(offset + prefixBytes, BigInt(incarnation))
 }
 
-/** Builds the response to a beat, with that beat's correlation id. */
+/** Builds the response to a heartbeat, with that heartbeat's correlation id. */
 export function beatFrame (version: number, correlation: number, incarnation: number): Uint8Array {
   const bytes = new Uint8Array(beatBytes)
   const view = new DataView(bytes.buffer)

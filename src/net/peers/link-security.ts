@@ -14,7 +14,7 @@ import { TlsSocket } from '../tls-socket.ts'
 import { type Accept, Acceptor, type AcceptorParts, type TlsPort } from '../tls/acceptor.ts'
 import { secureOptions } from '../tls/server-options.ts'
 
-/** OpenSSL ties a key from `pskCallback` to SHA-256. With an empty `ca`, no certificate is trusted. */
+/** The cipher uses SHA-256, as OpenSSL requires for a key from `pskCallback`. The empty `ca` trusts no certificate. */
 export const contextOptions: tls.SecureContextOptions = {
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256',
@@ -35,14 +35,14 @@ export interface LinkParts extends AcceptorParts {
 }
 
 export class LinkSecurity implements TlsPort {
-  /** Whether plaintext links are accepted, and dialed if a handshake fails, as brokers without security need. */
+  /** Whether to accept plaintext links, and to fall back to them if TLS fails. Brokers with security off need this. */
   readonly allowsPlaintext: boolean
   readonly #audit: LinkParts['audit']
   readonly #acceptor: Acceptor
   readonly #context = tls.createSecureContext(contextOptions)
   readonly #server: tls.Server
   #keys: readonly LinkKey[] = []
-  /** The identity of the key of each connection that has chosen one. */
+  /** For each connection, the identity of its pre-shared key, so that it can be closed if the key is removed. */
   readonly #identities = new Map<tls.TLSSocket, string>()
 
   constructor ({ allowsPlaintext }: { readonly allowsPlaintext: boolean }, parts: LinkParts) {
@@ -69,7 +69,7 @@ export class LinkSecurity implements TlsPort {
   dial ({ host, port }: HostPort, secured: (handle: PreparedHandle) => void): net.Socket {
     const key = this.#keys[0]!
     const socket = tls.connect({ host, port, secureContext: this.#context, pskCallback: () => key }, () => {
-      // A server without the key can complete a handshake with a certificate. Only the key makes it a resumed session.
+      // A server without the pre-shared key could use a certificate. TLS reports a reused session only with the key.
       if (!socket.isSessionReused()) socket.destroy(new Error('the peer shows a certificate instead'))
       else secured(new PreparedHandle(undefined, { isTls: true }, read => new TlsSocket(socket, read)))
     })
@@ -77,7 +77,7 @@ export class LinkSecurity implements TlsPort {
     return socket
   }
 
-  /** Lists a link in the security status, until the returned function is called. */
+  /** Lists a link as unencrypted in the security status, until the returned function is called. */
   reportPlaintext (remote: string): () => void {
     return this.#audit.insecure({ kind: 'plaintext-link', host: hostOf(remote), listener: '' })
   }

@@ -1,9 +1,9 @@
 /**
- * The failure detector, which judges peers by their responses to beats. Each broker has one, on thread 0, which sends a
- * beat to each peer every `beatMs` over a dedicated connection. The peer's thread that accepted the connection responds
- * at once. A peer that is up is therefore reachable in both directions, and threads need not share what they received.
+ * The failure detector. Each broker has one, on thread 0, which sends a heartbeat (beat) to each peer every `beatMs`
+ * over a dedicated connection. The peer's thread that accepted the connection responds at once. A peer that is up is
+ * therefore reachable in both directions, and threads need not share what they received.
  *
- * Followers elect a new leader as soon as theirs is down, so a peer may be silent for the whole election timeout.
+ * A silent peer counts as down only after a whole election timeout, as its followers then elect a leader at once.
  *
  * ```
  *             first response                      silent too long, or gone
@@ -16,11 +16,11 @@
  */
 import type { MemberId } from '../../base/ids.ts'
 
-/** The beat interval. It is mutable so that simulations can vary it. */
+/** The heartbeat interval. It is mutable so that simulations can vary it. */
 export const livenessPace = { beatMs: 100 }
 /** A peer always gets this long to respond, however short the election timeout is. */
 export const responseMs = 500
-/** A tick that is overdue by more than this means that this thread stalled, so peers' responses may still be unread. */
+/** If the periodic check is later than this, the thread has stalled, so peers' responses may still be unread. */
 const lateMsMax = 300
 
 interface Peer {
@@ -55,7 +55,7 @@ export class Liveness {
     return this.#peers.get(member)?.up
   }
 
-  /** Returns how long the peer had been silent at the last tick. */
+  /** Returns how long the peer had been silent at the last periodic check ({@link tick}). */
   silentMs (member: MemberId): number {
     const peer = this.#peers.get(member)
     return peer === undefined ? 0 : this.#tickedAt - peer.heardAt
@@ -70,7 +70,7 @@ export class Liveness {
   }
 
   /**
-   * Records a response to a beat.
+   * Records a response to a heartbeat.
    * @param incarnation  identifies the peer's process. After a restart the peer has lost what was sent to it, so it is
    *   reported as down and then up.
    */
@@ -96,7 +96,7 @@ export class Liveness {
     this.#tickedAt = now
     for (const [member, peer] of this.#peers) {
       if (peer.heard) peer.heardAt = now
-      // If each stall began a long timeout anew, a thread that stalls now and then would never find a peer down.
+      // After this thread stalls, allow only `responseMs`. With a full timeout, repeated stalls would hide dead peers.
       else if (hasStalled) peer.heardAt = Math.max(peer.heardAt, now + responseMs - this.#silentMsMax)
       peer.heard = false
       if (peer.up !== false && now - peer.heardAt > this.#silentMsMax) this.#set(member, peer, false)

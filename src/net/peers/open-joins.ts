@@ -1,4 +1,4 @@
-/** The join requests that arrived on this thread's connections and wait for the controller's decision. */
+/** The requests of brokers to join the cluster that arrived on this thread and await the controller's decision. */
 import type { BrokerRegistration, Join } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Outbox, Reply, Undeliverable } from '../../runtime/actor.ts'
@@ -9,7 +9,7 @@ import type { Incoming } from './reception.ts'
 const joinMs = 30_000
 const joinsMax = 64
 
-/** `correlation` is the one that the joining broker chose. */
+/** A pending request to join the cluster. `correlation` is the id that the joining broker expects in the response. */
 interface OpenJoin {
   readonly from: Incoming
   readonly correlation: number

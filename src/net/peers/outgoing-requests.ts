@@ -49,7 +49,7 @@ export class OutgoingRequests {
   #bytes = 0
   /** A random id that changes whenever the actor that owns this object restarts; 0 until the first message. */
   #incarnation = 0
-  /** The number of the last message. The numbers strictly increase. */
+  /** The sequence number of the last message sent. It strictly increases, and matches replies to requests. */
   #number = 0
 
   constructor (host: OutgoingRequestsHost) {
@@ -110,7 +110,7 @@ export class OutgoingRequests {
   }
 
   #pack (message: Message, waitMs?: number): Uint8Array {
-    // Random ids make collisions between incarnations negligible.
+    // The id is random, so that it almost certainly differs from the one that this actor used before a restart.
     while (this.#incarnation === 0) this.#incarnation = uint53(this.#host.random)
     this.#number++
     const plain: Message & Partial<Request> = { ...message, replyTo: undefined, correlation: undefined }

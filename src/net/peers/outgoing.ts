@@ -9,8 +9,8 @@
  *     +-------------------------+--------------------+----------------------+
  *                                  timed out            timed out
  * ```
- * Frames are dropped while the connection is not open, because the protocol version is unknown until the welcome.
- * Unsent frames are also dropped when a connection ends, because it is unknown how many of them arrived.
+ * Frames are dropped until the peer answers the hello with a welcome, because that sets the protocol version. Unsent
+ * frames are also dropped when a connection ends, because it is unknown how many of them arrived.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
@@ -48,7 +48,7 @@ const stableMs = 1000
 const unacknowledgedHellosMax = 30
 
 export interface OutgoingHost {
-  /** Monotonic milliseconds of this turn, or of the last one. */
+  /** The monotonic time in milliseconds, as read in this event loop turn or the previous one. */
   readonly now: number
   readonly pool: FramePool
   readonly sendLimits: SendLimits
@@ -79,7 +79,7 @@ export interface OutgoingHost {
 export class Outgoing {
   readonly peer: PeerAddress
   readonly purpose: Purpose
-  /** Set by the owner while the link needs a flush. */
+  /** Set by `PeerLinks` while this link has new frames to flush at the end of the event loop turn. */
   isDirty = false
   readonly #host: OutgoingHost
   readonly #chunkBytes: number
@@ -120,7 +120,7 @@ export class Outgoing {
   }
 
   /**
-   * Reserves space for a frame of `bytes`, which the caller writes at `filled - bytes`.
+   * Reserves send space for a frame of `bytes`. The caller writes it into the returned chunk at `filled - bytes`.
    * @returns undefined if the frame must be dropped
    */
   add (bytes: number): Chunk | undefined {
@@ -133,8 +133,8 @@ export class Outgoing {
   }
 
   /**
-   * Checks that the connection still reaches the peer. Called every second: a dead TCP connection accepts small frames
-   * for a quarter of an hour, and beats do not reveal it because they use another connection.
+   * Checks every second that the connection still reaches the peer. A dead TCP connection accepts small frames for a
+   * quarter of an hour, and heartbeats do not reveal it because they use another connection.
    */
   check (): void {
     this.#attempt?.check()
@@ -183,7 +183,6 @@ class Attempt implements FrameHandler {
   version = 0
   isOpen = false
   openedAt = 0
-  /** Whether the link has abandoned this attempt. */
   #isAbandoned = false
   #absent = false
   #helloSent = false
@@ -214,7 +213,7 @@ class Attempt implements FrameHandler {
     if (bytes > 0) this.#host.sent(bytes)
   }
 
-  /** Probes the connection by sending another hello. */
+  /** Probes the connection with another hello frame, and closes it if too many probes have gone unanswered. */
   check (): void {
     this.flush()
     if (this.#queue.unsentFrames > 0) {

@@ -20,12 +20,12 @@ export interface Sender {
 
 /** The body of a `request` frame, which follows the key of the partition's Raft group. */
 export interface RemoteMessage extends Sender {
-  /** Undefined if the message has no reply. */
+  /** How long the sender waits for the reply. Undefined for a one-way message. */
   readonly waitMs: number | undefined
   readonly message: Message
 }
 
-/** The body of a `response` frame. The sender fields are those of the request. */
+/** The body of a `response` frame. It repeats the request's `Sender` fields, by which the requester matches it. */
 export interface RemoteReply extends Sender {
   readonly reply: Message
 }
@@ -47,7 +47,7 @@ export function readRemoteMessage (packed: Uint8Array): RemoteMessage {
   return body
 }
 
-/** @throws ProtocolError  as {@link readRemoteMessage} */
+/** @throws ProtocolError  if the envelope is malformed; the reply inside is not validated */
 export function readRemoteReply (packed: Uint8Array): RemoteReply {
   const body = decodeUntrusted(packed)
   if (!isRemoteReply(body)) throw new ProtocolError('an invalid reply from a partition')
@@ -56,6 +56,6 @@ export function readRemoteReply (packed: Uint8Array): RemoteReply {
 
 /** Whether this message from another broker may be delivered to an actor. */
 export function isValidRemoteMessage (message: Message, kinds: RemoteKinds): boolean {
-  // With these fields, the message could send a reply to an arbitrary actor, or pass as a reply itself.
+  // With `replyTo` a remote message could direct a reply to any actor, and with `correlation` pose as a reply.
   return !('replyTo' in message) && !('correlation' in message) && kinds.get(message.kind)?.isValid(message) === true
 }

@@ -10,9 +10,7 @@ import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
 
 export interface PeerLimits {
-  /**
-   * The maximum frame size, without the length. A frame holds the batches of a Raft message, or a controller message.
-   */
+  /** The maximum size of a frame (one Raft message with its batches, or a controller message), without its length. */
   readonly frameBytesMax: number
   /** The limits for unsent frames, per peer. */
   readonly send: SendLimits
@@ -24,7 +22,7 @@ export interface PeerLimits {
   readonly connectionsMax: number
 }
 
-/** The upper bound for the frame size. A frame may be passed to another thread, which allows less than 128 MiB. */
+/** The upper bound for the frame size. Frames may be passed between threads, where messages must be under 128 MiB. */
 const frameBytesCeiling = 127 * 1024 * 1024
 
 /** @param batchBytesMax  the largest batch that can be appended; a leader sends at least one whole batch at a time */
@@ -44,9 +42,9 @@ export interface PeerLinksOptions {
   /** The `PeerLinks` actors of all threads, indexed by thread. */
   readonly links: readonly ActorId[]
   readonly controller: ActorId
-  /** Undefined if another thread listens, because the platform cannot share a port. */
+  /** Where this thread listens for peers. Undefined if another thread does, as the platform cannot share a port. */
   readonly listen: ListenAt | undefined
-  /** Returns the response to `discover`. */
+  /** Returns this broker's identity, as the response to `discover` from a broker that looks for a cluster. */
   readonly discovered: () => object
   /** Parses the registration of a joining broker before the controller gets it. @throws Error  if it is invalid */
   readonly readJoin?: (body: object) => object

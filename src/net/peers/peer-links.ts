@@ -8,9 +8,9 @@
  *  ask-partition --> OutgoingRequests --> request ... RemoteRequests --> the group's actor; its reply --> response
  *  peer-status to all groups, member-status <-- Peers, Liveness <-- responses to beats         (thread 0 only)
  * ```
- * Connections are one-way: a response travels over the peer's own connection. A message between the actors of a group
- * can therefore go from any thread to any thread, and stays in order as long as the connection lasts. There is no other
- * guarantee. Messages are dropped when there is no connection, the send queue is full or the group is not on this
+ * Connections are one-way: a peer responds over a connection that it opened itself. A message between the replicas of a
+ * Raft group can thus go from any thread to any thread, and stays in order while the connection lasts. There is no
+ * other guarantee. Messages are dropped when there is no connection, the send queue is full or the group is not on this
  * broker, and Raft resends what matters.
  */
 import type { SubscribePeers } from '../../actors/controller/messages.ts'
@@ -279,7 +279,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   #changePeers ({ peers }: PeersChanged, out: Outbox): void {
     this.#subscribed = true
     this.#peers.change(peers)
-    // A restarted controller does not know these statuses yet.
+    // Tell the controller again which peers are up, because it may have restarted and forgotten that.
     for (const { member, up } of this.#peers.statuses()) {
       out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member, up })
     }
@@ -294,8 +294,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   }
 
   /**
-   * Subscribes until the controller responds. A restarted controller sends all peers again, so no change is missed for
-   * long.
+   * Asks the controller for the list of peers and its changes, and retries until the first list arrives. A restarted
+   * controller sends all peers again, so no change is missed for long.
    */
   #subscribe (out: Outbox): void {
     if (this.#subscribed) return

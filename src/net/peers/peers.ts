@@ -20,13 +20,13 @@ import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { FrameConnection, FrameHandler } from './transport.ts'
 
-/** Once the peer is down, the beat connection is replaced at most this often. */
+/** While a peer is down, its unresponsive heartbeat connection is replaced at most this often. */
 const beatRenewMs = 2000
 const bulkChunkBytes = 64 * 1024
 const beatChunkBytes = 4 * 1024
 const purposeNames = ['', 'bulk', 'beat'] as const
 
-/** Index of each reason under the label of `peerDropped`. */
+/** The reasons for dropping a frame, each as its label index in the metric `peerDropped`. */
 export const Drop = {
   unsent: 0,
   closed: 1,
@@ -39,13 +39,13 @@ export const Drop = {
 interface Peer {
   readonly address: PeerAddress
   readonly bulk: Outgoing
-  /** Set only on thread 0. */
+  /** The connection for heartbeats, which only thread 0 has. */
   readonly beat: Outgoing | undefined
   /** When the peer was last reported down. */
   downAt: number
 }
 
-/** This message never leaves the actor, so it may hold a function. */
+/** A timer message that the `PeerLinks` actor sends to itself. It never crosses threads, so it may hold a function. */
 export interface LinkTimer extends Message {
   readonly kind: 'link-timer'
   readonly due: () => void
@@ -61,7 +61,7 @@ export class Peers implements OutgoingHost {
   readonly #warnings: RateLimitedLogger
   readonly #lost: (member: MemberId) => void
   readonly #peers = new Map<MemberId, Peer>()
-  /** Set only on thread 0. */
+  /** The failure detector, which only thread 0 has. */
   readonly #liveness: Liveness | undefined
   #out: Outbox | undefined
 
@@ -94,7 +94,7 @@ export class Peers implements OutgoingHost {
     }, this.silentMsMax)
   }
 
-  /** Whether this thread sends beats and tracks which peers are up. */
+  /** Whether this thread sends heartbeats and tracks which peers are up. */
   get tracksLiveness (): boolean {
     return this.#liveness !== undefined
   }
@@ -111,12 +111,12 @@ export class Peers implements OutgoingHost {
     }
   }
 
-  /** Checks that the bulk connections still reach their peers. Called every second. */
+  /** Checks that the connections for Raft and other messages still reach their peers. Called every second. */
   check (): void {
     for (const { bulk } of this.#peers.values()) bulk.check()
   }
 
-  /** Returns the bulk link to a member, or undefined if the member is not a peer. */
+  /** Returns the link for Raft and other messages to a member, or undefined if the member is not a peer. */
   linkTo (member: MemberId): Outgoing | undefined {
     return this.#peers.get(member)?.bulk
   }
@@ -171,13 +171,13 @@ export class Peers implements OutgoingHost {
     this.#metrics.set(metrics.peersDown, down)
   }
 
-  /** Updates the liveness of all peers and sends each a beat. */
+  /** Marks the peers that have been silent for too long as down, and sends each peer a heartbeat. */
   beat (now: number): void {
     this.#liveness!.tick(now)
     for (const [member, peer] of this.#peers) {
       const link = peer.beat!
       const quietMs = Math.min(this.#liveness!.silentMs(member), now - link.openedAt)
-      // The connection is replaced before the peer counts as down. Only the peer's thread that accepted it may be
+      // Replace a silent connection before the peer counts as down. Perhaps only the peer's thread that accepted it has
       // stalled, and a new connection may reach another thread.
       const quietMsMax = this.#liveness!.isUp(member) === false ? beatRenewMs : this.silentMsMax / 2
       if (link.isOpen && quietMs > quietMsMax) link.renew('no response to beats')

@@ -55,7 +55,7 @@ export class RaftGroups {
     return group?.actor
   }
 
-  /** Returns a group's wire bytes. A group that is not in the table may still send, at the cost of an allocation. */
+  /** Returns a Raft group's key as encoded in frames. It is cached for known groups, and allocated for others. */
   bytesOf (key: RaftGroupKey): Uint8Array {
     return this.#byKey.get(key)?.bytes ?? bytesOf(key)
   }

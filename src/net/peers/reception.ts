@@ -8,9 +8,9 @@
  *  join       such a broker asks to become a member; it gets a response when the controller has decided
  *  (other)    rejected, and the connection is closed
  * ```
- * All input is untrusted. Frames must be short until a hello is welcomed, and a connection that sends no first frame
- * within a few seconds is closed. A rejection is counted and logged with a rate limit. It is also sent to the other
- * side, if the input was a frame at all.
+ * All input is untrusted. Frames must be short until the handshake is complete, and a connection that sends no first
+ * frame within a few seconds is closed. A rejection is counted and logged with a rate limit. It is also sent to the
+ * other side, if the input was a frame at all.
  */
 import type { MemberId } from '../../base/ids.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
@@ -38,7 +38,7 @@ import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
 /** How long a new connection may take to send its first frame, and how long one may stay open after a join response. */
 const helloMsMax = 5000
-/** How long a connection may stay open after a discover or join request. A join needs a leader and a commit. */
+/** How long a connection may stay open after a discover or join request. Joining may await an election and a commit. */
 const joinMsMax = 60_000
 /** The most bytes of short responses that a peer may leave unread. */
 const unsentBytesMax = 64 * 1024
@@ -50,7 +50,7 @@ export interface ReceptionLimits {
   readonly frameBytesMax: number
 }
 
-/** This broker's identity towards its peers. The hello of another broker must match it. */
+/** This broker's identity. A peer's hello frame must name this cluster, and this member as its receiver. */
 export interface Identity {
   readonly clusterId: string
   readonly member: MemberId
@@ -63,21 +63,19 @@ export interface Identity {
 export interface ReceptionHost {
   /** Undefined if this broker belongs to no cluster yet. */
   readonly identity: Identity | undefined
-  /** Monotonic milliseconds of this turn, or of the last one. */
+  /** The monotonic time in milliseconds, as read in this event loop turn or the previous one. */
   readonly now: number
-  /** Returns the response to `discover`. */
+  /** Returns this broker's identity, as the response to `discover` from a broker that looks for a cluster. */
   discovered(): object
-  /**
-   * Forwards a join to the controller. A reply goes to {@link Incoming.joined}, a failure to {@link Incoming.reject}.
-   */
+  /** Forwards a request to join the cluster to the controller. The outcome goes to `from.joined` or `from.reject`. */
   join(from: Incoming, correlation: number, body: object): void
   welcomed(from: Incoming): void
-  /** Serves the connection of another broker's console as a Kafka client. */
+  /** Hands a connection from another broker's web console to the Kafka server, which serves it like any client. */
   readonly acceptClient?: ((handle: PreparedHandle) => void) | undefined
   /** Called when a member of `clusterId` sends a hello while this broker belongs to no cluster. */
   sought?(clusterId: string): void
   /**
-   * Handles a frame of a welcomed bulk connection. `bytes[start..end)` is the body, without the header.
+   * Handles a peer's Raft, controller or partition frame. `bytes[start..end)` is the body, without the header.
    * @throws ProtocolError  if the frame is malformed
    */
   received(from: MemberId, key: number, bytes: Uint8Array, start: number, end: number): void
@@ -146,18 +144,17 @@ export class Reception {
 const noResponse: Uint8Array = new Uint8Array(0)
 const stopReason = 'the broker is stopping'
 
-/** One incoming connection. */
 export class Incoming implements FrameHandler {
   readonly #reception: Reception
   readonly #connection: FrameConnection
-  /** Set once the connection is welcomed. */
+  /** The peer's handshake frame, which identifies it. Set once this broker has accepted the handshake. */
   #hello: Hello | undefined
   #version = 0
-  /** The start of the current timeout. It is cleared by each request or join response, and set by the next sweep. */
+  /** When the current timeout began. A request or join response clears it, and the next `sweep` call sets it anew. */
   #since: number | undefined
   #waitMsMax = helloMsMax
   #requestCount = 0
-  /** The cached response to beats with `#beatCorrelation`. It is never modified, so the socket may keep it. */
+  /** The heartbeat response, reused while the correlation id is the same. It is immutable, so a socket may keep it. */
   #beatResponse = noResponse
   #beatCorrelation: number | undefined
   /** Whether the connection is closed or closing. Nothing more is read or written. */
@@ -308,7 +305,7 @@ export class Incoming implements FrameHandler {
     this.#reception.welcome(this)
   }
 
-  /** The mode `migrate` accepts plaintext links, but a stranger must not be able to name a principal on one. */
+  /** Serves another broker's console as `caller`. If links use TLS, plaintext is refused: it could forge a caller. */
   #delegate (caller: Caller, welcome: Uint8Array, correlation: number): void {
     const { acceptClient } = this.#reception.host
     const handle = acceptClient && this.#connection.delegate?.(caller)
@@ -331,7 +328,7 @@ export class Incoming implements FrameHandler {
 
   // ---- responses and closing
 
-  /** Sends the response to a join. */
+  /** Sends the controller's decision to the broker that asked to join the cluster. */
   joined (correlation: number, body: object): void {
     if (this.#closed) return
     this.#since = undefined

@@ -40,9 +40,9 @@ export interface RemoteRequestsHost {
 
 export class RemoteRequests {
   readonly #host: RemoteRequestsHost
-  /** The origin of each request in flight, by its local correlation. */
+  /** The sender of each request in flight, by the correlation id under which it was passed to the local partition. */
   readonly #open = new Map<number, Origin>()
-  /** The highest message number of each sender incarnation, least recently seen first. */
+  /** The highest message number seen from each sender, by its random id (`life`), least recently seen first. */
   readonly #highestSeen = new Map<number, number>()
 
   constructor (host: RemoteRequestsHost) {

@@ -1,6 +1,6 @@
 /**
- * The unsent frames of one connection. Frames are written back to back into reusable chunks, which go to the connection
- * at the end of a turn. The queue is bounded: above the limit frames are dropped, which Raft repairs.
+ * The unsent frames of one connection. They are packed into reusable chunks, which are written at the end of the event
+ * loop turn. The queue is bounded: above the limit frames are dropped, and Raft resends them.
  *
  * ```
  *  filling    | frame | frame | frame ...      |     one chunk; a frame that does not fit closes it and begins the next
@@ -16,13 +16,13 @@ import { assert } from '../../base/assert.ts'
 import type { FramePool } from '../frame-pool.ts'
 import type { FrameConnection } from './transport.ts'
 
-/** Frames up to this size count as small. */
+/** Frames up to this size have their own limit in the queue, so that batches cannot crowd out heartbeats and votes. */
 const smallFrameBytesMax = 4 * 1024
 
 export interface SendLimits {
   /** The limit for unsent large frames. A frame above the limit is accepted when no other large frame is unsent. */
   readonly unsentBytesMax: number
-  /** The limit for unsent small frames. */
+  /** The separate limit for unsent small frames, such as heartbeats and votes. */
   readonly reserveBytes: number
 }
 
@@ -32,7 +32,7 @@ export interface Chunk {
   readonly view: DataView
   /** The exclusive end of the written bytes. */
   filled: number
-  /** How many of the `filled` bytes belong to small frames. */
+  /** How many of the `filled` bytes belong to frames of up to `smallFrameBytesMax`, which have their own limit. */
   smallBytes: number
   frames: number
 }

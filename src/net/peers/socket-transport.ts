@@ -25,9 +25,7 @@ const lingerMs = 2000
 /** TCP keep-alive detects a peer whose machine disappeared while nothing is being sent to it. */
 const keepAliveMs = 10_000
 
-/**
- * The idle memory that is kept for assembling frames. Brokers send messages of up to 1 MiB, unless batches are larger.
- */
+/** The unused memory kept for assembling frames. It fits a few messages: only a large batch makes one exceed 1 MiB. */
 const assemblyIdleBytesMax = 4 * 1024 * 1024
 
 /** The record type and major version with which a TLS alert and a handshake begin. */
@@ -58,7 +56,7 @@ export class SocketTransport implements Transport {
     this.#onAcceptError = onAcceptError
   }
 
-  /** The memory lent to partial frames, for tests. */
+  /** The memory in use for partly received frames, for tests. */
   get lentBytes (): number {
     return this.#pool.lentBytes
   }
@@ -104,9 +102,9 @@ class SocketConnection implements FrameConnection, CutterOwner {
   readonly remote: string
   handler!: FrameHandler
   #socket!: NodeSocket
-  /** Set for an incoming connection that is as secure as the links are meant to be. */
+  /** Lets the Kafka server take over an incoming connection. Undefined if it is plaintext although links use TLS. */
   #handover: SocketHandover | undefined
-  /** Set during the TLS handshake of an outgoing connection, unless this side abandons the connection. */
+  /** Runs if an outgoing connection closes during its TLS handshake. Cleared if this side closes it on purpose. */
   #afterFailedHandshake: (() => void) | undefined
   readonly #cutter: FrameCutter
   readonly #stalledMs: number
@@ -146,12 +144,12 @@ class SocketConnection implements FrameConnection, CutterOwner {
 
   delegate (caller: Caller): PreparedHandle | undefined {
     if (this.#handover === undefined) return undefined
-    // A client may be slow to read, and its connection has its own limits.
+    // Turn off the timeout for stalled peers: a Kafka client may read slowly, and has limits of its own.
     const isTls = 'encrypted' in innerOf(this.#socket).setTimeout(0)
     return this.#handover.handleOf(this.#socket, { isTls, delegated: caller })
   }
 
-  /** @param security  set if TLS was tried first */
+  /** Connects in plaintext. `security` is given if TLS has failed, so that the link is reported as insecure. */
   connect (to: HostPort, security?: LinkSecurity): void {
     this.#take(net.connect({ host: to.host, port: to.port, onread: this.#onread }, () => {
       this.#reportPlaintext(security)
@@ -282,7 +280,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
     this.#ending = true
     this.#afterFailedHandshake = undefined
     this.#reason ??= reason
-    // The cutter keeps its memory until the close: the socket's next read goes there.
+    // The frame cutter's buffer is not released until the socket closes, because the socket may still read into it.
     this.#socket.end()
     this.#socket.destroySoon()
     const linger = setTimeout(() => this.#socket.destroy(), lingerMs).unref()

@@ -38,7 +38,7 @@ export interface FrameConnection {
   /** The maximum size of an incoming frame, without its length. A larger frame ends the connection. */
   frameBytesMax: number
   /**
-   * Sends whole frames with their lengths, back to back. A frame must not span two pieces.
+   * Sends whole frames with their lengths, back to back. A frame must not span two of the buffers in `pieces`.
    * @returns true if the kernel has accepted all bytes. Otherwise the pieces must not change until
    *   {@link FrameHandler.taken}.
    */

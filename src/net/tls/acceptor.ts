@@ -21,21 +21,21 @@ import { TlsSocket } from '../tls-socket.ts'
 import { type Handshake, HandshakeQueue } from './handshake-queue.ts'
 
 export const acceptorLimits = { connectionsMax: 1024, openMsMax: 10_000 }
-/** The limit for connections with a reserved file descriptor. It still lets health probes and other brokers in. */
+/** The connection limit while file descriptors are scarce. It still lets health probes and other brokers in. */
 const reservedConnectionsMax = 16
 
 /** The record type with which a handshake begins. No request of a plaintext protocol here begins with this byte. */
 const handshakeRecord = 0x16
-/** A fatal TLS alert, by which Kafka's clients recognise a port that requires TLS. Their requests begin with 0. */
+/** A fatal TLS alert. It tells a plaintext Kafka client, whose first byte is 0, that the port requires TLS. */
 const tlsAlert = Uint8Array.of(0x15, 3, 3, 0, 2, 2, 80)
 const firstByte = new Uint8Array(1)
 const helloBytes = new Uint8Array(4096)
 
-/** The policy of one port. A text in place of a channel is the reason for closing the connection. */
+/** The TLS policy of one port. A method that returns a string instead of a channel rejects with that reason. */
 export interface TlsPort {
-  /** Returns the server for a new handshake. It never listens. */
+  /** Returns the TLS server that performs a new handshake. It is handed accepted sockets, and never listens itself. */
   server(): tls.Server
-  /** @param first  undefined if the peer has sent nothing in time */
+  /** Decides on a connection without TLS. `first` is its first byte, or undefined if it sent nothing in time. */
   plaintext(first: number | undefined): Channel | string
   secured(socket: tls.TLSSocket, host: string): Channel | string
   /** Returns the cause of a failed handshake, for the log. */
@@ -46,7 +46,7 @@ export interface AcceptorParts {
   readonly scheduler: Scheduler
   readonly metrics: MetricRow
   readonly logger: Logger
-  /** As in `ConnectionCapacity`. */
+  /** Returns a reason if this file descriptor's number shows that the process is running out of descriptors. */
   readonly descriptorShortage?: ((descriptor: number) => string | undefined) | undefined
 }
 
@@ -58,12 +58,12 @@ export class Acceptor {
   readonly #limits: typeof acceptorLimits
   readonly #warnings: RateLimitedLogger
   /**
-   * The connections with an ordinary descriptor and those with a reserved one, since closing one of the first kind
-   * frees no reserved descriptor. The connection that has gone longest without progress counts as the oldest.
+   * The pending connections. Those that use the process's reserve of file descriptors are kept apart, as evicting an
+   * ordinary connection frees none of the reserve. Each set is ordered by the connections' last progress.
    */
   readonly #ordinary = new ByAddress<Arrival>()
   readonly #reserved = new ByAddress<Arrival>()
-  /** The group of each connection. */
+  /** For each pending connection, the set that it is in: `#ordinary` or `#reserved`. */
   readonly #arrivals = new Map<Arrival, ByAddress<Arrival>>()
 
   constructor (parts: AcceptorParts, limits = acceptorLimits) {
@@ -104,8 +104,8 @@ export class Acceptor {
   }
 
   /**
-   * Queues a handshake for at most half of a connection's time. Otherwise every turn during an overload would go to a
-   * connection whose time is almost up, and none would finish.
+   * Queues a handshake, and closes the connection if it waits for half of its timeout. Otherwise an overloaded thread
+   * would start only handshakes that are about to time out, and none would finish.
    * @returns a function to call when the wait ends
    */
   enqueue (arrival: Arrival): () => void {
@@ -113,14 +113,14 @@ export class Acceptor {
     return this.#parts.scheduler.later(this.#limits.openMsMax / 2, () => arrival.close('too many TLS handshakes wait'))
   }
 
-  /** Makes a connection the last to be evicted. Otherwise a crowd of clients would keep all of them from finishing. */
+  /** Makes a connection the last to be evicted, so that a flood of new clients cannot abort every handshake. */
   progressed (arrival: Arrival): void {
     const group = this.#arrivals.get(arrival)!
     group.delete(arrival.host, arrival)
     group.add(arrival.host, arrival)
   }
 
-  /** @returns false if the connection has left before */
+  /** Stops tracking a connection that is handed on or closed. @returns false if that has already happened */
   leave (arrival: Arrival): boolean {
     this.#arrivals.get(arrival)?.delete(arrival.host, arrival)
     if (!this.#arrivals.delete(arrival)) return false
@@ -152,7 +152,7 @@ interface Accepted {
 const arrivals = new WeakMap<net.Socket, Arrival>()
 const watchedServers = new WeakSet<tls.Server>()
 
-/** A server reports only the TLS socket that it has wrapped around a connection. */
+/** Finds the connection by a TLS socket's underlying TCP socket, since the server's events give only the former. */
 const arrivalOf = (socket: tls.TLSSocket): Arrival | undefined =>
   arrivals.get((socket as unknown as { _parent: net.Socket })._parent)
 
@@ -164,7 +164,7 @@ function watched (server: tls.Server): tls.Server {
     .on('tlsClientError', (error, socket) => arrivalOf(socket)?.failed(error))
 }
 
-/** One connection in this stage. */
+/** A new connection, from its accept until it is handed to its protocol or closed. */
 class Arrival implements Handshake {
   readonly host: string
   cancelTimer!: () => void
@@ -191,17 +191,17 @@ class Arrival implements Handshake {
     if (this.#first === undefined) {
       this.#first = buffer[0]!
       if (this.#first === handshakeRecord) return true
-      // Node stops the handle's reading after this callback, so the next owner must not have started it by then.
+      // Defer the handover: Node stops reading after this callback returns, which would stop the next owner's reads.
       process.nextTick(() => this.#passPlaintext())
       return false
     }
     this.#hello = Buffer.concat([this.#hello ?? Uint8Array.of(handshakeRecord), buffer.subarray(0, count)])
     this.endWait ??= this.#acceptor.enqueue(this)
-    // Only a socket that reads notices that its client has given up, which saves the handshake.
+    // Keep reading while queued: only then is a client's disconnect noticed, which saves a needless handshake.
     return this.#hello.length < helloBytes.length
   }
 
-  /** @param rejection  replaces the port's reason, if it rejects the connection */
+  /** Hands the connection on without TLS if the port allows it. Otherwise closes it, logging `rejection` if given. */
   #passPlaintext (rejection?: string): void {
     const { handle, fd, remote, port, accept } = this.#accepted
     const first = this.#first
@@ -220,7 +220,7 @@ class Arrival implements Handshake {
     )
   }
 
-  /** Ends the wait. A silent peer may be a plaintext client that has no request yet. */
+  /** Handles a timeout or an eviction. A silent peer is treated as a plaintext client that has no request yet. */
   giveUp (reason: string): void {
     if (this.#first === handshakeRecord || this.#socket.destroyed) this.close(reason)
     else this.#passPlaintext(reason)
@@ -254,7 +254,7 @@ class Arrival implements Handshake {
     const { fd, remote, port, accept } = this.#accepted
     const channel = port.secured(socket, this.host)
     if (typeof channel === 'string') {
-      // Destroying only the TCP socket would let the records through that have already been read.
+      // Destroy the TLS socket too, or it would still deliver the data that it has already read from the TCP socket.
       socket.destroy()
       return this.close(channel)
     }
@@ -269,7 +269,7 @@ class Arrival implements Handshake {
   }
 }
 
-/** Puts the sniffed byte back in front of the first read. */
+/** Prepends the byte that was read to tell TLS from plaintext to the protocol's first read. */
 function startingWith (first: number | undefined, read: ReadInto): ReadInto {
   if (first === undefined) return read
   let whole: Uint8Array | undefined = read.buffer()

@@ -1,12 +1,12 @@
-/** The open connections with a client certificate. One is closed only when its certificate stops being valid. */
+/** Tracks the open connections with a client certificate, and closes each when its certificate stops being valid. */
 import type { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import type { ClientTrust } from './client-trust.ts'
 
-/** A check verifies signatures, so thousands of them at once would silence the thread. */
+/** The most certificates checked per event loop turn. Verifying thousands of signatures would stall the thread. */
 const checksPerTurn = 8
-/** Timers do not follow the wall clock when it is set. */
+/** A certificate's expiry is rechecked at least this often, because timers do not follow changes of the wall clock. */
 const waitMsMax = 3_600_000
 
 interface Certified {
@@ -28,7 +28,7 @@ export class CertifiedSockets {
     this.#trust = trust
   }
 
-  /** @returns the reason why the chain is invalid already; the connection is then left to the caller */
+  /** Starts watching a connection. @returns the reason if its chain is already invalid; the caller must close it */
   add (connection: Certified): string | undefined {
     this.#open.add(connection)
     connection.socket.once('close', () => {

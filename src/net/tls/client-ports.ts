@@ -14,12 +14,12 @@ import { serverOptions } from './server-options.ts'
 import { namesOf, subjectOf } from './subject.ts'
 import { UnlistedIssuers } from './unlisted-issuers.ts'
 
-/** A stranger chooses the names in its certificate. */
+/** The audit log cuts a certificate's names to this length, because an unauthenticated client chooses them. */
 const auditedLengthMax = 256
 
 /**
- * The first letters of GET and HEAD, which pass where TLS is required, because the HTTP server then serves only
- * `/health`. No Kafka request begins with them: its length would exceed a gigabyte.
+ * The first letters of GET and HEAD. Such plaintext is let in even where TLS is required, and the HTTP server then
+ * serves only `/health`. No Kafka request begins with these bytes: its length would exceed a gigabyte.
  */
 const healthInitials = ['G', 'H'].map(letter => letter.charCodeAt(0))
 
@@ -34,14 +34,14 @@ type Origin = Omit<AuditedClient, 'principal'>
 export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metrics' | 'logger'> {
   readonly files: SecurityFiles
   readonly audit: Pick<Audit, 'login'>
-  /** Bounds the chains that OpenSSL verifies with this context. */
+  /** Lowers OpenSSL's limits on the client certificate chains that it verifies with this context. */
   readonly limitChains: (context: tls.SecureContext) => void
 }
 
 export class ClientPorts {
   readonly unlistedIssuers: UnlistedIssuers
   readonly #parts: ClientPortParts
-  /** The servers for the current files, by the name of their listener. */
+  /** The TLS server of each listener, by name. They are rebuilt when the certificate files change. */
   readonly #servers = new Map<string, tls.Server>()
   readonly #certified: CertifiedSockets
   #trust: ClientTrust | undefined
@@ -85,7 +85,7 @@ export class ClientPorts {
     // A client without a certificate may still log in with a password, so `#verify` decides instead of Node.
     server = tls.createServer({ ...serverOptions(pair, files.ca), requestCert, rejectUnauthorized: false })
     if (requestCert) {
-      // A server drops the option `allowPartialTrustChain`, which makes an intermediate in `ca` a trust anchor.
+      // Trust an intermediate in `ca` without its root. `tls.createServer` ignores the option `allowPartialTrustChain`.
       const { _sharedCreds: shared } = server as unknown as { _sharedCreds: tls.SecureContext }
       shared.context.setAllowPartialTrustChain()
       this.#parts.limitChains(shared)
@@ -113,7 +113,7 @@ export class ClientPorts {
     }
   }
 
-  /** Audits a refusal, and returns its reason for the log, which merges equal lines. */
+  /** Audits a rejected certificate. Returns a reason without its names, so that the log can merge equal lines. */
   #refused (certificate: X509Certificate, origin: Origin, code: string): string {
     const cause = `the client's certificate is invalid (${code})`
     const names = `serial ${certificate.serialNumber} from ${String(certificate.issuer).split('\n').reverse().join()}`
@@ -128,8 +128,8 @@ export class ClientPorts {
 const certificates = new WeakMap<tls.TLSSocket, X509Certificate | undefined>()
 
 /**
- * Node.js 26.8 gives a client's intermediates only to the first reader, and is that reader itself (its issue 65579).
- * `keylog` is the one event of a server that has the socket before every handshake ends.
+ * Reads a client's certificate before Node does, as Node.js 26.8 gives the intermediates only to the first reader (its
+ * issue 65579). This runs on `keylog`, the only server event that exposes the socket before every handshake ends.
  */
 function readCertificateFirst (_line: Buffer, socket: tls.TLSSocket): void {
   if (certificates.has(socket)) return
@@ -137,7 +137,7 @@ function readCertificateFirst (_line: Buffer, socket: tls.TLSSocket): void {
   socket.prependOnceListener('secure', () => certificates.set(socket, socket.getPeerX509Certificate()))
 }
 
-/** Node links the certificates of a handshake in the order in which they were sent, whoever issued them. */
+/** Returns the certificates that the client sent. Node's `issuerCertificate` just links them in the order sent. */
 function sentWith (certificate: X509Certificate): X509Certificate[] {
   const chain = [certificate]
   for (const { issuerCertificate: next } of chain) {

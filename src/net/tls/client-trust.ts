@@ -11,11 +11,11 @@ import { hasSigned, idsOf, isSameIssuer } from './x509-fields.ts'
 export const chainLengthMax = 10
 
 export class ClientTrust {
-  /** The certificates of `ca.pem` that a list revokes, with the CAs below them. */
+  /** The certificates of `ca.pem` that are on a revocation list, and the CAs that descend from them. */
   readonly revoked: ReadonlySet<X509Certificate>
-  /** The other certificates of `ca.pem`. */
+  /** The trust anchors: the certificates of `ca.pem` that are not revoked. */
   readonly anchors: readonly X509Certificate[]
-  /** The revoked ones, except those whose key has another certificate in `ca.pem`. */
+  /** The CAs that no chain may lead to: those revoked, unless `ca.pem` has an unrevoked certificate for their key. */
   readonly #barred: readonly X509Certificate[]
   readonly #lists: readonly Revocations[]
 
@@ -37,7 +37,7 @@ export class ClientTrust {
     if (chain.length > chainLengthMax) return 'CERT_CHAIN_TOO_LONG'
     try {
       if (chain.some(certificate => isRevoked(certificate, this.#lists))) return 'CERT_REVOKED'
-      // Node does not tell which path OpenSSL has verified, and no other path has had its constraints checked.
+      // Reject any path to a revoked CA: it may be the only path that OpenSSL has verified, and Node does not tell.
       if (expiryOf(chain, this.#barred) !== undefined) return 'CERT_REVOKED'
       const expiresAtMs = expiryOf(chain, this.anchors)
       if (expiresAtMs === undefined) return 'CERT_UNTRUSTED'
@@ -47,7 +47,7 @@ export class ClientTrust {
     }
   }
 
-  /** Returns the name of a valid certificate's issuer, if lists are in use and neither they nor `ca.pem` have it. */
+  /** Returns the issuer's name if revocation lists are in use, but the issuer has none and is not in `ca.pem`. */
   unlistedIssuerOf (certificate: X509Certificate): string | undefined {
     if (this.#lists.length === 0) return undefined
     const { issuer } = idsOf(certificate)
@@ -58,8 +58,8 @@ export class ClientTrust {
 }
 
 /**
- * Returns the end of the longest-lived path from an anchor to the first certificate, or undefined without a path. It
- * searches from the anchors down, so that it never computes with a key that no CA has vouched for.
+ * Returns when the longest-lived path from a trust anchor to `chain[0]` expires, or undefined if there is no path. It
+ * searches from the anchors down, so that it never verifies a signature with a key that no CA has vouched for.
  */
 function expiryOf (chain: readonly X509Certificate[], anchors: readonly X509Certificate[]): number | undefined {
   const reached = anchors.map(certificate => ({ certificate, untilMs: certificate.validToDate.getTime() }))
@@ -68,7 +68,7 @@ function expiryOf (chain: readonly X509Certificate[], anchors: readonly X509Cert
   while (reached.length > 0) {
     const { certificate: issuer, untilMs } = reached.sort((a, b) => a.untilMs - b.untilMs).pop()!
     if (issuer.raw.equals(leaf)) return untilMs
-    // An old root may lack the extension that marks a CA.
+    // Only a CA may issue certificates. Trust anchors are exempt, as an old root may lack the extension for CAs.
     if (!issuer.ca && !anchors.includes(issuer)) continue
     for (const certificate of left) {
       if (!hasSigned(issuer, certificate)) continue

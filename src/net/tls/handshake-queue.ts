@@ -1,24 +1,24 @@
 /**
- * Limits the time that a thread spends on TLS handshakes. One costs a millisecond or more, it needs no login, and
- * half a second of silence starts elections.
+ * Limits the time that a thread spends on TLS handshakes. Each costs a millisecond or more and anyone can start one,
+ * while a thread that is busy for half a second can trigger Raft elections.
  *
- * Handshakes get their turns round-robin by address, and a quarter of the thread's time. After its turn a handshake
- * goes on reading, and its peer decides when the remaining work is due. So only a few may read at once: if others
- * wait, the one that has read longest is suspended, and queues for another turn. That queue is separate and gets every
- * second turn. Behind a crowd of new connections, a distant client would be evicted before it could finish.
+ * Handshakes start round-robin by client address, and get a quarter of the thread's time. Once one has started, its
+ * peer decides when more work arrives, so only a few may read from their sockets at once. If others wait, the one that
+ * has read longest is paused and queued again. Paused handshakes have their own queue, which alternates with that of
+ * new ones. Otherwise a distant client would wait behind all new connections, and be evicted unfinished.
  */
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import { ByAddress } from '../by-address.ts'
 
 const timeShare = 1 / 4
-/** The work that may be done without a rest, after an idle period. */
+/** After an idle period, handshakes may run for this long before the limit on their share of time applies. */
 const burstMs = 10
-/** A first turn counts at least this much, because some work follows that cannot be measured. */
+/** Starting a handshake is charged at least this much time, because some work follows that cannot be measured. */
 const firstTurnMsMin = 1
-/** A turn that took longer was interrupted by the operating system or the garbage collector. */
+/** The most time charged for one step of a handshake. Anything longer was a pause by the OS or garbage collector. */
 const turnMsMax = 10
 export const readingMax = 32
-/** The time for which a handshake reads before it can be suspended. */
+/** A handshake may read from its socket for at least this long before it is paused in favour of another. */
 const readingMsMin = 4
 
 export interface Handshake {
@@ -33,7 +33,7 @@ export class HandshakeQueue {
   readonly #scheduler: Scheduler
   readonly #new = new ByAddress<Handshake>()
   readonly #suspended = new ByAddress<Handshake>()
-  /** The time of each reading handshake's last turn, oldest first. */
+  /** The handshakes that may read from their sockets, each with the time it was started or resumed, oldest first. */
   readonly #reading = new Map<Handshake, number>()
   #wasFirstTurn = false
   #restUntil = -Infinity
@@ -43,7 +43,7 @@ export class HandshakeQueue {
     this.#scheduler = scheduler
   }
 
-  /** Queues a handshake that has not begun. Its turn comes after this call has returned. */
+  /** Queues a new handshake. It is never started before this call returns. */
   add (handshake: Handshake): void {
     this.#new.add(handshake.host, handshake)
     if (this.#isServing) return
@@ -60,7 +60,7 @@ export class HandshakeQueue {
 
   readonly #serve = (): void => this.#giveTurn(this.#scheduler.clock.monotonicMs() + burstMs)
 
-  /** Gives turns until a rest is due. At `yieldAt` the event loop runs in any case, however slow the turns were. */
+  /** Starts or resumes handshakes until their time budget is spent. At `yieldAt` it yields to the event loop. */
   #giveTurn (yieldAt: number): void {
     this.#isServing = this.#new.count + this.#suspended.count > 0
     if (!this.#isServing) return

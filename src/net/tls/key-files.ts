@@ -13,12 +13,12 @@ export interface KeyFile {
 }
 
 export interface Password {
-  /** The file or the setting in which the password belongs. */
+  /** The name of the file or setting that should hold the password, for error messages. */
   readonly name: string
   readonly text: string | undefined
 }
 
-/** Tolerates bytes that are no UTF-8, which tools write into the comments around PEM blocks. */
+/** Decodes a PEM file. It tolerates invalid UTF-8, which tools write into the comments around the blocks. */
 export const textOf = (bytes: Uint8Array): string =>
   new TextDecoder(markedEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
 
@@ -27,7 +27,7 @@ export const isBinary = (bytes: Buffer): boolean => bytes[0] === tags.sequence &
 export const pemOf = (label: string, der: Buffer): string =>
   `-----BEGIN ${label}-----\n${der.toString('base64').replaceAll(/.{1,64}/g, '$&\n')}-----END ${label}-----\n`
 
-/** Returns the DER of each block with this label. A block without its end may be from a file that is being copied. */
+/** Returns the DER of each PEM block with this label. Throws if one is cut off, as in a file that is being copied. */
 export function blocksIn ({ name, bytes }: KeyFile, label: string): Buffer[] {
   if (isBinary(bytes)) return attempt(`${name} is cut off or damaged`, () => [...elementsIn(bytes)].map(e => e.whole))
   const text = textOf(bytes)
@@ -54,7 +54,7 @@ export function keyIn ({ name, bytes }: KeyFile, password: Password): KeyObject 
       () => createPrivateKey({ key: bytes, format: 'der', type: 'pkcs8', passphrase })
     )
   }
-  // Kafka also accepts PEM without line breaks. Only a key in OpenSSL's traditional encrypted form has headers.
+  // Rewrap the key, as Kafka accepts PEM without line breaks. OpenSSL's old encrypted form has headers, so it is kept.
   const [block, label, body] = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----([^]+?)-----END \1-----/.exec(textOf(bytes)) ?? []
   if (block === undefined) throw new Error(`${name} must be a PEM private key`)
   const key = body!.includes(':') ? block : pemOf(label!, Buffer.from(body!, 'base64'))
@@ -93,7 +93,7 @@ export function storeIn (
 
 /**
  * Sorts certificates as TLS sends them: the key's own, and then each one's issuers.
- * @returns nothing that is not part of that chain, and so nothing at all if no certificate belongs to the key
+ * @returns only the certificates of that chain, or an empty list if no certificate belongs to the key
  */
 export function chainOf (key: KeyObject, certificates: readonly X509Certificate[]): X509Certificate[] {
   const chain = certificates.filter(certificate => certificate.checkPrivateKey(key)).slice(0, 1)

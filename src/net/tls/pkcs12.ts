@@ -20,12 +20,12 @@ const aesBits = new Map([['608648016503040102', 128], ['608648016503040116', 192
 const hmacSha1Oid = '2a864886f70d0207'
 const hashes = new Map([[hmacSha1Oid, 'sha1'], ['2a864886f70d0209', 'sha256'], ['2a864886f70d020b', 'sha512']])
 
-/** @throws Error  its words are OpenSSL's */
+/** @throws Error  with OpenSSL's wording, by which the caller recognises the cause */
 export function parsePkcs12 (bytes: Buffer, { passphrase = '' }: { passphrase: string | undefined }): Pkcs12 {
   try {
     createSecureContext({ pfx: bytes, passphrase })
   } catch (error) {
-    // OpenSSL has then verified the password and the checksum, but TLS has no use for a store without a key.
+    // This error only means that the store has no key. OpenSSL has still verified the password and the checksum.
     if (!/unable to load .*PFX/i.test((error as Error).message)) throw error
   }
   const bags = childrenOf(at({ content: bytes }, 0, 1, 1, 0, 0)).flatMap(part => {
@@ -55,6 +55,6 @@ function decrypt (encrypted: Element, passphrase: string): Buffer {
   return Buffer.concat([decipher.update(at(encrypted, 2).content), decipher.final()])
 }
 
-/** Descends by the indexes of children. */
+/** Returns a nested DER element, given the index of the child to take at each depth. */
 const at = (parent: Pick<Element, 'content'>, first: number, ...path: number[]): Element =>
   path.reduce((element, index) => childrenOf(element)[index]!, childrenOf(parent)[first]!)

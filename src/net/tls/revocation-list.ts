@@ -33,24 +33,24 @@ const hashes = {
 
 export class RevocationList {
   readonly issuer: IssuerId
-  /** Whether it has only the changes since a full list. */
+  /** Whether this is a delta list, which has only the changes since a full revocation list. */
   readonly isDelta: boolean
-  /** A CA may divide its certificates among several lists, which differ in this. */
+  /** The issuing distribution point, which tells lists apart if a CA divides its certificates among several. */
   readonly part: string | undefined
-  /** Rises with each list, if the CA numbers them. */
+  /** The CRL number, which rises with each list that the CA issues. Undefined if the CA does not number them. */
   readonly number: bigint | undefined
   /** Lists with the same entries have the same digest. */
   readonly digest: string
   readonly entryBytes: number
   readonly issuedAtMs: number
-  /** Infinity for a list that announces no successor. */
+  /** When the CA's next list is due (`nextUpdate`), or Infinity if this list does not say. */
   readonly expiresAtMs: number
   readonly #signed: Buffer
   readonly #algorithm: Element[]
   readonly #signature: Buffer
   readonly #entries: Buffer
 
-  /** @throws Error  the bytes are no list */
+  /** @throws Error  if the bytes are not a revocation list */
   constructor (der: Buffer) {
     const [signed, algorithm, signature] = childrenOf(childrenOf({ content: der })[0])
     const [, issuer, thisUpdate, ...rest] = childrenOf(signed).filter(({ tag }) => tag !== tags.integer)
@@ -83,7 +83,7 @@ export class RevocationList {
     }
   }
 
-  /** Lets the event loop run meanwhile. @throws Error  an entry is damaged */
+  /** Returns the revoked serials by last byte, yielding to the event loop. @throws Error  if an entry is damaged */
   async serials (): Promise<Revocations['serials']> {
     const groups: Record<string, string[]> = {}
     let count = 0

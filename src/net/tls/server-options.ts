@@ -13,10 +13,10 @@ const ciphers = [
   'ECDHE+CHACHA20'
 ].join(':')
 
-/** A resumed session would skip the checks of certificates and keys. Node resumes only from tickets by default. */
+/** Disables tickets, Node's only default way to resume a session, as resuming skips certificate and key checks. */
 export const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION
 
-/** Returns the options for client ports. `ca` is never absent, which would make Node trust the public authorities. */
+/** Returns the options for client ports. `ca` is always set, because without it Node trusts the public authorities. */
 export function serverOptions ({ cert, key }: KeyPair, ca: readonly string[]): tls.SecureContextOptions {
   return {
     cert,

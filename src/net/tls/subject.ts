@@ -18,7 +18,7 @@ export function commonNameOf (certificate: X509Certificate): string | undefined 
   return typeof names === 'string' ? names : undefined
 }
 
-/** The types that RFC 2253 has names for. */
+/** The attribute types of a subject that RFC 2253 has names for, by OID. */
 const typeNames: Readonly<Partial<Record<string, string>>> = {
   '2.5.4.3': 'CN',
   '2.5.4.6': 'C',
@@ -31,10 +31,10 @@ const typeNames: Readonly<Partial<Record<string, string>>> = {
   '0.9.2342.19200300.100.1.25': 'DC'
 }
 const utf8String = 0x0c
-/** PrintableString, TeletexString, IA5String and GeneralString. */
+/** The DER tags of the one-byte string types: PrintableString, TeletexString, IA5String and GeneralString. */
 const byteStrings = [0x13, 0x14, 0x16, 0x1b]
 
-/** Returns the subject as Java writes it for Kafka: other types are OIDs with hex values, and more is escaped. */
+/** Formats the subject as Kafka does: with Java's extra escapes, and unnamed attribute types as `OID=#hex`. */
 export function kafkaSubjectOf (certificate: X509Certificate): string {
   const [, , , , subject] = fieldsOf(certificate)
   return childrenOf(subject).reverse().map(name => childrenOf(name).map(attributeAsText).join('+')).join(',')
@@ -60,7 +60,7 @@ function oidOf (bytes: Buffer): string {
   for (const byte of bytes) {
     arc = arc << 7n | BigInt(byte & 0x7f)
     if (byte >= 0x80) continue
-    // The first number holds two arcs.
+    // DER encodes the first two components of an OID as one number, 40 * first + second.
     arcs.push(...arcs.length > 0 ? [arc] : arc < 80n ? [arc / 40n, arc % 40n] : [2n, arc - 80n])
     arc = 0n
   }

@@ -1,6 +1,6 @@
 /**
- * Finds the intermediates that have no revocation list although lists are in use. If `ca.pem` has only their root, the
- * broker learns of them from its clients.
+ * Warns of intermediate CAs that have no revocation list although such lists are in use. If `ca.pem` has only their
+ * root, the broker learns of these CAs only from the certificates that clients present.
  */
 import type { X509Certificate } from 'node:crypto'
 import type { Clock } from '../../base/clock.ts'
@@ -13,7 +13,7 @@ export class UnlistedIssuers {
   readonly #trust: () => ClientTrust
   readonly #clock: Clock
   readonly #logger: Logger
-  /** The last chain from each issuer, by the issuer's name. */
+  /** The latest client chain from each such issuer, by name. It is kept to check if the warning still applies. */
   readonly #chains = new Map<string, readonly X509Certificate[]>()
 
   constructor (trust: () => ClientTrust, clock: Clock, logger: Logger) {
@@ -32,7 +32,7 @@ export class UnlistedIssuers {
     this.#chains.set(name, chain)
   }
 
-  /** Forgets the issuers that have a list by now, or are no longer trusted. */
+  /** Returns a warning for each issuer that is still trusted and has no revocation list, and forgets the others. */
   warnings (): string[] {
     for (const [name, chain] of this.#chains) {
       const isValid = typeof this.#trust().check(chain, this.#clock.wallMs()) === 'number'

@@ -69,7 +69,7 @@ export function extensionOf (wrapper: Element | undefined, oid: string): Element
   return childrenOf(extensions.find(([id]) => hexOf(id) === oid)?.at(-1))[0]
 }
 
-/** Joins the values of a name. A CA may write the same name with other string types or spaces in its lists. */
+/** Normalizes an X.509 name, because a CA may write it with other string types or spaces in its revocation lists. */
 function nameOf (name: Element): string {
   return childrenOf(name).flatMap(childrenOf).reverse().map(attribute => {
     const { tag, content } = childrenOf(attribute)[1]!

@@ -1,4 +1,4 @@
-/** Creates, replaces or ends a silence in the whole cluster. It needs Alter on the cluster, and feature level 12. */
+/** Creates, replaces or ends a cluster-wide silence of alerts. It needs Alter on the cluster and feature level 12. */
 import { silenceFields } from '../alerts.ts'
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'

@@ -1,6 +1,4 @@
-/**
- * Cancels pending messages. The response has the state `cancelled`, or the outcome of a message that had already ended.
- */
+/** Cancels pending messages. Each is reported as `cancelled`, or with its outcome if it had already ended. */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'
 

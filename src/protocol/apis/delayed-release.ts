@@ -1,6 +1,6 @@
 /**
- * Releases held messages, whose delays count from now. The response has the state `waiting`, or the outcome of a
- * message that had already ended.
+ * Releases messages that were stored on hold, so that their delays start to count now. The response reports each as
+ * `waiting`, or with its outcome if it had already ended.
  */
 import { defineApi } from '../api.ts'
 import { messagesRequest, messagesResponse } from '../pending-message.ts'

@@ -8,7 +8,7 @@ export const describeBroker = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    /** The settings need DescribeConfigs on the cluster, and the rest Describe. */
+    /** Whether to include the settings. They need DescribeConfigs on the cluster, and the rest needs Describe. */
     withSettings: bool().or(false)
   },
   response: {

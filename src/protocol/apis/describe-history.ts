@@ -1,6 +1,6 @@
 /**
- * Reads samples from the history of the broker that is asked. A series needs Describe on its topic, group or tube, or
- * on the cluster. Without a key, the response lists those that the client may see.
+ * Reads the metrics history of the broker that receives the request. A time series needs the right Describe on its
+ * topic, group or tube, or on the cluster. Without a `key`, the response has all series that the client may see.
  */
 import { defineApi } from '../api.ts'
 import { array, byteString, int16, int32, int64, string } from '../schema.ts'
@@ -11,7 +11,7 @@ export const describeHistory = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    /** `now`, `hour` or `day`. */
+    /** The period that the samples cover: `now`, `hour` or `day`. */
     range: string(),
     /** The names of the series, such as `topic.bytesIn`. Unknown names are ignored. */
     names: array(string()),
@@ -27,7 +27,7 @@ export const describeHistory = defineApi({
     stepMs: int32().or(0),
     /** The values are little-endian 32-bit floats, oldest first. NaN means that there is no sample. */
     series: array({ name: string(), key: string(), values: byteString() }).or([]),
-    /** The number of series that the broker does not record because of `monitor.series`. */
+    /** The number of series that the broker does not record, because they exceed the setting `monitor.series`. */
     omitted: int32().or(0)
   }
 })

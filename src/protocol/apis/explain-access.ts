@@ -1,6 +1,6 @@
 /**
  * Explains whether the ACLs allow an operation. A client may ask about itself. A question about another principal or
- * host needs Describe on the cluster. The response is the same in the modes `migrate` and `on`.
+ * host needs Describe on the cluster. The decision is the same in the security modes `migrate` and `on`.
  */
 import { aclEntry, aclResource } from '../acl.ts'
 import { defineApi } from '../api.ts'
@@ -19,7 +19,7 @@ export const explainAccess = defineApi({
     resourceType: int8(),
     resourceName: string(),
     operation: int8(),
-    /** Whether the client refuses a call of its own if it lacks the right, so that the broker audits the denial. */
+    /** Whether the client asks in order to allow or refuse a real operation. If so, the broker audits a denial. */
     isAttempt: bool().tagged(0)
   },
   response: {
@@ -32,7 +32,7 @@ export const explainAccess = defineApi({
     isAllowed: bool().or(false),
     /** Whether the principal bypasses all ACLs. */
     isSuperUser: bool().or(false),
-    /** False in the mode `migrate`, which only logs denials. */
+    /** Whether the broker enforces ACLs. It is false in the security mode `migrate`, which only logs denials. */
     isEnforced: bool().or(false),
     /** The ACL that decides. The list is empty for a super user, and if no ACL matches. */
     acls: array({ ...aclResource, ...aclEntry }).or([])

@@ -1,7 +1,7 @@
 /**
- * A producer long-polls for the overdue half messages of its group. It decides each one with `halfCommit` or
- * `halfRollback`; otherwise the broker checks with the group again later. Polling means that the broker never has to
- * connect to a producer. Later requests on the connection wait behind this one.
+ * A producer long-polls for its group's half messages (stored, but invisible until committed) whose decision is
+ * overdue. It decides each with `halfCommit` or `halfRollback`; otherwise the broker asks the group again later. With
+ * polling, the broker never has to connect to a producer. Later requests on the connection wait behind this one.
  */
 import { defineApi } from '../api.ts'
 import { array, byteString, int32, string } from '../schema.ts'

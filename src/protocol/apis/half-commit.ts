@@ -1,6 +1,6 @@
 /**
- * Commits half messages. The response has the state `delivered` with the offset at which consumers find the message, or
- * the outcome of a message that was already decided.
+ * Commits half messages, which makes them visible to consumers. The response reports each as `delivered`, with its
+ * offset, or with its outcome if it was already decided.
  */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'

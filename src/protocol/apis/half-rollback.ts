@@ -1,6 +1,6 @@
 /**
- * Rolls back half messages. The response has the state `rolledBack`, or the outcome of a message that was already
- * decided.
+ * Discards messages that `halfPrepare` has stored. The response reports each as `rolledBack`, or with its outcome if it
+ * was already decided.
  */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'

@@ -1,4 +1,4 @@
-/** Counts the undecided half messages of partitions, and lists them by offset, in pages. */
+/** Counts the half messages that still await a commit or rollback, and lists them by offset, in pages. */
 import { defineApi } from '../api.ts'
 import { array, bool, int32, int64 } from '../schema.ts'
 import { partitionError, pendingMessage, topicName } from '../pending-message.ts'
@@ -29,7 +29,7 @@ export const halfState = defineApi({
       partitions: array({
         index: int32(),
         ...partitionError,
-        /** The number of half messages that the broker is still checking with their producers. */
+        /** The number of undecided messages for which the broker still asks the producers to commit or roll back. */
         prepared: int64().or(0),
         inDoubt: int64().or(0),
         messages: array(pendingMessage).or([])

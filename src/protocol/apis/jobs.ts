@@ -9,7 +9,7 @@ import { array, bool, byteString, int16, int32, int64, int8, string, struct } fr
 /**
  * Puts jobs into tubes atomically. The broker responds when they are committed.
  *
- * Version 1 adds keys, kept results and flows, and needs feature level 13.
+ * Version 1 adds fairness keys, stored results and flows (parent and child jobs), and needs feature level 13.
  */
 export const jobPut = defineApi({
   key: 10040,
@@ -30,17 +30,17 @@ export const jobPut = defineApi({
        */
       ownId: string().or(''),
       body: byteString(),
-      /** The tenant that the job belongs to, in up to 200 bytes. Workers are shared fairly among keys. */
+      /** The fairness key, such as the job's tenant, in up to 200 bytes. Workers are shared fairly among keys. */
       key: string().since(1).or(''),
       /** How long the job is kept with its result after it has ended, at most seven days. */
       keepMs: int64().since(1).or(0),
       /** The index of the job's parent, a later job of this request that waits for it; or -1. */
       parent: int32().since(1).or(-1),
-      /** The policy of the job's flow. 0 or 1: a buried child fails its parent, 2: the parent runs anyway. */
+      /** What happens if a child job is buried. 0 or 1: its parent fails, 2: the parent runs anyway. */
       onChildFailure: int8().since(1).or(0),
       /** The producer's trace context, in up to 1 KiB. A broker that cannot keep it ignores it. */
       trace: string().tagged(0),
-      /** The job replaces the tube's waiting job with this id, of up to 255 bytes. It needs feature level 14. */
+      /** The job replaces the tube's waiting job with this debounce id (up to 255 bytes). It needs feature level 14. */
       debounceId: string().since(1).tagged(1),
       /** How long the job may stay buried before it is cancelled, or 0 for ever. It needs feature level 14. */
       keepFailedMs: int64().since(1).tagged(2)
@@ -49,7 +49,7 @@ export const jobPut = defineApi({
   },
   response: {
     ...jobsError,
-    /** The ids of the jobs, in the order of the request. The descendants of a root in `known` have 0. */
+    /** The job ids, in request order. If a flow's root job already existed (see `known`), its descendants get 0. */
     ids: array(int64()).or([]),
     /** The indexes of the jobs whose idempotency keys already existed. The existing jobs are unchanged. */
     known: array(int32()).or([])
@@ -122,7 +122,7 @@ export const jobFinish = defineApi({
       resultDropped: bool().since(1).tagged(2),
       /** The stack trace of `error`. From feature level 14 on, the leader keeps its first 4 KiB. */
       stack: string().tagged(3),
-      /** Whether a deletion without a token completes the job, as a worker has done it after its reservation ended. */
+      /** Whether a deletion without a token means success: a worker finished the job after its reservation ended. */
       isLate: bool().tagged(4),
       retry: retryToken.tagged(5)
     })
@@ -139,7 +139,7 @@ export const jobFinish = defineApi({
   }
 })
 
-/** Peeks at jobs: one by its id or idempotency key, the next of a tube in a given state, or those with a text. */
+/** Looks up jobs without reserving them: by id, by idempotency key, by tube and state, or by a text search. */
 export const jobFind = defineApi({
   key: 10043,
   name: 'jobFind',
@@ -161,7 +161,7 @@ export const jobFind = defineApi({
     /** Examines up to 1,000 unfinished jobs of `tube`, and selects those whose body or last error has the text. */
     search: struct({
       text: string(),
-      /** Whether `state` is ignored. Otherwise, the delayed jobs include the blocked and failed ones. */
+      /** Whether to search jobs in every state. If not, `state` applies, and delayed includes blocked and failed. */
       inAnyState: bool(),
       /** The cursor of the previous response, or empty. */
       cursor: string()
@@ -187,7 +187,7 @@ export const jobFind = defineApi({
       releases: int32(),
       buries: int32(),
       kicks: int32(),
-      /** For a done job, this is its result. */
+      /** The job's body or, if the job is done, its result. */
       body: byteString(),
       /** Why the last attempt has failed. Like `progress`, it is sent only with the body. */
       lastError: string().or('').tagged(1),
@@ -207,7 +207,7 @@ export const jobFind = defineApi({
       debounceId: string().tagged(15),
       keepFailedMs: int64().tagged(16)
     }).or([]),
-    /** Where a search continues, or empty at its end. */
+    /** The cursor with which the next request continues the search, or empty if the search is complete. */
     cursor: string().tagged(0)
   }
 })
@@ -229,7 +229,7 @@ export const jobTubes = defineApi({
     limit: int32().or(10_000),
     /** Whether the pause lasts until it is ended, in which case the tube need not exist. It needs feature level 14. */
     isEndless: bool().tagged(0),
-    /** It applies to a pause. */
+    /** Lets the broker recognize a retry of this request. It is used only when pausing. */
     retry: retryToken.tagged(1),
     /** Whether a kick leaves delayed jobs alone even if none is buried. Older brokers ignore it. */
     buriedOnly: bool().tagged(2)
@@ -265,12 +265,12 @@ export const jobTubes = defineApi({
       failed: int64().tagged(1),
       done: int64().tagged(2),
       limits: struct(tubeLimits).nullable().tagged(3),
-      /** The limit on the ready jobs. 0: none, 1: a pause, 2: concurrency, 3: the rate, 4: key concurrency. */
+      /** What holds back the ready jobs. 0: nothing, 1: a pause, 2: concurrency, 3: the rate, 4: key concurrency. */
       heldBy: int8().tagged(4),
-      /** The number of keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
+      /** The number of fairness keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
       keys: int32().tagged(5),
       keysAtLimit: int32().tagged(6),
-      /** Up to 10 keys, and only if the request names the tube. */
+      /** The tube's busiest fairness keys, at most 10. They are sent only if the request names the tube. */
       busiestKeys: array({ key: string(), ready: int64(), reserved: int64() }).tagged(7)
     }).or([]),
     /** The number of tubes that `limit` left out. */
@@ -281,9 +281,9 @@ export const jobTubes = defineApi({
 /**
  * Reads the statuses of jobs, or waits until they have *settled*: they are done, buried, failed or unknown.
  *
- * The leader keeps the ids of a wait under its token, so a client sends each id once, however long it waits. The broker
- * holds the response until a job has settled, which then leaves the wait, or until the next request with the token
- * arrives. After any error or lost response, the client starts over with a new token.
+ * The leader remembers the awaited job ids under the request's token, so a client sends each id only once. The broker
+ * responds when a job has settled, and forgets that id, or when the next request with the token arrives. After any
+ * error or lost response, the client starts over with a new token.
  */
 export const jobWait = defineApi({
   key: 10045,
@@ -295,15 +295,15 @@ export const jobWait = defineApi({
     token: int64().or(0),
     /** Whether this is the first request with the token. Otherwise an unknown token is FETCH_SESSION_ID_NOT_FOUND. */
     isNew: bool().or(false),
-    /** The jobs that leave the wait, before those of `ids` join it. Each list has at most 10,000 ids. */
+    /** The jobs to stop waiting for. They are removed before `ids` are added. Each list has at most 10,000 ids. */
     removedIds: array(int64()).or([]),
     ids: array(int64()).or([]),
-    /** The longest wait for a job to settle, at most a minute. */
+    /** How long to wait for a job to be done, buried, failed or unknown, at most a minute. */
     maxWaitMs: int32().or(0)
   },
   response: {
     ...jobsError,
-    /** The settled jobs of a wait, or all jobs of a read in the order of `ids`. */
+    /** The awaited jobs that are done, buried, failed or unknown. With token 0, all jobs of `ids`, in order. */
     jobs: array(jobStatus).or([]),
     /** Whether jobs were left out, because the results in a response are limited to about 1 MiB. */
     hasMore: bool().or(false)
@@ -328,7 +328,7 @@ export const jobChildren = defineApi({
   flexibleSince: 0,
   request: {
     parents: array(int64()),
-    /** The children of the first parent start after this id. */
+    /** For paging: of the first parent's children, only those with a higher id are listed. */
     after: int64().or(0),
     /** The maximum number of children, at most 10,000. The results in a response are limited to about 1 MiB. */
     limit: int32().or(10_000)
@@ -343,7 +343,7 @@ export const jobChildren = defineApi({
 })
 
 /**
- * Cancels an unfinished job in any state, together with the jobs of its flow that a deletion would reach. It also ends
+ * Cancels an unfinished job in any state, and those jobs of its flow that deleting it would also affect. It also ends
  * their reservations. The broker responds when all of that is committed. It needs feature level 14.
  */
 export const jobCancel = defineApi({

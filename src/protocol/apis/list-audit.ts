@@ -10,16 +10,16 @@ export const listAudit = defineApi({
   request: {
     /** `login`, `access` or `change`; null selects all. */
     event: string().nullable(),
-    /** Selects the entries that contain this text, in any case. */
+    /** Selects the entries that contain this text, ignoring case. */
     search: string(),
-    /** The broker lists at most 1,000. */
+    /** The maximum number of entries, at most 1,000. */
     limit: int32()
   },
   response: {
     throttleTimeMs: int32().or(0),
     errorCode: int16(),
     errorMessage: string().nullable(),
-    /** The JSON lines, as in the file. */
+    /** The entries as lines of JSON, in the format of the audit log file. */
     lines: array(string()).or([])
   }
 })

@@ -8,9 +8,9 @@ export const listConnections = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    /** Selects the connections whose principal, client id or address contains this text, in any case. */
+    /** Selects the connections whose principal, client id or address contains this text, ignoring case. */
     search: string(),
-    /** The broker lists at most 5,000. */
+    /** The maximum number of connections, at most 5,000. */
     limit: int32()
   },
   response: {

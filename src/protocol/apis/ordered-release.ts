@@ -1,14 +1,15 @@
 /**
- * The steps that free the slots of a topic, so that they are assigned anew. Between the second and the last, the client
- * checks that every group has read the earlier messages, and deletes them.
+ * Message groups hash to slots, and each slot is assigned a partition. These steps free a topic's slots for a new
+ * assignment. Before the last step, the client checks that every consumer group has read the earlier messages, and
+ * deletes those messages.
  *
  * 1. `begin` starts a new generation of the slot table. Slots that producers ask for from now on keep their partitions.
  * 2. `fence`, sent to each partition's leader, makes the partition reject batches that were routed by an earlier
  *    generation, and reports what it holds. Generation 0 only reports.
  * 3. `finish` frees the slots that no producer has asked for since `begin`.
  *
- * For its check, the client sends `groups` to every broker. Unlike ListGroups, the responses show whether they cover
- * all consumer groups. They do not while a coordinator is moving or has failed.
+ * For that check, the client sends the step `groups` to every broker. Unlike ListGroups, the responses show whether any
+ * consumer groups may be missing, as happens while a coordinator is moving or has failed.
  */
 import { defineApi } from '../api.ts'
 import { partitionError, topicName } from '../pending-message.ts'
@@ -25,11 +26,11 @@ export const orderedRelease = defineApi({
     ...topicName,
     /** 0 for `begin`, 1 for `fence`, 2 for `finish` and 3 for `groups`. */
     step: int8(),
-    /** For `fence` and `finish`: the generation that `begin` returned. */
+    /** For the steps `fence` and `finish`: the generation (version) of the slot table that `begin` returned. */
     generation: int32().or(0),
-    /** For `fence`. */
+    /** For the step `fence`: the partition that is to reject batches routed by an older slot table. */
     partition: int32().or(0),
-    /** For `begin`: the operator states that no producer is running whose batches name no generation. */
+    /** For `begin`: the operator confirms that all running producers put the slot table's generation in batches. */
     oldProducersStopped: bool().or(false)
   },
   response: {
@@ -39,7 +40,7 @@ export const orderedRelease = defineApi({
     generation: int32().or(0),
     partitions: int32().or(0),
     slots: int32().or(0),
-    /** From `fence`: the offsets between which the partition has messages, and what may still become visible. */
+    /** From `fence`: the partition's offset range, and whether pending messages or a transaction may add to it. */
     startOffset: int64().or(-1),
     endOffset: int64().or(-1),
     pending: int64().or(0),

@@ -15,14 +15,14 @@ export const orderedSlots = defineApi({
   request: {
     ...topicName,
     /**
-     * An empty list returns all 4,096 slots without assigning any. A client that names generations must not route by
-     * that table, because a release keeps only the slots that were asked for.
+     * The slots to look up. An empty list returns all 4,096 without assigning any. A client that sets `generationMin`
+     * must not route by that full table, because `orderedRelease` frees all slots that were not requested by number.
      */
     slots: array(int32()),
     /**
-     * The lowest generation of the table that the client accepts. The client then writes `-2 - generation` into the
-     * `partitionLeaderEpoch` of its idempotent batches, and starts over if one gets STALE_MEMBER_EPOCH. With -1 it does
-     * not, and the slots cannot be released while it runs.
+     * The lowest generation (version) of the slot table that the client accepts. The client then writes `-2 -
+     * generation` into the `partitionLeaderEpoch` of its idempotent batches, and starts over on STALE_MEMBER_EPOCH. A
+     * client that sends -1 does neither, so the slots cannot be released while it runs.
      */
     generationMin: int32().or(-1).tagged(0)
   },
@@ -31,7 +31,7 @@ export const orderedSlots = defineApi({
     ...partitionError,
     /** The partition of each requested slot, or -1 if the slot is not assigned yet. */
     partitions: array(int32()).or([]),
-    /** How often a release of the topic's slots has begun. */
+    /** The version of the slot table, which increases each time that `orderedRelease` begins to free slots. */
     generation: int32().or(0).tagged(0)
   }
 })

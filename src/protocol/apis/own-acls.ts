@@ -1,4 +1,4 @@
-/** Lists the ACLs that apply to the client's own principal and address. It needs no right. */
+/** Lists the ACLs that apply to the client's own principal and address. It needs no permission. */
 import { aclEntry, aclResource } from '../acl.ts'
 import { defineApi } from '../api.ts'
 import { array, int16, int32 } from '../schema.ts'
@@ -12,7 +12,7 @@ export const ownAcls = defineApi({
   response: {
     throttleTimeMs: int32().or(0),
     errorCode: int16(),
-    /** At most 1,000. */
+    /** The first 1,000 ACLs that apply. `omitted` counts the rest. */
     acls: array({ ...aclResource, ...aclEntry }).or([]),
     omitted: int32().or(0)
   }

@@ -1,6 +1,6 @@
 /**
- * Shows a schedule with what it stores, or pauses, resumes or triggers it. The response has the schedule, or none if
- * there is none. All actions but `show` need feature level 14.
+ * Shows a schedule with the message or job that it creates, or pauses, resumes or triggers it. The response has the
+ * schedule, if it exists. All actions but `show` need feature level 14.
  */
 import { defineApi } from '../api.ts'
 import { retryToken } from '../jobs.ts'
@@ -15,7 +15,7 @@ export const scheduleControl = defineApi({
   request: {
     ...schedulePlace,
     name: string(),
-    /** It may be empty if only one tube has a schedule with this name. */
+    /** The tube of a job schedule. It may be empty if only one tube has a schedule with this name. */
     tube: string().or(''),
     /** `show`, `pause`, `resume` or `trigger`. */
     action: string(),
@@ -25,7 +25,7 @@ export const scheduleControl = defineApi({
     ...schedulesResponse,
     /** The id of the job, or the offset of the message, that `trigger` has stored. */
     run: int64().or(0),
-    /** The result of `show`. */
+    /** For the action `show`: the message or job that each run of the schedule creates. */
     template: struct(scheduleTemplate(0)).nullable().or(null)
   }
 })

@@ -1,4 +1,4 @@
-/** Deletes a schedule. Its earlier runs stay. The response has the deleted schedule, or none if there was none. */
+/** Deletes a schedule, but not the jobs or messages it has created. The response has the schedule, if it existed. */
 import { defineApi } from '../api.ts'
 import { retryToken } from '../jobs.ts'
 import { schedulePlace, schedulesResponse } from '../schedules.ts'
@@ -12,7 +12,7 @@ export const scheduleDelete = defineApi({
   request: {
     ...schedulePlace,
     name: string(),
-    /** It may be empty if only one tube has a schedule with this name. */
+    /** The tube of a job schedule. It may be empty if only one tube has a schedule with this name. */
     tube: string().or(''),
     retry: retryToken.or(null).tagged(0)
   },

@@ -10,11 +10,11 @@ export const scheduleList = defineApi({
   flexibleSince: 0,
   request: {
     ...schedulePlace,
-    /** The last name of the previous page. */
+    /** The name of the last schedule on the previous page. */
     after: string().or(''),
     /** If it is not empty, only the schedules of this tube are listed. */
     tube: string().or(''),
-    /** The last tube of the previous page, or empty. Without it, a page goes on to the last tube of its last name. */
+    /** The tube of the previous page's last schedule, or empty. If null, pages never split schedules of one name. */
     afterTube: string().nullable().or(null).tagged(0)
   },
   response: schedulesResponse

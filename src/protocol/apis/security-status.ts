@@ -21,18 +21,18 @@ export const securityStatus = defineApi({
     featureLevel: int16().or(0),
     /** The offset of the metadata log up to which every thread has applied users and ACLs, or -1 if it is unknown. */
     appliedOffset: int64().or(-1),
-    /** The certificates and revocation lists in use, the broker's own first. A list has an empty `serial`. */
+    /** The certificates and revocation lists in use, the broker's own first. Revocation lists have no `serial`. */
     certificates: array({ file: string(), subject: string(), serial: string(), expiresMs: int64() }).or([]),
     /** The cause and the remedy for each changed file that is invalid, and therefore not in use. */
     problems: array(string()).or([]),
     /** The fingerprints of the cluster secrets that the broker accepts. It uses the first. */
     secrets: array(string()).or([]),
-    /** What the mode `migrate` has tolerated since the broker started: first the open connections, then the newest. */
+    /** The insecure accesses that the mode `migrate` has allowed since the start: open ones first, then the newest. */
     findings: array({
       /** `plaintext-link`, `plaintext-client`, `anonymous-client` or `would-deny`. */
       kind: string(),
       host: string(),
-      /** Empty for a link. */
+      /** The listener that the client connected to. It is empty for a link between brokers. */
       listener: string(),
       /** `principal`, `operation` and `resource` (such as `Topic:orders`) are set only for `would-deny`. */
       principal: string(),
@@ -48,9 +48,9 @@ export const securityStatus = defineApi({
     omitted: int64().or(0),
     /** The number of events that are missing from the audit log. */
     auditLost: int64().or(0),
-    /** What else an operator must repair. */
+    /** Security problems, other than invalid files, that an operator must repair. */
     faults: array(string()).or([]).tagged(0),
-    /** What deserves a look, but keeps nobody out. */
+    /** Conditions that an operator should look at, but that lock no client out. */
     warnings: array(string()).or([]).tagged(1),
     /** Each way to log in that a listener offers. */
     logins: array({
@@ -60,15 +60,15 @@ export const securityStatus = defineApi({
       /** Why nobody can log in this way; empty if its preconditions hold. */
       fault: string()
     }).or([]).tagged(2),
-    /** The newest revocation lists of each CA, by which a client finds a broker that has missed one. */
+    /** The newest revocation lists of each CA. A client compares them across brokers to find an outdated broker. */
     revocations: array({
       issuer: string(),
-      /** Hexadecimal, or empty if the CA has none. */
+      /** The CA's key identifier in hexadecimal, or empty if it has none. */
       keyId: string(),
       issuedMs: int64(),
-      /** The size of the entries, which orders lists of the same second. */
+      /** The size of the list's entries. It decides which of two lists issued in the same second is newer. */
       entryBytes: int64(),
-      /** A hash of the entries of each list that has any. */
+      /** For each revocation list that is not empty, a hash of its entries. */
       digests: array(string())
     }).or([]).tagged(3)
   }

@@ -1,4 +1,4 @@
-/** Tells a client how the broker sees its connection. It needs no right. */
+/** Tells a client how the broker sees its connection. It needs no permission. */
 import { defineApi } from '../api.ts'
 import { bool, int16, int32, string } from '../schema.ts'
 

@@ -31,7 +31,7 @@ export interface LifecycleHost {
    * sent to the actor before its entry in the placement table reached `version`.
    */
   forget(cell: Cell, version: number, reason: Undeliverable['reason']): void
-  /** Returns whether `marks` includes every thread that can send to this one. */
+  /** Returns whether every connected thread is in `marks`, the threads that have stopped sending to an actor. */
   allMarked(marks: ReadonlySet<ThreadIndex>): boolean
 }
 
@@ -50,7 +50,7 @@ interface Leaving {
 }
 
 export class ActorLifecycle {
-  /** The cells, indexed by actor id. */
+  /** The record (instance, mailbox and state) of each actor on this thread, indexed by actor id. */
   readonly cells: (Cell | undefined)[] = []
   readonly #host: LifecycleHost
   readonly #leaving = new Map<ActorId, Leaving>()
@@ -63,7 +63,7 @@ export class ActorLifecycle {
     const { placement, thread } = this.#host
     assert(this.cells[cell.self] === undefined, 'actor id is taken on this thread')
     this.cells[cell.self] = cell
-    // A moving actor stays `moving` until it runs, so that senders keep holding their messages for it.
+    // An actor that moves here stays `moving` until it runs, so that senders keep buffering their messages for it.
     const moving = stateOf(placement.lookup(cell.self)) === ActorState.moving
     placement.set(cell.self, thread, moving ? ActorState.moving : ActorState.starting)
     await new Promise<void>((resolve, reject) => {
@@ -81,8 +81,8 @@ export class ActorLifecycle {
   }
 
   /**
-   * Ends message delivery to all actors, then closes a limited number of them at a time. If thousands of logs synced
-   * together, each would exceed its time limit.
+   * Ends message delivery to all actors, then closes a limited number of them at a time. Closing a log syncs it to
+   * disk, and if thousands of logs synced together, each would exceed the time limit for closing.
    * @param onStopped  called for each actor that has closed
    * @returns whether all actors have closed without an error, including those that were waiting for a restart
    */
@@ -117,7 +117,7 @@ export class ActorLifecycle {
     if (this.cells[id] === cell) this.cells[id] = undefined
   }
 
-  /** Records that a thread will send nothing more to a leaving actor. */
+  /** Records that thread `from` will send nothing more here for an actor that is moving to another thread. */
   mark (id: ActorId, from: ThreadIndex): void {
     this.#leavingOf(id).marks.add(from)
     this.#maybeLeft(id)
@@ -131,10 +131,9 @@ export class ActorLifecycle {
     for (const id of this.#leaving.keys()) this.mark(id, from)
   }
 
-  /** Handles an exception that the actor threw. */
   crash (cell: Cell, thrown: unknown): void {
     if (this.#host.begin() - cell.runningSince >= this.#host.limits.restartStableMs) cell.attempt = 0
-    // An actor that was leaving anyway restarts on the other thread.
+    // An actor that crashes while moving to another thread is not restarted here, because it will start there.
     const leaves = cell.state === ActorState.moving
     this.#end(cell, leaves ? ActorState.moving : ActorState.restarting, leaves ? 'moved' : 'restarting')
     const { effectEpoch } = cell
@@ -199,16 +198,16 @@ export class ActorLifecycle {
     })
   }
 
-  /** Ends an incarnation. Its timers and effect results are dropped, and all requests that wait for it fail. */
+  /** Ends the actor's current instance: drops its timers and pending I/O results, and fails the requests to it. */
   #end (cell: Cell, state: ActorState, reason: Undeliverable['reason']): void {
     const { placement, thread } = this.#host
     this.#host.begin()
-    // After a crash while leaving, the cell must not accept the messages that are still arriving.
+    // In state `moving` the actor would still be given messages, which may keep arriving if it crashed mid-move.
     cell.state = state === ActorState.moving ? ActorState.restarting : state
     cell.nextIncarnation()
     cell.cancelRestart?.()
     cell.cancelRestart = undefined
-    // The supervisor writes the placement of a moving actor.
+    // During a move only the supervisor may write the actor's entry in the placement table, so it is not set here.
     const leaving = state === ActorState.moving ? this.#leaving.get(cell.self) : undefined
     const version = leaving?.version ?? versionOf(placement.set(cell.self, thread, state))
     this.#host.forget(cell, version, reason)
@@ -219,8 +218,8 @@ export class ActorLifecycle {
   }
 
   /**
-   * Resolves when the ended incarnation's factory has returned and its actor is closed. The wait has no timeout,
-   * because two incarnations must never have the same files open. A caller that cannot wait terminates the thread.
+   * Closes the actor's ended instance, and also waits for a factory call that is still creating one. There is no
+   * timeout, because two instances must never have the same files open. A caller that cannot wait ends the thread.
    */
   async #close (cell: Cell): Promise<void> {
     const { actor } = cell
@@ -253,7 +252,7 @@ export class ActorLifecycle {
     return leaving
   }
 
-  /** Waits, for a bounded time, until the actor has replied to the requests it accepted. No new requests arrive. */
+  /** Waits up to `settleMs` for a moving actor to reply to the requests it has accepted. It gets no new ones. */
   async #settle (cell: Cell): Promise<void> {
     const { scheduler, limits } = this.#host
     const end = scheduler.clock.monotonicMs() + limits.settleMs

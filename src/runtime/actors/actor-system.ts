@@ -9,8 +9,8 @@
  *  end of a loop turn:  due timers, incoming rings, requested turn-ends, publish outgoing rings, ring doorbells, sleep
  * ```
  *
- * A message from outside is received before `tell` returns, so the bytes it points to need not outlive the call.
- * Messages within the thread are not encoded. Rings are polled and published at most once per turn.
+ * A message from outside any actor is received before `tell` returns, so its bytes need not outlive the call. Only
+ * messages between threads are encoded. Their ring buffers are polled and published at most once per event loop turn.
  *
  * Every `ask` gets a reply. The requester's thread tracks it until the reply arrives. It fails with
  * {@link Undeliverable} when its deadline passes, or when the target's thread reports that the target crashed, stopped
@@ -58,7 +58,7 @@ export class ActorSystem implements CellHost {
   readonly #limits: SystemLimits
   readonly #words: Int32Array
   readonly #lifecycle: ActorLifecycle
-  /** The cells, indexed by actor id. {@link ActorLifecycle} maintains the array. */
+  /** The record of each actor on this thread, indexed by actor id. {@link ActorLifecycle} maintains the array. */
   readonly #cells: readonly (Cell | undefined)[]
   readonly #links: Links
   readonly #runQueue = new Mailbox<Cell>(1 << 20, 64)
@@ -80,7 +80,7 @@ export class ActorSystem implements CellHost {
   #dropped = 0
   #crashes = 0
 
-  // These callbacks are created once, so that no turn allocates a closure.
+  // These callbacks are created once, to avoid allocating closures in every event loop turn.
   readonly #plan = (): void => this.#begin()
   readonly #hasWork = (): boolean => this.#links.hasWork()
   readonly #onIncoming = (to: ActorId, message: Message): void => this.#receiveFrame(to, message)
@@ -130,8 +130,8 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * The number of the current turn. Bytes that an actor lends to another on its thread are consumed before the next
-   * turn.
+   * The number of the current event loop turn. Bytes that an actor passes to another on the same thread without copying
+   * them are consumed before this number changes.
    */
   get turn (): number {
     return this.#turnCount
@@ -152,9 +152,9 @@ export class ActorSystem implements CellHost {
 
   /**
    * Like {@link tell}, but tracks the message as a request of the actor `message.replyTo` on this thread, which has
-   * chosen the correlation itself. Only the network actor does so: it encodes an array index in each correlation, so
-   * that the hot path needs no map. Such an actor must not also ask through its outbox, because the correlations could
-   * collide.
+   * chosen the correlation id itself. Only the network actor does so: it encodes an array index in each id, so that the
+   * hot path needs no map. Such an actor must not also call `Outbox.ask`, whose generated ids could collide with its
+   * own.
    */
   ask (to: ActorId, message: Request, deadlineMs: number): void {
     this.#begin()
@@ -176,7 +176,7 @@ export class ActorSystem implements CellHost {
 
   /**
    * Starts an actor on this thread, and resolves when it runs. Failed starts are retried with back-off.
-   * @throws if the actor was stopped or given up before it ran
+   * @throws if the actor was stopped before it ran, or the runtime gave up trying to start it
    */
   async start (id: ActorId, factory: ActorFactory): Promise<void> {
     assert(!this.#closed, 'actor system is closed')
@@ -190,8 +190,8 @@ export class ActorSystem implements CellHost {
 
   /**
    * Ends an actor on this thread so that it can start on another. The placement table already shows it as `moving`.
-   * Resolves when every peer's {@link markEnd} has arrived through its ring, so that no message can follow, and `close`
-   * has completed.
+   * Resolves when every other thread has confirmed with {@link markEnd} that it will send the actor nothing more here,
+   * and the actor's `close` has completed.
    */
   async leave (id: ActorId): Promise<void> {
     await this.#lifecycle.leave(id)
@@ -205,7 +205,7 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * Stops every actor, and releases the thread's timers and doorbell.
+   * Stops every actor, cancels the thread's timer, and stops listening for wake-ups from other threads.
    * @returns whether all actors have closed without an error
    */
   async close (onStopped: () => void = () => {}): Promise<boolean> {
@@ -219,10 +219,10 @@ export class ActorSystem implements CellHost {
 
   // ---- Other threads
 
-  /** Connects a peer thread or its replacement. Frames in the old rings are never read again. */
+  /** Connects another thread. If it replaces a dead thread, unread messages in the old ring buffers are dropped. */
   connect (ends: LinkEnds): void {
     this.#links.connect(ends)
-    // A new peer thread has never sent to the actors that are leaving, so they need not wait for its end mark.
+    // The new thread has sent nothing to actors that are moving away, so they need not wait for it to stop sending.
     this.#lifecycle.markAll(ends.thread)
     this.#doorbell ??= new Doorbell(this.#words, this.#plan, this.#limits.sleepMs)
     this.#begin()
@@ -238,8 +238,8 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * Lets each actor do the work that is due after the manual clock has moved. Returns whether any actor did something
-   * or is still busy.
+   * Lets each actor do the work that has become due because the date was set by hand, as tests do. Returns whether any
+   * actor did something or is still busy.
    */
   followDate (): boolean {
     this.#begin()
@@ -279,7 +279,7 @@ export class ActorSystem implements CellHost {
     }
   }
 
-  // ---- From outboxes
+  // ---- Calls that actors make through their outboxes
 
   tellFrom (to: ActorId, message: Message): void {
     this.#begin()
@@ -289,7 +289,7 @@ export class ActorSystem implements CellHost {
   askFrom (cell: Cell, to: ActorId, body: Message, deadlineMs: number): number {
     this.#begin()
     let correlation = cell.nextCorrelation()
-    // The loop ends soon, because there are far more correlations than open requests.
+    // Skip correlation ids that are still in use. This ends soon, as there are far more ids than open requests.
     while (this.#asks.awaits(cell.self, correlation)) correlation = cell.nextCorrelation()
     this.#ask(to, { ...body, replyTo: cell.self, correlation }, deadlineMs)
     return correlation
@@ -330,8 +330,8 @@ export class ActorSystem implements CellHost {
 
   #ask (to: ActorId, message: Request, deadlineMs: number): void {
     // The target is looked up only once, because another thread can begin to move it at any time. With two lookups, the
-    // request could be recorded for the old incarnation and fail with it, yet be delivered to the new one. Its sender
-    // would then retry a request that is also carried out.
+    // request could be recorded for the target's old instance and fail when that ends, yet be delivered to the new
+    // instance. Its sender would then retry a request that is also carried out.
     const place = this.placement.lookup(to)
     if (this.#asks.open(message.replyTo, message.correlation, to, place, this.now + deadlineMs)) {
       this.#route(to, message, place)
@@ -346,7 +346,7 @@ export class ActorSystem implements CellHost {
     }
     place ??= this.placement.lookup(to)
     const state = stateOf(place)
-    // A reply to a moving actor is not held back, because the actor's open requests do not survive the move.
+    // Messages to a moving actor are buffered, except replies: the actor's open requests do not survive the move.
     if (!isReply(message) && (state === ActorState.moving || this.#held.has(to))) {
       if (!this.#held.push(to, message, this.now)) this.#reject(message, 'moved')
     } else if (state === ActorState.running) {
@@ -371,7 +371,7 @@ export class ActorSystem implements CellHost {
         this.#deliver(cell, message)
       } else this.#reject(message, reasonOf(this.stateOf(to)))
     }
-    // Process the message now, while its bytes in the ring are still valid.
+    // Process the message now, because it may point into the ring buffer, whose space will be reused.
     this.#drain()
   }
 
@@ -424,7 +424,7 @@ export class ActorSystem implements CellHost {
 
   // ---- Running
 
-  /** Begins a turn unless one has begun. It must be called before anything is put into a mailbox. */
+  /** Reads the clock and schedules `#runTurn`, once per event loop turn. Call it before adding to a mailbox. */
   #begin (): void {
     if (this.#turns.begin()) this.#doorbell?.awake()
   }
@@ -441,7 +441,7 @@ export class ActorSystem implements CellHost {
 
   #receive (cell: Cell, message: Message): void {
     this.#receives++
-    // A non-atomic store is enough: the supervisor reads this only to report a thread that has hung or exited.
+    // Record which actor is running. A non-atomic store will do: it is read only to report a hung or exited thread.
     this.#words[currentActorWord] = cell.self
     try {
       assert(++this.#turnReceives <= this.#limits.receivesPerTurnMax, 'endless message loop between actors')
@@ -455,7 +455,7 @@ export class ActorSystem implements CellHost {
   }
 
   #runEffects (cell: Cell): void {
-    // A result that an effect posts synchronously waits in the mailbox, so the list does not grow during the loop.
+    // The list cannot grow during this loop: even a result that an effect posts at once only waits in the mailbox.
     for (let i = 0; i < this.#effects.length; i++) this.#effects[i]!.run(cell.post)
     this.#effects.length = 0
   }
@@ -475,8 +475,8 @@ export class ActorSystem implements CellHost {
     busy ||= frames > 0
     this.#links.publish(busy && !this.#turns.rested)
     this.#turns.end()
-    // After frames have arrived more are likely, so run another turn before sleeping. The same applies while peers
-    // still have to be woken, or turn ends are requested.
+    // After messages from other threads more are likely, so run another event loop turn before sleeping. Also do so
+    // while another thread still has to be woken, or an actor waits for a `turn-end` message.
     const more = frames > 0 || this.#links.needsWakeUp || !this.#turnEnds.isEmpty
     if (more || (this.#doorbell !== undefined && !this.#doorbell.sleep(this.#hasWork))) this.#begin()
     const held = this.#held.isEmpty ? Infinity : this.now + heldPollMs
@@ -516,7 +516,7 @@ export class ActorSystem implements CellHost {
   /** Calls the actor's `started`, before its first message. */
   #runStarted (cell: Cell): void {
     this.#call(cell, actor => actor.started?.(cell, this.now))
-    // Release the held messages before anything else is sent from this thread, to keep their order.
+    // Deliver the messages that were buffered during the actor's move now, so that newer ones cannot overtake them.
     if (!this.#held.isEmpty) this.#releaseHeld()
     this.#drain()
   }

@@ -64,7 +64,7 @@ export class Asks {
 
   /**
    * Registers a request.
-   * @param place  the target's placement word when the request was sent
+   * @param place  the target's entry in the placement table (thread, state and version) when the request was sent
    * @returns false if too many requests are open
    * @throws AssertionError  the requester already has an open request with this correlation, which is a bug
    */
@@ -90,7 +90,7 @@ export class Asks {
     return true
   }
 
-  /** Returns whether a reply with this correlation may still arrive, for an open request or late for a failed one. */
+  /** Returns whether a reply with this correlation id may still arrive: its request is open or failed recently. */
   awaits (requester: ActorId, correlation: number): boolean {
     return this.#find(requester, correlation) >= 0 || this.#late.has(lateKey(requester, correlation))
   }
@@ -114,7 +114,7 @@ export class Asks {
   /** Ends every request whose deadline has passed. */
   expire (now: number, end: AskEnd): void {
     if (now < this.#next) return
-    // A requester may send a new request from the callback, and that deadline must count too.
+    // Reset `#next` before calling `end`, which may open a new request whose deadline must not be lost.
     this.#next = Infinity
     this.#endAll(slot => this.#deadlines[slot]! <= now, end)
     for (let slot = 0; slot < this.#slotsUsed; slot++) {
@@ -179,8 +179,8 @@ export class Asks {
   }
 
   #hash (requester: number, correlation: number): number {
-    // Correlations count up, or reuse a few low numbers. The shift keeps them close together for the CPU cache, but not
-    // adjacent, because closing an entry walks the rest of its probe run.
+    // Correlation ids count up, or reuse a few low numbers. The shift keeps their entries close for the CPU cache, but
+    // leaves gaps between them, because deleting an entry scans all following entries up to the next gap.
     return ((correlation << 1) + Math.imul(requester, 0x9e3779b1)) & this.#mask
   }
 }

@@ -1,4 +1,4 @@
-/** The actor system's record of one actor across its incarnations: the instance, its mailbox and its outbox. */
+/** The actor system's record of one actor, which outlives restarts: its current instance, mailbox and outbox. */
 import type { Effect, Message, Post } from '../../base/effect.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Actor, Outbox, TimerId } from '../actor.ts'
@@ -9,19 +9,19 @@ import { ActorState } from './placement.ts'
 export interface ActorContext {
   readonly self: ActorId
   /**
-   * Numbers the instances of this actor in this process, and rises by one or two with each restart or move.
-   * Correlations contain it, so a reply meant for an earlier instance matches no open request of this one.
+   * Numbers the instances of this actor in this process, and rises by one or two with each restart or move. It is part
+   * of each correlation id, so a reply meant for an earlier instance matches no open request of this one.
    */
   readonly incarnation: number
   /** The number of crashes and failed starts since the actor last ran stably. */
   readonly attempt: number
   /** Whether the actor has never run in this process before, on any thread. */
   readonly fresh: boolean
-  /** Declares that the actor's files may not have been closed, so that no stop is clean until the factory succeeds. */
+  /** Declares that the actor's files may need recovery. Until the factory succeeds, a shutdown counts as unclean. */
   readonly mustRecover: () => void
 }
 
-/** Thrown by a factory when a retry would not help. The runtime then gives the actor up. */
+/** Thrown by an actor's factory when a retry would not help. The runtime then stops trying to start the actor. */
 export class Unstartable extends Error {
   override name = 'Unstartable'
 }
@@ -32,7 +32,7 @@ export class Unstartable extends Error {
  */
 export type ActorFactory = (context: ActorContext) => Promise<Actor>
 
-/** The part of the actor system that outboxes reach. */
+/** The methods of the actor system to which an actor's outbox forwards its messages, timers and effects. */
 export interface CellHost {
   tellFrom(to: ActorId, message: Message): void
   askFrom(cell: Cell, to: ActorId, body: Message, deadlineMs: number): number
@@ -59,22 +59,21 @@ export class Cell implements Outbox {
    * the thread that the actor leaves.
    */
   state: ActorState = ActorState.starting
-  /** Incremented at each crash and stop. Results of effects from an earlier epoch are dropped. */
+  /** Incremented at each crash and stop, so that results of effects (I/O) started before then can be dropped. */
   effectEpoch = 0
-  /** See {@link ActorContext.incarnation}. */
+  /** The number of the actor's current instance. See {@link ActorContext.incarnation}. */
   incarnation = 0
-  /** The number of the newest request, starting at 1. */
+  /** The sequence number, from 1, of the actor's latest request. It forms the low bits of the correlation id. */
   #request = 0
   /** The number of consecutive crashes and failed starts. */
   attempt = 0
-  /** The time at which the current incarnation began to run. */
+  /** The time at which the actor's current instance began to run. */
   runningSince = 0
-  /** Whether the last `close` failed, or {@link ActorContext.mustRecover} was called, and no start has followed. */
+  /** Whether the actor's files await recovery, after a failed `close` or {@link ActorContext.mustRecover}. */
   isUnclosed = false
-  /** Whether the cell is in the run queue. */
+  /** Whether the actor is in the thread's queue of actors that have messages to process. */
   queued = false
   wantsTurnEnd = false
-  /** Cancels the scheduled restart. */
   cancelRestart: (() => void) | undefined
   /** Resolves when the last call of the factory has finished. Until then the factory may have files open. */
   launching: Promise<void> | undefined
@@ -82,7 +81,7 @@ export class Cell implements Outbox {
   closing: Promise<void> | undefined
   /** Settles the promise that `start` returned. */
   onStarted: ((error?: Error) => void) | undefined
-  /** Posts the result of an effect to the actor. All effects of one incarnation share this function. */
+  /** Delivers the result of an effect, such as disk I/O, to the actor. Each instance gets a new function. */
   post!: Post
 
   constructor (self: ActorId, factory: ActorFactory, host: CellHost, mailboxMax: number) {
@@ -100,7 +99,7 @@ export class Cell implements Outbox {
   }
 
   /**
-   * Returns the next correlation. A value repeats after a million requests or two thousand incarnations.
+   * Returns the correlation id for a new request. Ids repeat after a million requests or two thousand instances.
    *
    * ```
    *  bit 30                20 19             0

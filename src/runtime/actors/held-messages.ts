@@ -1,7 +1,7 @@
 /**
- * Holds the messages for actors that are moving to another thread, and releases them in order once the actor runs
- * again. Messages are encoded, a deliberate copy, because the bytes they point to are borrowed. The total size is
- * bounded, and messages that do not fit are rejected.
+ * Buffers the messages for actors that are moving to another thread, and releases them in order once the actor runs
+ * again. Messages are deliberately copied, by encoding them, because their senders may reuse the bytes they point to.
+ * The total size is bounded, and messages that do not fit are rejected.
  */
 import type { Message } from '../../base/effect.ts'
 import type { ActorId } from '../../base/ids.ts'
@@ -44,7 +44,7 @@ export class HeldMessages {
     return this.#queues.has(to)
   }
 
-  /** Returns false if the size limit is reached. */
+  /** Buffers a copy of a message for actor `to`. Returns false if the buffered messages have reached `bytesMax`. */
   push (to: ActorId, message: Message, now: number): boolean {
     if (this.#bytes >= this.#bytesMax) return false
     const frame = { code: this.#codecs.codeOf(message.kind), bytes: this.#codecs.encode(message) }

@@ -18,7 +18,7 @@ export const ActorState = {
   /** The actor's factory is running for the first time. */
   starting: 1,
   running: 2,
-  /** The actor is moving to another thread, and senders hold their messages for it. */
+  /** The actor is moving to another thread, and senders buffer their messages for it until it runs there. */
   moving: 3,
   /** The actor or its thread has crashed, and the actor will be restarted. */
   restarting: 4,
@@ -27,7 +27,7 @@ export const ActorState = {
 } as const
 export type ActorState = typeof ActorState[keyof typeof ActorState]
 
-/** A word of the table. */
+/** An actor's entry in the placement table: its thread, its state and a version, packed into 32 bits. */
 export type Place = number
 
 export const actorsMax = 65_536
@@ -69,7 +69,7 @@ export class Placement {
     return this.#words.length
   }
 
-  /** Returns an actor's word with one atomic load. An id outside the table is free. */
+  /** Returns an actor's entry with one atomic load. An id beyond the end of the table has the state `free`. */
   lookup (id: ActorId): Place {
     return id < this.#words.length ? Atomics.load(this.#words, id) : ActorState.free
   }

@@ -29,8 +29,8 @@ export const nodeScheduler: Scheduler = {
 const timeoutSteps = 10
 
 /**
- * Like {@link Scheduler.later}, for a timeout that declares a thread broken. The time passes in steps, and a pause of
- * the whole process, such as `docker pause`, uses up only one of them however long it lasts.
+ * Like {@link Scheduler.later}, for a timeout that declares a thread broken. The delay is split into ten consecutive
+ * timers, so a pause of the whole process, such as `docker pause`, uses up only one of them however long it lasts.
  */
 export function afterRunningFor (delayMs: number, callback: () => void, scheduler = nodeScheduler): () => void {
   let cancel: () => void

@@ -16,20 +16,26 @@ export const systemLimits = {
   mailboxMax: 65_536,
   timersMax: 131_072,
   asksMax: 65_536,
-  /** The maximum number of receives in one turn. More than this indicates an endless message loop. */
+  /** The most messages that actors may process in one event loop turn. More indicates an endless message loop. */
   receivesPerTurnMax: 1_000_000,
   /**
-   * How many times per turn `turn-end` messages are delivered, at most. An actor that requests one during a delivery
-   * round gets it in the next round.
+   * The maximum number of rounds of `turn-end` messages at the end of one event loop turn. Another round is needed when
+   * an actor requests such a message while a round is being delivered.
    */
   turnEndRoundsMax: 4,
   /** The maximum number of failed requests that are remembered in order to drop their late replies. */
   lateRepliesMax: 4096,
-  /** More than a thread's clients may have in flight, so that a move makes them wait and rejects no writes. */
+  /**
+   * The most bytes buffered for actors that are moving to another thread. It exceeds what the clients of a thread may
+   * have in flight, so that a move makes them wait and rejects no writes.
+   */
   heldBytesMax: 24 << 20,
-  /** A move syncs and reopens a log, which a slow disk delays. A producer with acks=0 cannot repeat a write. */
+  /**
+   * How long messages wait for an actor that is moving to another thread. The time is generous, because a move syncs
+   * and reopens a log, which a slow disk delays, and a producer with acks=0 cannot repeat a rejected write.
+   */
   heldMs: 60_000,
-  /** The longest time that an idle thread sleeps before it polls its rings. Another thread can wake it sooner. */
+  /** The longest time that an idle thread sleeps before it checks for messages. Other threads can wake it sooner. */
   sleepMs: 1000,
   messageBytesMax: 128 << 20,
   waitingBytesMax: 24 << 20,
@@ -42,15 +48,15 @@ export const systemLimits = {
    * which leaves time to free space on a full disk.
    */
   restartAttemptsMax: 100_000,
-  /** A thread counts as busy when the gap between its turns is at most this long. */
+  /** A thread counts as busy when the gap between its event loop turns is at most this long. */
   restMs: 0.1,
-  /** The maximum number of turns by which a busy thread delays waking a sleeping peer. */
+  /** For how many event loop turns a busy thread may put off waking a sleeping thread that it sent messages to. */
   ringDelayTurnsMax: 3,
   /** How long a moving actor may take to reply to the requests it has accepted. */
   settleMs: 1000,
   /**
-   * A close that takes longer ends the thread, with all its healthy actors. A log needs many turns and several syncs to
-   * close, which can take well over ten seconds on an overloaded machine.
+   * If an actor takes longer than this to close, its thread is terminated, with all its healthy actors. Closing a log
+   * takes many event loop turns and several syncs, which can last well over ten seconds on an overloaded machine.
    */
   closeMs: 60_000
 }
@@ -66,7 +72,7 @@ export interface ActorSystemOptions {
   readonly links?: readonly LinkEnds[]
   readonly limits?: Partial<SystemLimits>
   readonly onEvent?: OnRuntimeEvent
-  /** Called last in each turn, when the system is ready for the next turn, so the callback may throw. */
+  /** Called at the end of each event loop turn. It may safely throw, since the next turn is already prepared. */
   readonly onTurnEnd?: (now: number) => void
 }
 
@@ -77,7 +83,7 @@ export interface SystemStats {
   readonly receives: number
   readonly framesReceived: number
   readonly framesSent: number
-  /** The number of frames that had to wait for free space in a ring. */
+  /** The number of messages to other threads that had to wait for free space in a ring buffer. */
   readonly framesWaited: number
   /** The number of times that another thread was asleep and had to be woken. */
   readonly doorbellRings: number

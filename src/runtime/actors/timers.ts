@@ -15,13 +15,13 @@ export class Timers<Owner> {
   readonly #deadlines: number[] = []
   readonly #places = new Places()
   /**
-   * The slots, ordered by deadline. The heap never shrinks, because the number of timers fluctuates from turn to turn.
+   * The timers' slots, ordered by deadline. The heap never shrinks, because the number of timers fluctuates constantly.
    */
   readonly #heap = new IndexHeap((a, b) => this.#deadlines[a]! < this.#deadlines[b]!, this.#places, Infinity)
   readonly #max: number
   readonly #owners: (Owner | undefined)[] = []
   readonly #messages: (Message | undefined)[] = []
-  /** Each slot's use count, incremented on release, so that a stale TimerId cancels nothing. */
+  /** How often each slot has been released. A TimerId includes this count, so a stale id cancels nothing. */
   readonly #uses: number[] = []
   readonly #free: number[] = []
 

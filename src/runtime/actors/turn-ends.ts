@@ -1,6 +1,6 @@
 /**
- * Tracks the actors that requested a message at the end of this turn. The thread's network actor is notified last, so
- * that it can write the replies that the other actors send at their turn end.
+ * Tracks the actors that asked for a `turn-end` message at the end of this event loop turn. The thread's network actor
+ * is notified last, so that it can write out the replies that the other actors send when they are notified.
  */
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Cell } from './cell.ts'
@@ -20,7 +20,7 @@ export class TurnEnds {
     return this.#requested.length === 0 && this.#edgeRequested === undefined
   }
 
-  /** Requests a turn end. Repeated requests before the notification count as one. */
+  /** Registers an actor to be notified at the end of this event loop turn. Repeated calls until then count as one. */
   ask (cell: Cell): void {
     if (cell.wantsTurnEnd) return
     cell.wantsTurnEnd = true

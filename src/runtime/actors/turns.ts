@@ -15,7 +15,7 @@ export class Turns {
   #armedFor = Infinity
   #disarm: (() => void) | undefined
 
-  // This callback is created once, so that no turn allocates a closure.
+  // The timer's callback. It is created once, to avoid allocating a closure each time the timer is set.
   readonly #onArmed = (): void => {
     this.#armedFor = Infinity
     this.#disarm = undefined
@@ -40,7 +40,7 @@ export class Turns {
     return this.#now
   }
 
-  /** Whether the thread had nothing to do before this turn. */
+  /** Whether the thread was idle for more than `restMs` before this event loop turn. */
   get rested (): boolean {
     return this.#now - this.#endedAt > this.#restMs
   }
@@ -59,7 +59,7 @@ export class Turns {
     this.#endedAt = this.#scheduler.clock.monotonicMs()
   }
 
-  /** Ensures that a turn begins at `next` or sooner. Called after {@link end}. */
+  /** Sets the timer so that an event loop turn begins at time `next` or sooner. Called after {@link end}. */
   arm (next: number): void {
     if (next >= this.#armedFor) return
     this.#disarm?.()

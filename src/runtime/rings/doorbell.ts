@@ -1,17 +1,17 @@
 /**
  * Lets a thread sleep until another thread has written to one of its rings.
  *
- * - The sleeper reads the bell, sets 'sleeping', checks for work once more, and waits on the value it read.
- * - The ringer publishes, sets the mail flag, reads 'sleeping', and only if that is set increments the bell and
- *   notifies.
+ * - The receiver reads the bell counter, sets 'sleeping', checks for work again, and waits for the counter to change.
+ * - The sender publishes its messages, sets the mail flag that announces them, and reads 'sleeping'. Only if that is
+ *   set does it increment the bell counter and call `Atomics.notify`.
  *
  * All of these accesses are sequentially consistent, so at least one of the two threads sees the other's write.
  */
 import { bellWord, sleepingWord } from './thread-words.ts'
 
 /**
- * Wakes the thread that owns `words`, and returns whether it was asleep. Call it after publishing. If the thread is
- * awake, this costs one atomic load.
+ * Wakes the thread whose shared flags are `words`, and returns whether it was asleep. Call it after making new messages
+ * visible to that thread. If the thread is awake, this costs one atomic load.
  */
 export function ringDoorbell (words: Int32Array): boolean {
   if (Atomics.load(words, sleepingWord) === 0) return false
@@ -66,7 +66,7 @@ export class Doorbell {
       this.awake()
       return false
     }
-    // A wait from an earlier sleep is still pending and serves this one too. If already notified, it calls onRing soon.
+    // Reuse the `waitAsync` that is pending from an earlier sleep. If it was already notified, `onRing` runs soon.
     if (this.#waiterOutstanding) return true
     const wait = Atomics.waitAsync(this.#words, bellWord, bell)
     if (!wait.async) {
@@ -82,7 +82,7 @@ export class Doorbell {
     this.#closed = true
     clearInterval(this.#watch)
     this.awake()
-    // Ends the outstanding wait, so that it does not outlive its owner.
+    // End the pending `Atomics.waitAsync`, so that it does not outlive this object.
     Atomics.notify(this.#words, bellWord)
   }
 

@@ -23,7 +23,7 @@ export interface LinkEnds {
   readonly incoming: SharedArrayBuffer
   /** The peer thread's shared flags, through which this thread announces new frames and wakes the peer. */
   readonly peer: SharedArrayBuffer
-  /** The spill areas of this thread and of the peer. Large rings need none. */
+  /** Each thread's extra shared memory for payloads that do not fit into its rings. Large rings need none. */
   readonly outgoingSpill?: SharedArrayBuffer | undefined
   readonly incomingSpill?: SharedArrayBuffer | undefined
 }
@@ -37,7 +37,7 @@ export interface LinkLimits {
 
 /** The maximum number of frames per call of {@link Link.receive}, and so per peer and turn of the event loop. */
 const framesPerTurnMax = 4096
-/** After this many bytes a thread publishes what it has written, or releases what it has read, without waiting. */
+/** A thread shows written bytes to its peer, or frees read ones, once this many accumulate, even in mid-batch. */
 const stepBytesMax = 256 * 1024
 const waitingFramesMax = 1 << 17
 const firstPieceCode = 120
@@ -49,7 +49,7 @@ export const actorIdBits = 24
 interface WaitingFrame {
   readonly tag: number
   readonly bytes: Uint8Array
-  /** The number of bytes already sent as pieces. */
+  /** The number of bytes already sent, if the frame is so large that it is sent in fragments. */
   sent: number
 }
 
@@ -62,7 +62,7 @@ export class Link {
   readonly #peer: Int32Array
   readonly #spill: SpillArea | undefined
   readonly #pieceBytesMax: number
-  /** The largest payload that may cross in one frame. */
+  /** The largest payload that can be sent to the peer without being split into fragments. */
   readonly #wholeBytesMax: number
   readonly #stepBytes: number
   readonly #onSending: (link: Link) => void
@@ -73,7 +73,7 @@ export class Link {
   /** The number of times that the peer had to be woken. */
   doorbellRings = 0
   #waitingBytes = 0
-  /** True from a send until {@link settle} finds nothing left to do. */
+  /** True from a send until all frames are in the ring and {@link settle} has woken the peer to read them. */
   #sending = false
   /** Whether frames were published for which the peer has not been woken yet. */
   #needsWakeUp = false
@@ -83,7 +83,8 @@ export class Link {
   #assembledBytes = 0
 
   /**
-   * @param onSending  called when the link needs {@link publish} and {@link settle}, and not again until it has settled
+   * @param onSending  called when an idle link gets frames to send; the owner must then call {@link publish} and
+   *   {@link settle} until the latter returns true
    */
   constructor (
     ends: LinkEnds,
@@ -139,8 +140,8 @@ export class Link {
   }
 
   /**
-   * Like {@link send}, for a payload from {@link Codecs.encode}. The link keeps an accepted payload until it is sent,
-   * and then releases it.
+   * Like {@link send}, for a message already encoded by {@link Codecs.encode}. If the link accepts `bytes`, it keeps
+   * them until they are sent, and then returns them to the buffer pool.
    */
   sendEncoded (to: ActorId, code: number, bytes: Uint8Array): boolean {
     if (bytes.length > this.#limits.messageBytesMax) return false
@@ -204,7 +205,6 @@ export class Link {
     return frames
   }
 
-  /** Whether a frame is waiting to be received. */
   get hasIncoming (): boolean {
     return this.#reader.hasNext()
   }
@@ -227,7 +227,7 @@ export class Link {
     this.framesSent++
     this.#beginSending()
     if (this.#writer.unpublishedBytes < this.#stepBytes) return
-    // Publishing early lets the peer start during this turn, and keeps the ring from filling with invisible frames.
+    // Much is written, so publish it now: the peer can start reading, and the ring does not fill with unseen frames.
     this.#publishWritten()
     this.#ring()
   }
@@ -257,14 +257,14 @@ export class Link {
     if (this.#reader.release()) ringDoorbell(this.#peer)
   }
 
-  /** Returns the payload size of the next ring frame for a waiting frame: the whole frame, or one piece of it. */
+  /** Returns how many bytes the next write of a queued frame needs in the ring: all of it, or one fragment. */
   #nextPieceBytes (frame: WaitingFrame): number {
     if (frame.bytes.length <= this.#pieceBytesMax) return frame.bytes.length
     if (frame.sent === 0) return this.#pieceBytesMax
     return Math.min(frame.bytes.length - frame.sent, this.#pieceBytesMax)
   }
 
-  /** Writes a frame, whole or in pieces. Returns false when some of it still has to wait. */
+  /** Writes a frame into the ring, whole or in fragments. Returns false if any of it must wait for free space. */
   #write (frame: WaitingFrame): boolean {
     const { bytes, tag } = frame
     const writer = this.#writer
@@ -275,7 +275,7 @@ export class Link {
       return true
     }
     if (bytes.length <= this.#pieceBytesMax) return false
-    // Pieces need only the ring, so a peer that hangs with the whole spill area cannot block the others.
+    // Fragments fit into the ring itself, so sending goes on even if a hung peer ties up the shared overflow memory.
     do {
       const pieceBytes = this.#nextPieceBytes(frame)
       let offset = writer.reserve(pieceBytes)
@@ -294,7 +294,7 @@ export class Link {
     return true
   }
 
-  /** Copies a piece into the reassembly buffer, and delivers the message when it is complete. */
+  /** Copies one fragment of a large message into the reassembly buffer, and delivers the message once complete. */
   #assemble (code: number, deliver: (to: ActorId, message: Message) => void): void {
     const { memory } = this.#reader
     let { offset, length } = this.#reader

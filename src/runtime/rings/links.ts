@@ -1,9 +1,9 @@
 /**
  * Manages a thread's links to all other threads, and decides when to wake sleeping peers.
  *
- * A turn without cross-thread traffic reads a single word, however many threads there are: the mail flag tells whether
- * any peer has published, and only links that have sent something are published. The races on the flag are analysed in
- * `docs/internals/decisions/0001-thread-per-core.md`.
+ * An event loop turn without cross-thread traffic reads one shared flag, however many threads there are: the mail flag
+ * tells whether any peer has sent something, and only links with outgoing frames are flushed. The races on the flag are
+ * analysed in `docs/internals/decisions/0001-thread-per-core.md`.
  */
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
@@ -13,13 +13,13 @@ import { SpillArea } from './spill-area.ts'
 import { mailWord } from './thread-words.ts'
 
 export interface LinksLimits extends LinkLimits {
-  /** The maximum number of busy turns by which waking a sleeping peer may be delayed. */
+  /** For how many event loop turns a busy thread may put off waking a sleeping thread that it sent messages to. */
   readonly ringDelayTurnsMax: number
 }
 
 export class Links {
   readonly #links: (Link | undefined)[] = []
-  /** The link to each peer that was disconnected. Its spilled payloads must stay until the peer has exited. */
+  /** The links to disconnected peers. Their unread payloads cannot be freed until the peer thread has exited. */
   readonly #lost = new Map<ThreadIndex, Link>()
   #spill: SpillArea | undefined
   readonly #words: Int32Array
@@ -27,10 +27,10 @@ export class Links {
   readonly #limits: LinksLimits
   /** The links with frames to publish, frames that wait for free space, or a peer to wake, in no particular order. */
   #sending: Link[] = []
-  /** The number of turns for which published frames have waited for their receivers to be woken. */
+  /** For how many event loop turns this thread has put off waking the peers that it has sent frames to. */
   #turnsSinceWakeUp = 0
 
-  /** @param words  the shared words of this thread */
+  /** @param words  this thread's flags and counters in shared memory */
   constructor (words: Int32Array, codecs: Codecs, limits: LinksLimits) {
     this.#words = words
     this.#codecs = codecs
@@ -48,7 +48,7 @@ export class Links {
     this.#lost.delete(ends.thread)
     this.#spill ??= ends.outgoingSpill && new SpillArea(ends.outgoingSpill)
     this.#links[ends.thread] = new Link(ends, this.#codecs, this.#limits, link => this.#sending.push(link), this.#spill)
-    // The peer may have sent already, and a poll of the other rings may have cleared the flag that it set.
+    // Force a poll: the new peer may have sent already, and polling the other rings may have cleared the flag it set.
     Atomics.store(this.#words, mailWord, 1)
   }
 
@@ -72,7 +72,6 @@ export class Links {
     return this.#turnsSinceWakeUp > 0
   }
 
-  /** Whether `has` holds for every thread that is connected. */
   every (has: (thread: ThreadIndex) => boolean): boolean {
     return this.#links.every((link, thread) => link === undefined || has(thread as ThreadIndex))
   }
@@ -94,15 +93,15 @@ export class Links {
     for (const link of this.#links) {
       if (link === undefined || !link.hasIncoming) continue
       frames += link.receive(deliver)
-      // A turn reads a limited number of frames per peer, and the peer will not set the flag again for the rest.
+      // `receive` reads a limited number of frames. If some remain, set the flag again so the next poll reads them.
       if (link.hasIncoming) Atomics.store(this.#words, mailWord, 1)
     }
     return frames
   }
 
   /**
-   * Makes the sent frames visible. Peers that are awake find them by polling. Waking a sleeping peer costs more than a
-   * turn, so a `busy` thread delays the doorbell for a few turns to batch more frames.
+   * Makes the sent frames visible. Peers that are awake find them by polling. Waking a sleeping peer costs more than an
+   * event loop turn, so a `busy` thread puts that off for a few turns, to deliver more frames per wake-up.
    */
   publish (busy: boolean): void {
     const sending = this.#sending

@@ -1,4 +1,4 @@
-/** The shared memory between the threads: flags and a spill area for each, and a ring for each ordered pair. */
+/** Allocates the threads' shared memory: flags and overflow space for each, and a ring for each ordered pair. */
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { LinkEnds } from './link.ts'
 import { createRing } from './ring.ts'
@@ -7,18 +7,18 @@ import { createThreadWords } from './thread-words.ts'
 export interface RingMeshOptions {
   readonly threads: number
   readonly ringBytes: number
-  /** The size of each thread's spill area; none by default. */
+  /** The size of each thread's spill area, which takes the payloads that do not fit its rings. None by default. */
   readonly spillBytes?: number
   readonly ringFirstSequence: number
 }
 
-/** What a thread has for large batches and backlogs: in its outgoing rings, or else in its spill area. */
+/** The memory that each thread gets for large or backlogged messages, in its outgoing rings or in an overflow area. */
 const backlogBytes = 16 << 20
-/** The size of a thread's outgoing rings together, if it has a spill area. */
+/** The total size of a thread's outgoing rings when it also has a spill area for payloads that do not fit them. */
 const smallRingsBytes = 1 << 20
 const smallRingBytesMin = 16 << 10
 
-/** Returns sizes at which batches of 2 MiB cross in one copy, and memory grows in proportion to the threads. */
+/** Chooses buffer sizes so that a 2 MiB batch needs only one copy, and memory grows linearly with the threads. */
 export function meshSizesFor (threads: number): { ringBytes: number, spillBytes: number } {
   if (threads <= 3) return { ringBytes: backlogBytes / 2, spillBytes: 0 }
   const ringBytes = 2 ** Math.floor(Math.log2(smallRingsBytes / threads))

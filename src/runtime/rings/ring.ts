@@ -16,7 +16,7 @@
  * Each has its own cache line and one writer. The producer publishes its tail, and the consumer its head, once per
  * batch.
  *
- * Small frames wrap early, so that only large frames or a backlog make all of a large ring resident.
+ * Small frames wrap to the start early, so only large frames or a backlog bring all of a large ring into RAM.
  */
 import { assert } from '../../base/assert.ts'
 import type { Extent, SpillArea } from './spill-area.ts'
@@ -35,9 +35,9 @@ const headerBytes = 256
 const frameHeaderBytes = 8
 const wrapMark = -1
 const spillMark = -2
-/** The size of what a frame holds in place of a spilled payload. */
+/** The size of the offset and length that a frame holds in place of a payload that is stored outside the ring. */
 const referenceBytes = 8
-/** Frames of up to `smallFrameBytes` stay within this part of the ring, unless the consumer lags by half of it. */
+/** To save RAM, small frames use only this many bytes at the ring's start, unless the consumer lags by half of that. */
 const warmBytes = 1 << 20
 const smallFrameBytes = 32 * 1024
 
@@ -71,7 +71,7 @@ export function memoryOf (
 
 /** The producer's end. Used by one thread only. */
 export class RingWriter {
-  /** The memory of the last reservation: the ring or the spill area. */
+  /** The memory in which {@link reserve} last found space: the ring, or its overflow memory (the spill area). */
   memory: Memory
   readonly capacity: number
   /** The largest payload that always fits into an empty ring, whatever the position of its tail. */
@@ -87,7 +87,7 @@ export class RingWriter {
   #reservedIndex = -1
   #reservedBytes = 0
   #reservedExtent: Extent | undefined
-  /** The bytes spilled since the last {@link publish}. */
+  /** The payload bytes written to overflow memory instead of the ring since the last {@link publish}. */
   #spilledBytes = 0
 
   constructor (shared: SharedArrayBuffer, spill?: SpillArea) {
@@ -116,7 +116,8 @@ export class RingWriter {
   reserve (bytes: number): number {
     this.#reservedBytes = bytes
     if (this.#spill === undefined) return this.#reserveInRing(bytes)
-    // Payloads leave half of the ring to references, so that a backlog can be much larger than the ring.
+    // Once the ring is about half full, payloads go to the spill area and the ring holds only small references to them.
+    // A backlog can therefore be much larger than the ring.
     const spills = bytes > referenceBytes && !this.#hasFree(2 * bytes + this.capacity / 2)
     const extent = this.#reservedExtent = spills ? this.#spill.extentFor(this, bytes) : undefined
     this.memory = extent === undefined ? this.#ringMemory : this.#spillMemory!
@@ -172,13 +173,13 @@ export class RingWriter {
     return true
   }
 
-  /** Whether the consumer has released all frames before `sequence`, which may be a tail of any age. */
+  /** Whether the consumer is done with all frames before `sequence`, an earlier tail position, however old. */
   isReleased (sequence: number): boolean {
     this.#head = Atomics.load(this.#words, headWord)
     return (this.#tail - sequence) >>> 0 >= (this.#tail - this.#head) >>> 0
   }
 
-  /** Whether a payload of `bytes` would fit now, even without the spill area. */
+  /** Whether a payload of `bytes` would fit into the ring itself now, without using overflow memory. */
   hasCapacity (bytes: number): boolean {
     const frameBytes = (frameHeaderBytes + bytes + 7) & ~7
     const untilEnd = this.capacity - (this.#tail & this.#mask)
@@ -186,8 +187,8 @@ export class RingWriter {
   }
 
   /**
-   * Asks the consumer to ring this producer's doorbell when it next frees space. Check {@link hasCapacity} once more
-   * afterwards.
+   * Asks the consumer to wake this thread when it next frees space. Check {@link hasCapacity} once more afterwards,
+   * because space may have been freed just before the request.
    */
   wantSpace (): void {
     Atomics.store(this.#words, spaceWantedWord, 1)
@@ -202,7 +203,7 @@ export class RingWriter {
 
 /** The consumer's end. Used by one thread only. After {@link next}, `offset`, `length` and `tag` describe the frame. */
 export class RingReader {
-  /** The memory that holds the payload: the ring or the spill area. */
+  /** The memory that holds the current frame's payload: the ring, or the producer's overflow memory (spill area). */
   memory: Memory
   readonly capacity: number
   /** Where the payload starts in {@link memory}. */
@@ -217,10 +218,10 @@ export class RingReader {
   #head: number
   #released: number
   #tail: number
-  /** The spilled bytes read since the last {@link release}. */
+  /** The payload bytes read from overflow memory instead of the ring since the last {@link release}. */
   #spilledBytes = 0
 
-  /** @param spill  the producer's spill area */
+  /** @param spill  the shared memory in which the producer puts payloads that do not fit into the ring */
   constructor (shared: SharedArrayBuffer, spill?: SharedArrayBuffer) {
     this.#words = new Int32Array(shared)
     this.memory = this.#ringMemory = memoryOf(shared)
@@ -242,7 +243,7 @@ export class RingReader {
     let length = this.#words[(headerBytes + index) >> 2]!
     if (length === wrapMark) {
       this.#head = (this.#head + this.capacity - index) | 0
-      // A reservation that wrapped and was then abandoned leaves a wrap mark with no frame after it.
+      // No frame follows the wrap mark if the producer wrapped around to reserve space, but never committed it.
       if (this.#head === this.#tail) return false
       index = 0
       length = this.#words[headerBytes >> 2]!

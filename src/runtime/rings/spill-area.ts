@@ -15,7 +15,7 @@ export interface Extent {
   readonly end: number
   /** The offset of the first unused byte. */
   next: number
-  /** The ring's tail after the last frame that refers to these pages. */
+  /** The ring's position after the last frame that uses these pages. They can be freed once it is read that far. */
   sequence: number
 }
 
@@ -27,9 +27,9 @@ export interface SpillingRing {
 export class SpillArea {
   readonly shared: SharedArrayBuffer
   readonly payloadBytesMax: number
-  /** 1 for each page that belongs to an extent. */
+  /** Holds 1 for each page that is allocated to a ring, and 0 for each free page. */
   readonly #taken: Uint8Array
-  /** The rings that have extents, with the oldest extent first. */
+  /** The page ranges that are allocated to each ring, oldest first. */
   readonly #extents = new Map<SpillingRing, Extent[]>()
 
   constructor (shared: SharedArrayBuffer) {
@@ -39,8 +39,8 @@ export class SpillArea {
   }
 
   /**
-   * Returns an extent of the ring with `bytes` unused, or undefined if the area is too full. The caller advances its
-   * `next` and `sequence` when it commits a payload, which it must do before the next call or not at all.
+   * Returns a page range of `ring` with `bytes` unused, or undefined if the area is too full. The caller advances the
+   * range's `next` and `sequence` when it commits a payload, which it must do before the next call or not at all.
    */
   extentFor (ring: SpillingRing, bytes: number): Extent | undefined {
     const last = this.#extents.get(ring)?.at(-1)
@@ -56,13 +56,13 @@ export class SpillArea {
     return extent
   }
 
-  /** Frees the pages of a ring whose receiver has exited. One that merely hangs might still read them. */
+  /** Frees all pages of a ring. Its receiving thread must have exited, as a hung thread might still read them. */
   forget (ring: SpillingRing): void {
     for (const extent of this.#extents.get(ring) ?? []) this.#free(extent)
     this.#extents.delete(ring)
   }
 
-  /** @param active  keeps its entry, because deleting and adding it each time would keep reallocating the map */
+  /** Frees the pages that receivers have read. The `active` ring keeps its entry, to avoid reallocating the map. */
   #reclaim (active: SpillingRing): void {
     for (const [ring, extents] of this.#extents) {
       while (extents.length > 0 && ring.isReleased(extents[0]!.sequence)) this.#free(extents.shift()!)

@@ -1,9 +1,9 @@
 /**
- * The indexes of the 32-bit words that one thread shares with all others: the doorbell by which they wake it, and the
- * values that the supervisor watches. The doorbell's words each have a cache line of their own.
+ * The indexes of the 32-bit words that one thread shares with all others: the flags through which they wake it, and the
+ * values that the supervisor watches. Each word that is used for waking has a cache line of its own.
  */
 
-/** The value that a sleeping thread waits on. Any other thread rings the bell by incrementing it. */
+/** The counter on which a sleeping thread waits. Another thread wakes it by incrementing and notifying this word. */
 export const bellWord = 0
 /** 1 while the thread sleeps and must be woken. The owner sets it, and the waking thread clears it. */
 export const sleepingWord = 32
@@ -11,15 +11,13 @@ export const sleepingWord = 32
 export const mailWord = 48
 /** The heartbeat counter, which the thread increments periodically as long as its event loop runs. */
 export const beatWord = 64
-/**
- * The actor whose `receive` is running or ran last, or -1. The owner writes it without a fence, so it is only for logs.
- */
+/** The actor whose `receive` is running or ran last, or -1. It is written non-atomically, so use it only for logs. */
 export const currentActorWord = 65
-/** Share of the last beat interval that the event loop was busy, in thousandths. Written by its owner. */
+/** How busy the thread's event loop was between its last two heartbeats, in thousandths. The thread writes it. */
 export const utilizationWord = 66
-/** The number of actors that the thread has closed during shutdown. Written by its owner. */
+/** The number of actors that the thread has closed during shutdown. Only the thread itself writes it. */
 export const closedWord = 67
-/** The kernel's id of the thread, or 0. Written by its owner. */
+/** The kernel's id of the thread, or 0 if unknown. Only the thread itself writes it. */
 export const taskIdWord = 68
 
 const wordCount = 96

@@ -2,11 +2,14 @@
  * Counts the open connections of each user and address over all threads, for the quota `ringmq.connections`.
  *
  * Each thread publishes its counts in a shared hash table that only it writes. It counts a connection before it reads
- * the total, so of two threads that want the last place, at least one sees the other.
+ * the total, so if two threads race for the last connection that a quota allows, at least one sees the other's count.
  */
 import { hash128 } from '../../base/encoding/murmur3.ts'
 
-/** A key whose bucket is full counts only on its own thread. With 20,000 keys, that happens to fewer than one. */
+/**
+ * The slots per hash bucket. If a key's bucket is full, other threads cannot see this thread's count for the key. With
+ * 20,000 keys, that happens to fewer than one key on average.
+ */
 const bucketSlots = 16
 const threadSlots = 4096 * bucketSlots
 /** A slot has 8 bytes of the key's hash, and a count, which is 0 if the slot is free. */
@@ -29,7 +32,7 @@ export class ConnectionCounts {
     this.#counts.fill(0, this.#ownTable, this.#ownTable + threadSlots)
   }
 
-  /** Counts a connection of this thread in or out, and returns the total of all threads. */
+  /** Counts an opened (1) or closed (-1) connection for a user or address, and returns its total over all threads. */
   change (key: string, change: 1 | -1): number {
     let total = (this.#own.get(key) ?? 0) + change
     if (total === 0) this.#own.delete(key)

@@ -1,7 +1,7 @@
 /**
  * Ends a thread whose heap is nearly full, before it takes the process down: V8 aborts the whole process when one of
- * its internal allocations fails. The guard cannot catch a thread that fills its heap within one turn. Node's own
- * limit, or the supervisor's watch for silent threads, ends such a thread.
+ * its internal allocations fails. The guard cannot catch a thread that fills its heap within one event loop turn. Such
+ * a thread is ended by Node's own heap limit, or by the supervisor when the thread's heartbeat stops.
  */
 import { getHeapStatistics } from 'node:v8'
 
@@ -30,7 +30,7 @@ export class HeapGuard {
   }
 
   /**
-   * Checks the heap size. Call it at the end of each turn.
+   * Checks the heap size. Call it at the end of each event loop turn.
    * @throws HeapFull  must reach the event loop: the uncaught error ends the thread, and the supervisor replaces it
    */
   check (nowMs: number): void {

@@ -1,22 +1,22 @@
 /**
- * The shared memory through which threads agree on moves for load.
+ * The shared memory through which threads coordinate moving actors from busy threads to idle ones.
  *
  * ```
  *  for each thread   load, and the time of its measurement    written by that thread
  *  for each thread   samples until that load is valid again   set by a thread that moves actors, counted down
  *  for each actor    how often it was given away              written by the thread that runs it
  * ```
- * A load shows a move only a second or two later. Without the countdown, all overloaded threads would choose the same
- * idle one, and each would give again before it saw the effect.
+ * A move shows in the measured load only a second or two later. Without the countdown, all overloaded threads would
+ * choose the same idle one, and each would move more actors there before it saw the effect of the first move.
  */
 import type { ActorId } from '../../base/ids.ts'
 import { actorsMax } from '../actors/placement.ts'
 
-/** Threads measure once a second. One that has missed a sample is blocked or dead, whatever it last reported. */
+/** Threads report their load every second. A report older than this means that the thread is blocked or dead. */
 const loadAgeMsMax = 2500
-/** A claim ends after this many samples, even if the thread that holds it has died. */
+/** The exclusive right to move actors to or from a thread expires after this many load samples, if never released. */
 const claimSamples = 30
-/** The first sample after a move began before it. */
+/** The load samples to wait for after moving an actor. One is too few, as it partly covers time before the move. */
 const settleSamples = 2
 
 export function createLoadBoard (threads: number): SharedArrayBuffer {
@@ -48,7 +48,7 @@ export class LoadBoard {
     return now - this.#measuredAt[thread]! > loadAgeMsMax ? 1 : this.#loads[thread]!
   }
 
-  /** Takes the sole right to change a thread's load. Fails until its load shows the last change. */
+  /** Takes the sole right to move actors to or from a thread. Fails until its load reflects the previous move. */
   claim (thread: number): boolean {
     return Atomics.compareExchange(this.#countdowns, thread, 0, claimSamples) === 0
   }
@@ -57,7 +57,7 @@ export class LoadBoard {
     Atomics.store(this.#countdowns, thread, hasChanged ? settleSamples : 0)
   }
 
-  /** Returns how often an actor was given away since it last followed its clients. */
+  /** Returns how often an actor was moved to balance load since it last moved to the thread of its clients. */
   timesGiven (actor: ActorId): number {
     return this.#timesGiven[actor]!
   }

@@ -1,4 +1,4 @@
-/** The inside of a reactor thread. It is separate from thread.ts, so that the main thread loads no actor system. */
+/** The code that runs in a worker thread. It is apart from thread.ts, so that the main thread loads no actor system. */
 import { flushCompileCache } from 'node:module'
 import { getHeapStatistics } from 'node:v8'
 import { MessageChannel, resourceLimits, type MessagePort } from 'node:worker_threads'
@@ -25,7 +25,7 @@ import { beatWord, closedWord, taskIdWord, utilizationWord } from '../rings/thre
 export async function serveThread (data: unknown, port: MessagePort): Promise<void> {
   const { placer, ...init } = data as WorkerData
   const { program } = await import(init.program) as { program: Program }
-  // The threads that start later then need not compile the same modules.
+  // Write the compile cache to disk now, so that threads that start later need not compile the same modules.
   flushCompileCache()
   const remote = remoteOf<SupervisorControl>(placer)
   placer.unref()
@@ -41,7 +41,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     limits: init.limits,
     onEvent: event => {
       running?.onEvent?.(event)
-      // Only ending the thread reliably releases the actor's files. All its actors restart on the replacement thread.
+      // If an actor hangs while closing, only ending the thread reliably releases its files. All actors then restart.
       if (event.kind === 'actor-close-late') {
         throw new Error(`actor ${event.actor} did not close within ${event.closeMs} ms`)
       }
@@ -53,7 +53,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     running?.rested?.()
   })
   startBeat(new Int32Array(init.words), init.beatMs, utilization => {
-    // A thread that waits for the others to load has most of its start ahead of it.
+    // Idle time counts only once the program is open. Before that, most start-up garbage is still to be created.
     if (running !== undefined) rest.passed(init.beatMs, utilization)
   })
   const context: Omit<ThreadContext, 'init'> = {
@@ -134,7 +134,7 @@ export function factoryOf (program: RunningProgram, spec: ActorSpec): Parameters
   return async context => await factory(spec, context)
 }
 
-/** The beat runs on the event loop itself, so it stops when the loop does. */
+/** Starts the heartbeat that the supervisor watches. It runs on the event loop, so it stops if the loop hangs. */
 function startBeat (words: Int32Array, beatMs: number, onBeat: (utilization: number) => void): void {
   let last = performance.eventLoopUtilization()
   const beat = (): void => {

@@ -17,8 +17,8 @@ export interface Bucket {
 
 export interface FairBucket extends Bucket {
   /**
-   * Charges bytes in advance, and returns a function that tells whether everything before them is paid for. If threads
-   * polled {@link isSpent} instead, the one whose timer fires first would take every refill.
+   * Charges bytes in advance. The returned function tells whether refills have covered all earlier charges, so threads
+   * are served in order. If they polled {@link isSpent}, the one whose timer fires first would take every refill.
    */
   reserve(bytes: number): () => boolean
 }
@@ -59,7 +59,7 @@ export class SharedBuckets {
         Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
       },
       reserve: bytes => {
-        // Otherwise the time before the reservation would pay for it, beyond the burst.
+        // Refill before charging, or idle time before now could pay for these bytes in excess of the burst limit.
         this.#refill(bucket, rate)
         Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
         const before = Atomics.add(this.#reservedBytes, bucket, BigInt(bytes))

@@ -4,7 +4,7 @@ export function createSharedSlots (count: number): SharedArrayBuffer {
   return new SharedArrayBuffer(count * 4)
 }
 
-/** One thread's access to the slots. A thread holds at most one. Each word is 0, or its holder's index plus 1. */
+/** One thread's handle on the semaphore. A thread holds at most one slot, which then stores its thread index + 1. */
 export class SharedSlots {
   readonly #words: Int32Array
   readonly #holder: number

@@ -8,7 +8,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 export function collectStartGarbage (): void {
-  // Node keeps the cached code of every module that it has loaded, 6 MiB on a reactor, until the cache is flushed.
+  // Node keeps the cached code of every module that it has loaded, 6 MiB per worker thread, until this flush.
   flushCompileCache()
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as (options: { type: 'major', flavor: 'last-resort' }) => void

@@ -1,8 +1,8 @@
 /**
- * The supervisor is the only task of the main thread. It starts the reactor threads with rings between each pair,
- * places actors on them, watches the threads' beats and the process's memory, and replaces threads that die.
+ * The supervisor is the only task of the main thread. It starts the worker threads with ring buffers between each pair,
+ * places actors on them, watches their heartbeats and the process's memory, and replaces threads that die.
  *
- * A thread that is silent for too long is reported together with the actor it last ran, and then terminated. It is
+ * A thread whose heartbeat stops for too long is reported with the actor it last ran, and then terminated. It is
  * replaced only after its worker has exited, because until then one of its writes may still land. New rings then
  * replace the old ones at both ends, a new worker starts, and the thread's actors restart on it.
  */
@@ -32,7 +32,7 @@ export const supervisorDefaults = {
   ringFirstSequence: 0,
   /** A thread is terminated if its heartbeat counter, which its event loop increments, stands still for this long. */
   silentMs: 5000,
-  /** Above this resident size, the process's memory is reported and silent threads are terminated four times sooner. */
+  /** Above this resident size, high memory use is reported and hung threads are terminated four times sooner. */
   rssBytesMax: Infinity,
   /** The timeout for quick control calls. */
   callMs: 10_000,
@@ -42,8 +42,8 @@ export const supervisorDefaults = {
    */
   terminateMs: 5000,
   /**
-   * How many threads load the program at a time. More than one for each core would all be late together, and would each
-   * compile what they can otherwise take from the compile cache.
+   * How many threads load the program at a time. With more threads than cores, all of them would finish late, and each
+   * would compile modules that it could otherwise take from the compile cache of an earlier thread.
    */
   loadingMax: Math.max(2, availableParallelism()),
   /** The timeout for loading the program on a thread, and again for opening it. */
@@ -70,15 +70,13 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly threads: number
   /** URL of a module that exports a `program`. */
   readonly program: URL | string
-  /**
-   * Plain data for the program on each thread, or a promise of it. The threads load the program while it is pending.
-   */
+  /** The program's start-up data, copied to each thread. If it is a promise, threads load their code meanwhile. */
   readonly init: unknown
   /**
    * The spec of each thread's network actor, which has the thread's index as its id and starts before all other actors.
    */
   readonly edge?: ActorSpec
-  /** The size of each ring, a power of two, and of each spill area. {@link meshSizesFor} gives the defaults. */
+  /** The size of each ring (a power of two) and of each thread's overflow area. Defaults: {@link meshSizesFor}. */
   readonly ringBytes?: number
   readonly spillBytes?: number
   readonly actorsMax?: number
@@ -125,7 +123,7 @@ export class Supervisor implements SupervisorControl {
   #watch: ThreadWatch | undefined
   #started = false
   #closing = false
-  /** Whether the threads have been told to close their actors. One that started later would never be closed. */
+  /** Whether the threads were told to close their actors. An actor started after that would never be closed. */
   #closesActors = false
 
   private constructor (options: SupervisorOptions) {
@@ -183,7 +181,7 @@ export class Supervisor implements SupervisorControl {
     return id
   }
 
-  /** @throws CallExpired  the actor has not stopped yet; another call waits for the same stop */
+  /** @throws CallExpired  the actor did not stop in time; calling `remove` again keeps waiting for it to stop */
   async remove (name: string): Promise<void> {
     const id = this.#names.find(name)
     if (id === undefined) return
@@ -207,7 +205,6 @@ export class Supervisor implements SupervisorControl {
     })
   }
 
-  /** Returns the thread on which an actor is placed, if any. */
   threadOf (name: string): ThreadIndex | undefined {
     const id = this.#names.find(name)
     return id === undefined ? undefined : this.#placed.get(id)?.thread
@@ -229,10 +226,10 @@ export class Supervisor implements SupervisorControl {
       .catch(() => port.close())
   }
 
-  /** Replaces the program's `init` on all threads, including those that are starting or will replace a thread. */
+  /** Replaces the program's start-up data on all threads, including those that are starting or start later. */
   async update (init: unknown): Promise<void> {
     this.#init = init
-    // A call that times out stays in the thread's queue, and a thread that exits is replaced with the new data.
+    // Failures are harmless: a timed-out call still runs later, and a dead thread's replacement gets the new data.
     await Promise.allSettled(
       this.#slots.map(async ({ index }) =>
         await this.#call(index, this.#options.callMs, control => control.update(init))
@@ -263,7 +260,7 @@ export class Supervisor implements SupervisorControl {
   async #closeActors (): Promise<boolean> {
     const { closeMs, startMs } = this.#options
     this.#closesActors = true
-    // The actors of a thread that is being replaced are not closed.
+    // A thread that is being replaced is not asked to close its actors, and makes the shutdown count as unclean.
     const ended = Promise.all(
       this.#slots.map(async ({ index, running }) =>
         running && await this.#call(index, startMs, control => control.close()).catch(() => false)
@@ -271,7 +268,7 @@ export class Supervisor implements SupervisorControl {
     )
     return await new Promise<boolean>(resolve => {
       let [closed, idleMs] = [-1, 0]
-      // Count checks instead of elapsed time, because this thread cannot observe progress while it is stalled.
+      // Count timer runs instead of elapsed time, so that a stall of this thread is not taken for a lack of progress.
       const watch = setInterval(() => {
         const actors = this.#slots.reduce((sum, { thread }) => sum + (thread?.closedActors ?? 0), 0)
         idleMs = actors > closed ? 0 : idleMs + closeCheckMs
@@ -444,7 +441,7 @@ export class Supervisor implements SupervisorControl {
     this.#spawn(slot)
     const { thread } = slot
     const connected = this.#slots.map(async other => {
-      // A thread that is still starting handles this call later. A dead thread gets the rings when it is replaced.
+      // Give the new rings to every live thread, even one still starting. A dead thread gets them when it is replaced.
       if (other !== slot && other.thread !== undefined) {
         await other.thread.call(
           this.#options.openMs,
@@ -456,7 +453,7 @@ export class Supervisor implements SupervisorControl {
     await this.#open(slot)
     await this.#startEdge(slot)
     if (slot.thread !== thread) return
-    // From here on, `place` itself starts the actors that it puts on this thread.
+    // Actors placed on this thread from now on are started by `place`. Those placed earlier are started below.
     this.#becomeRunning(slot)
     const actors = [...this.#placed.values()].filter(placed =>
       placed.thread === slot.index && !placed.ending && placed.id >= this.#options.threads
@@ -484,8 +481,8 @@ export class Supervisor implements SupervisorControl {
   }
 
   /**
-   * Stops an actor on its thread. The record is kept until the actor has stopped or its thread has exited, because no
-   * other incarnation may run while this one still opens or closes files.
+   * Stops an actor on its thread. Its entry in `#placed` is kept until it has stopped or its thread has exited, because
+   * no new instance of the actor may run while the old one still opens or closes files.
    */
   async #endActor (placed: Placed): Promise<void> {
     const { id, thread } = placed
@@ -498,9 +495,9 @@ export class Supervisor implements SupervisorControl {
   /**
    * Stops an actor on its thread and starts it on another.
    *
-   * Once the placement table shows `moving`, every thread holds its messages for the actor, and sends an end mark
+   * Once the placement table shows `moving`, every thread buffers its messages for the actor, and sends an end mark
    * through its ring to the old thread. When all marks have arrived, all earlier messages have been received. The actor
-   * then closes, starts on the new thread, and receives the held messages there.
+   * then closes, starts on the new thread, and receives the buffered messages there.
    */
   async #moveActor (placed: Placed, to: ThreadIndex): Promise<void> {
     const { id, thread: from } = placed
@@ -508,8 +505,8 @@ export class Supervisor implements SupervisorControl {
     this.placement.set(id, from, ActorState.moving)
     const left = this.#call(from, leaveMs, control => control.leave(id))
     const marked = this.#slots.map(async ({ index, thread }) => {
-      // A thread that is still starting may already have rings to the old thread, so it must send an end mark too.
-      // Failures are ignored, because the old thread does not wait for the mark of a thread that has died.
+      // Every other thread tells the old one that it has stopped sending to the actor. That includes a thread that is
+      // still starting, as it may be connected already. Failures are ignored, since no one waits for a dead thread.
       if (thread !== undefined && index !== from) {
         await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
       }
@@ -517,7 +514,7 @@ export class Supervisor implements SupervisorControl {
     try {
       await Promise.all([left, ...marked])
     } catch (error) {
-      // A thread on which the move got stuck is replaced, and the actor restarts with it.
+      // If the move timed out, terminate the actor's old thread. The actor then restarts on that thread's replacement.
       const { thread } = this.#slots[from]!
       if (error instanceof CallExpired && thread !== undefined) this.#terminate(thread)
       throw error
@@ -534,9 +531,9 @@ export class Supervisor implements SupervisorControl {
       if (!given) actors[thread]!++
       if (family !== undefined && spec.family === family) relatives[thread]!++
     }
-    // The load is the number of actors, weighted up to double by the thread's utilization. It counts idle actors like
-    // busy ones and could put a whole topic on one thread, so it only breaks ties between the threads with the fewest
-    // actors of this family.
+    // Choose the thread with the fewest actors of the same family, such as a topic's partitions. The load, which is the
+    // number of actors weighted up to double by utilization, only breaks ties: it counts idle actors like busy ones, so
+    // on its own it could put a whole topic on one thread.
     const load = ({ index, thread }: Slot): number => (actors[index]! + 1) * (1 + thread!.utilization)
     const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
       relatives[a.index]! - relatives[b.index]! || load(a) - load(b)

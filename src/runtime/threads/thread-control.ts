@@ -1,4 +1,4 @@
-/** What the supervisor and a reactor thread exchange. They use comlink for control calls only. */
+/** The control calls between the supervisor and a worker thread. Only these use comlink; actors' messages do not. */
 import * as Comlink from 'comlink'
 import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
 import type { MessagePort, Worker } from 'node:worker_threads'
@@ -54,7 +54,7 @@ export interface ThreadStats {
 
 /** The methods that the supervisor calls on a thread. */
 export interface ThreadControl {
-  /** Resolves when the program has been opened. `init` is plain data for it. */
+  /** Opens the program on this thread with the start-up data `init`, and resolves when it is open. */
   open(init: unknown): Promise<void>
   start(id: ActorId, spec: ActorSpec): Promise<void>
   stop(id: ActorId): Promise<void>
@@ -63,7 +63,7 @@ export interface ThreadControl {
   connect(ends: LinkEnds): Promise<void>
   disconnect(thread: ThreadIndex): Promise<void>
   stats(): Promise<ThreadStats>
-  /** Does nothing before `open`, whose own `init` is at least as new. */
+  /** Replaces the program's start-up data. Before `open` it does nothing, as `open` brings data at least as new. */
   update(init: unknown): Promise<void>
   acceptPort(port: MessagePort): Promise<void>
   drain(): Promise<void>
@@ -73,7 +73,6 @@ export interface ThreadControl {
 
 export type RemoteControl = Comlink.Remote<ThreadControl>
 
-/** A call timed out. */
 export class CallExpired extends Error {
   override name = 'CallExpired'
 }

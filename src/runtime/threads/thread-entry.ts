@@ -1,4 +1,4 @@
-/** The entry point of a reactor thread. The thread gets the compile cache through its environment. */
+/** The entry point of a worker thread that runs actors. Node's compile cache is enabled through its environment. */
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { serveThread } from './serve-thread.ts'

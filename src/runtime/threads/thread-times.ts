@@ -5,7 +5,7 @@ export interface ThreadTimes {
   /** Whether the thread runs or waits for a core. */
   readonly isRunnable: boolean
   readonly ranMs: number
-  /** The time that it has waited for a core. A wait is added only when it ends. */
+  /** The total time that the thread has waited for a CPU core. A wait in progress is not included yet. */
   readonly waitedMs: number
 }
 
@@ -18,7 +18,7 @@ export function ownTaskId (): number {
   }
 }
 
-/** Returns undefined if the system does not tell. */
+/** Reads a thread's scheduling times from /proc. Returns undefined if the system does not provide them. */
 export function threadTimes (taskId: number): ThreadTimes | undefined {
   const read = (name: string): string => readFileSync(`/proc/self/task/${taskId}/${name}`, 'latin1')
   try {

@@ -1,4 +1,4 @@
-/** Watches the threads' beats and the memory use of the process. */
+/** Watches the threads' heartbeats, to detect hung threads, and the memory use of the process. */
 import { systemClock } from '../../base/clock.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
@@ -6,19 +6,19 @@ import { starvedMs, type ThreadTimes } from './thread-times.ts'
 import type { Thread } from './thread.ts'
 
 export interface ThreadWatchOptions {
-  /** A thread whose beat stops for this long counts as silent. Time in which it waits for a core does not count. */
+  /** A thread counts as hung when its heartbeat stops for this long, not counting time spent waiting for a core. */
   readonly silentMs: number
-  /** Above this resident size, the process's memory is reported and threads count as silent four times sooner. */
+  /** Above this resident size, high memory use is reported and threads count as hung after a quarter of `silentMs`. */
   readonly rssBytesMax: number
   readonly onEvent: OnRuntimeEvent
-  /** Returns the threads that should be beating now. */
+  /** Returns the threads that are running, and whose heartbeats must therefore be checked. */
   readonly threads: () => readonly Thread[]
   readonly onSilent: (thread: Thread) => void
 }
 
 const checksPerSilence = 5
 const beatsPerCheck = 2
-/** Waiting for a core stretches the allowed silence by at most this factor. */
+/** A thread's heartbeat timeout is extended while it waits for a CPU core, but at most by this factor. */
 const stretchMax = 12
 
 /** The last value seen of a thread's heartbeat counter, and what has happened since it was first seen. */
@@ -26,11 +26,11 @@ interface Seen {
   readonly beat: number
   since: number
   starvedMs: number
-  /** Read only while the beat stands still. */
+  /** The thread's scheduling times at the last check. They are read only while its heartbeat is stopped. */
   times?: ThreadTimes | undefined
 }
 
-/** How often a thread must beat. */
+/** Returns the interval between a thread's heartbeats, given the timeout after which it counts as hung. */
 export function beatMsOf (silentMs: number): number {
   return silentMs / checksPerSilence / beatsPerCheck
 }
@@ -57,8 +57,8 @@ export class ThreadWatch {
     const { onEvent, onSilent, silentMs, threads } = this.#options
     const now = systemClock.monotonicMs()
     const elapsedMs = now - this.#checkedAt
-    // If this thread was stalled itself, an unchanged beat says nothing about that time. Earlier silence still
-    // counts, or a busy machine could hide an endless loop for ever.
+    // If this check is late, the watching thread was stalled too, so that time is not held against the other threads.
+    // Their earlier time without a heartbeat still counts, or a busy machine could hide an endless loop for ever.
     const late = elapsedMs > this.#checkIntervalMs * 2
     this.#checkedAt = now
     const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)

@@ -1,4 +1,4 @@
-/** The supervisor's handle of a reactor thread. Every call is raced against a deadline and the worker's exit. */
+/** The supervisor's handle on a worker thread. A call to the thread fails if it times out or the worker exits. */
 import { getCompileCacheDir } from 'node:module'
 import { dirname } from 'node:path'
 import { MessageChannel, Worker, type ResourceLimits } from 'node:worker_threads'
@@ -92,7 +92,7 @@ export class Thread {
     return Atomics.load(this.#words, closedWord)
   }
 
-  /** Share of the last beat interval in which the thread was busy: 0 to 1. */
+  /** The share of the time between its last two heartbeats in which the thread was busy, from 0 to 1. */
   get utilization (): number {
     return Atomics.load(this.#words, utilizationWord) / 1000
   }

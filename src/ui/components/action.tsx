@@ -1,6 +1,6 @@
 /**
- * The dialog of an action: its form, the right that the caller lacks, a preview of its effect, and the same request as
- * a command.
+ * The dialog for an administrative action. It shows a form, a warning if the user lacks the needed permission, a
+ * preview of the effect, and the equivalent curl command.
  */
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
@@ -44,11 +44,11 @@ interface ActionProps<Result, Preview> {
   /** A name that the user must type, before an action that loses data for good. */
   readonly confirm?: string
   readonly call: (values: Values) => Call<Result>
-  /** A request that changes nothing. The action waits for its response, which `showPreview` renders. */
+  /** Builds a read-only request that previews the effect. The user can submit only once its response is shown. */
   readonly preview?: (values: Values) => Call<Preview>
   readonly showPreview?: (preview: Preview) => ComponentChildren
   readonly done: (result: Result, values: Values) => string
-  /** The address to go to afterwards. */
+  /** Returns the URL of the page to open after the action has succeeded. */
   readonly next?: (values: Values, result: Result) => string
   readonly children?: ComponentChildren | ((values: Values) => ComponentChildren)
 }
@@ -70,7 +70,7 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
     }
     setForm(previous => JSON.stringify(previous) === JSON.stringify(next) ? previous : next)
   }
-  // A render can add or remove fields.
+  // Read the form again after every render, because a render can add or remove fields.
   useLayoutEffect(read)
 
   const wanted = isValid ? props.preview?.(values) : undefined
@@ -98,7 +98,7 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
       setProblem(Problem.from(error))
     }
     setSending(false)
-    // The screen that the action leaves must not ask for what the action deleted.
+    // Defer the refresh until any navigation is done, or the old screen would request what the action just deleted.
     setTimeout(refreshAll)
   }
 

@@ -85,7 +85,7 @@ interface StatProps extends Parent {
   readonly label: string
   readonly note?: ComponentChildren
   readonly tone?: Tone | false | undefined
-  /** What is missing from the response that the figure comes from. */
+  /** The data that the response lacked. If there is any, the figure is marked as incomplete. */
   readonly gaps?: readonly Gap[] | undefined
 }
 
@@ -127,7 +127,7 @@ export function Meter ({ share, tone, children }: Parent & { share: number, tone
   </span>
 }
 
-/** Chooses between a few views of the same data. */
+/** A row of toggle buttons with which the user chooses one of a few views of the same data. */
 export function Segments<Value extends string> ({ label, options, value, onChange }: {
   label: string
   options: Readonly<Partial<Record<Value, string>>>

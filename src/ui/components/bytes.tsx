@@ -11,11 +11,11 @@ import { Badge, Segments } from './basics.tsx'
 import { Code } from './code.tsx'
 import { Icon } from './icon.tsx'
 
-/** Lists ask for this many bytes of each value. */
+/** How many bytes of each value a list requests from the API, to show as an excerpt. */
 export const excerptBytes = 300
 export const shownMax = 100_000
 
-/** One line for the cell of a table. */
+/** Shows the start of a key, value or job body on one line, for a table cell. */
 export function Excerpt ({ bytes }: { bytes: Bytes | null }): VNode {
   if (bytes === null || bytes.size === 0) return <span class='muted'>{bytes === null ? 'null' : 'empty'}</span>
   return <>

@@ -5,7 +5,7 @@ import { curlLogin, useMe } from '../state/me.ts'
 import { type Call, curl } from '../text/command.ts'
 import { Button, type Parent, type Tone } from './basics.tsx'
 
-/** `children` are a decorated or shortened form of `text`. */
+/** A text block with a button that copies `text`. If given, `children` are displayed in place of `text`. */
 export function Code ({ label, text, tone, children }: Parent & { label: string, text: string, tone?: Tone }): VNode {
   const block = useRef<HTMLPreElement>(null)
   const [copied, setCopied] = useState<string>()
@@ -13,7 +13,7 @@ export function Code ({ label, text, tone, children }: Parent & { label: string,
     try {
       await navigator.clipboard.writeText(text)
     } catch {
-      // Browsers offer the clipboard only to HTTPS and loopback origins.
+      // Fall back to `execCommand`, because browsers offer the Clipboard API only to HTTPS and loopback origins.
       const field = Object.assign(document.createElement('textarea'), { value: text, className: 'unseen' })
       block.current!.append(field)
       field.select()

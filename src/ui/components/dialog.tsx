@@ -1,6 +1,6 @@
 /**
- * Modal dialogs. Those of actions live at the root of the page, so they stay open when a refresh removes the row that
- * opened them.
+ * Modal dialogs. An action's dialog is rendered at the root of the page, so it stays open when a data refresh removes
+ * the table row whose button opened it.
  */
 import type { VNode } from 'preact'
 import { useId, useLayoutEffect, useRef } from 'preact/hooks'
@@ -31,7 +31,7 @@ export function announce (text: string, tone: Tone = 'good'): void {
 export function Overlays (): VNode {
   const shown = useStore(toast)
   const toasts = useRef<HTMLDivElement>(null)
-  // A popover that is shown anew lies above an open drawer.
+  // Hide and show the toast again, because browsers stack the last shown element on top, even of an open dialog.
   useLayoutEffect(() => {
     toasts.current!.togglePopover(false)
     toasts.current!.togglePopover(true)
@@ -47,7 +47,7 @@ export function Overlays (): VNode {
   </>
 }
 
-/** A drawer slides in from the side and shows the details of a row. */
+/** A modal dialog. The kind `drawer` slides in from the side, and is used for the details of a table row. */
 export function Dialog (
   { title, kind, onClose = closeDialog, children }: Parent & {
     title: string

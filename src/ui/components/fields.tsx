@@ -94,7 +94,7 @@ export function Row ({ children }: Parent): VNode {
   return <div class='fields'>{children}</div>
 }
 
-/** A form whose values become the query of the address. `onSubmit` also runs if they have not changed. */
+/** A form that writes its values into the query of the page's URL. `onSubmit` runs even if they are unchanged. */
 export function AddressForm ({ onSubmit, children }: Parent & { onSubmit?: () => void }): VNode {
   const { replace } = useAddress()
   const submit = (event: SubmitEvent): void => {
@@ -105,7 +105,7 @@ export function AddressForm ({ onSubmit, children }: Parent & { onSubmit?: () =>
   return <form class='search' onSubmit={submit}>{children}</form>
 }
 
-/** Converts the value of a `datetime-local` field, which is in the browser's zone. */
+/** Converts the value of a `datetime-local` field, which is in the browser's time zone, to an ISO time in UTC. */
 export function momentOf (value: string | undefined): string | undefined {
   return value === undefined ? undefined : new Date(value).toJSON() ?? value
 }

@@ -1,4 +1,4 @@
-/** Plots of the samples that the brokers keep. One request serves all plots of a screen. */
+/** Plots of the metrics history that the brokers keep. One request fetches the data for all plots of a screen. */
 import type { VNode } from 'preact'
 import type { SeriesName } from '../../base/metrics/series.ts'
 import { useAddress } from '../state/address.ts'
@@ -12,7 +12,7 @@ import { type Line, Plot } from './plot.tsx'
 export interface PlotSpec {
   readonly title: string
   readonly format: (value: Known) => string
-  /** The label of each series. That of a thread gets the thread's index. */
+  /** The series to plot, each with its label. The label of a per-thread series gets the thread's index appended. */
   readonly lines: Readonly<Partial<Record<SeriesName, string>>>
 }
 
@@ -21,7 +21,7 @@ type Samples = Result<'GET /history'>
 const ranges = { recent: '15 min', hour: '1 hour', day: '24 hours' }
 const recentMs = 15 * 60_000
 
-/** `subject` is the name of a topic, group or tube. */
+/** A card that plots metrics over time. `subject` narrows them to the topic, group or tube of that name. */
 export function History (
   { plots, subject, broker }: { plots: readonly PlotSpec[], subject?: string, broker?: number }
 ): VNode {
@@ -57,7 +57,7 @@ export function History (
   </Card>
 }
 
-/** The plots begin with the first sample, so that those of a young cluster are not mostly empty. */
+/** Returns the index of the first sample in the span with data, so that a new cluster's plots are not mostly empty. */
 function startOf ({ times, series }: Samples, spanMs: number): number {
   const start = times.findIndex((ms, index) =>
     ms >= times.at(-1)! - spanMs && (series.length === 0 || series.some(({ values }) => values[index] !== null))
@@ -69,7 +69,7 @@ function linesOf (plot: PlotSpec, { times, series, omitted, incomplete }: Sample
   return Object.entries(plot.lines).flatMap(([name, label]) => {
     const found = series.filter(one => one.name === name)
     if (found.length === 0) {
-      // Brokers record a series only from its first value above 0, so it was 0 whenever its siblings have a sample.
+      // Brokers record a series only once it exceeds 0, so a missing one is drawn as 0 wherever others have samples.
       const isZero = (index: number): boolean =>
         omitted === 0 && incomplete.length === 0 && series.some(({ values }) => values[index] !== null)
       return [{ label, values: times.map((_ms, index) => isZero(index) ? 0 : null).slice(start) }]

@@ -8,7 +8,7 @@ interface Lagging {
   readonly lagSeconds: Known
 }
 
-/** A consumer that keeps up is a few commit intervals behind at most. */
+/** Returns the warning colour for a lag. Under a minute is normal: healthy consumers trail by a few commits. */
 export function lagTone ({ lagSeconds }: Lagging): Tone | undefined {
   return (lagSeconds ?? 0) >= 900 ? 'bad' : (lagSeconds ?? 0) >= 60 ? 'warning' : undefined
 }

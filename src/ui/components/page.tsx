@@ -1,4 +1,4 @@
-/** What every screen has: a heading, tabs, a mark of freshness, its commands, and the states of loading and failure. */
+/** The parts that all screens share: heading, tabs, live-data indicator, curl commands, loading and error states. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { Finding, Gap } from '../../console/api/schemas/common.ts'
@@ -60,7 +60,7 @@ export function Tabs (
   </nav>
 }
 
-/** Renders polled data once it is there. Stale data stays, without its colours. */
+/** Renders polled data once it has loaded. If a refresh fails, the old data stays visible without its colours. */
 export function Loaded<Data> (
   { from, children }: { from: Polled<Data>, children: (data: Data) => ComponentChildren }
 ): VNode {
@@ -117,7 +117,7 @@ function Freshness (): VNode {
   return <span class='freshness good' title={`Refreshes every ${duration(refreshMs)}`}>Live</span>
 }
 
-/** Only the screen's own data counts. A screen that has none shows its failure instead. */
+/** Warns that the screen's data is old because a refresh failed. It ignores background polls and first loads. */
 function Outage (): VNode | null {
   const [stale] = useStore(polls).filter(poll => !poll.options.isBackground).map(poll => poll.state.value)
     .filter(isStale).sort((a, b) => a.loadedMs! - b.loadedMs!)
@@ -130,7 +130,7 @@ function Outage (): VNode | null {
   </Notice>
 }
 
-/** Requests that a view sends without polling, such as a search. */
+/** The current view's one-off requests, such as a search. They are tracked to be shown as curl commands. */
 export const viewCalls = new Set<Call>()
 
 function showCommands (): void {

@@ -103,7 +103,7 @@ export function Plot ({ label, timesMs, lines, format }: {
   </div>
 }
 
-/** A sample between two gaps has no line, so it gets a point. */
+/** Returns the indexes of samples with a gap on both sides. No line reaches them, so they are drawn as points. */
 function loneSamples (plot: UPlot, series: number): number[] {
   const values = [...plot.data[series]!]
   return [...values.keys()].filter(index =>

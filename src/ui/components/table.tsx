@@ -15,7 +15,7 @@ export interface Column<Row> {
   /** The width in pixels. Columns without one share the remaining space. */
   readonly width?: number
   readonly isNumber?: boolean
-  /** A phone leaves the column out. */
+  /** Whether the column is hidden on narrow screens, such as phones. */
   readonly isMinor?: boolean
 }
 
@@ -36,9 +36,9 @@ export interface TableProps<Row> {
   readonly rows: readonly Row[]
   readonly columns: ReadonlyArray<Column<Row> | false>
   readonly keyOf: (row: Row) => string | number
-  /** The title of the column that sorts at first, after a minus for descending order. */
+  /** The title of the column by which the table is initially sorted. A leading `-` means descending order. */
   readonly sort?: string
-  /** The text that the address's `filter` parameter searches. */
+  /** Returns the text of a row that is matched against the search box (the URL's `filter` parameter). */
   readonly textOf?: (row: Row) => string
   readonly empty?: ComponentChildren
 }
@@ -96,7 +96,7 @@ export function Table<Row> (props: TableProps<Row>): VNode {
   </div>
 }
 
-/** The search box for the tables that have `textOf`. */
+/** A search box. It sets the URL's `filter` parameter, by which each table with a `textOf` prop filters its rows. */
 export function Filter ({ label }: { label: string }): VNode {
   const { query, change } = useAddress()
   return <label class='filter'>

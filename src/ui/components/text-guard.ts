@@ -1,6 +1,6 @@
 /**
- * Makes hidden characters visible in every text that the page renders. Names, keys and errors come from clients, and
- * one hook in the renderer cannot be forgotten by a screen.
+ * Makes invisible characters visible in every text that the page renders, because names, keys and errors come from
+ * untrusted clients. This is done by one hook in the renderer, so that no screen can forget it.
  */
 import { Fragment, options } from 'preact'
 import { visible } from '../text/visible.ts'

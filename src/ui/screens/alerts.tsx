@@ -39,7 +39,7 @@ export function Alerts ({ tab = 'firing' }: { tab: string | undefined }): VNode 
   </Page>
 }
 
-/** Several brokers report the same alert if each has a part of its subject. */
+/** Removes duplicate alerts. Brokers that each host a part of a topic or tube can all report the same alert. */
 export function distinct (alerts: readonly Alert[]): Alert[] {
   return [...Map.groupBy(alerts, alert => `${alert.rule} ${alert.subject} ${alert.summary}`).values()].map(([first]) =>
     first!

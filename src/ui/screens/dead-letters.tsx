@@ -1,4 +1,4 @@
-/** The messages that groups have given up on, grouped by their error. */
+/** The screen for dead letters: the messages that consumer groups have given up on, grouped by their error. */
 import type { VNode } from 'preact'
 import type { DeadLetter, DeadLetterBox } from '../../console/api/schemas/dead-letters.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'

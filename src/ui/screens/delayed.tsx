@@ -188,7 +188,7 @@ function ContentError ({ code }: { code: string | undefined }): VNode | null {
   return code === undefined ? null : <p class='muted'>The key and value are not shown: {reason}.</p>
 }
 
-/** The beginning of the key and value of a delayed or half message, for the dialogs that decide on it. */
+/** Shows the start of a delayed or uncommitted (half) message's key and value, in the dialogs that act on it. */
 export function PendingExcerpt ({ topic, id }: { topic: string, id: string }): VNode {
   const call = api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: excerptBytes } })
   const { key = null, value, contentError } = usePolled(call, { isConstant: true }).data ?? {}

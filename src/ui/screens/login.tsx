@@ -10,7 +10,7 @@ import { useStore } from '../state/store.ts'
 import { queryString } from '../text/command.ts'
 import { root } from '../text/root.ts'
 
-/** The broker names the outcome of a failed sign-in in the address to which it returns. */
+/** The message for each URL fragment with which the broker redirects back here after a failed single sign-on. */
 const signInFailures = new Map([
   ['#sign-in-expired', 'The sign-in took too long, or did not begin in this browser. Try again.'],
   ['#sign-in-denied', 'You cancelled the sign-in, or the identity provider does not let you use RingMQ.'],

@@ -1,4 +1,4 @@
-/** The sections of the console, each with its entry in the navigation and the screens below its address. */
+/** The sections of the web console, each with its entry in the navigation and the screens under its URL path. */
 import type { VNode } from 'preact'
 import type { IconName } from '../components/icon.tsx'
 import { Access } from './access/access.tsx'
@@ -19,13 +19,13 @@ import { Topic } from './topics/topic.tsx'
 import { Transactions } from './transactions.tsx'
 
 export interface Section {
-  /** The segment of the address after /ui. */
+  /** The segment of the URL path that follows `/ui`. */
   readonly path: string
   readonly title: string
   readonly icon: IconName
   /** The heading that the navigation shows above this section. */
   readonly heading?: string
-  /** Returns the screen for the remaining segments of the address. */
+  /** Returns the screen to show, given the URL path segments that follow the section's own. */
   readonly screen: (first?: string, second?: string) => VNode
 }
 

@@ -1,4 +1,4 @@
-/** Open transactions, and half messages that wait for a decision. */
+/** The screen for open transactions and for half messages, which stay hidden until their producer commits them. */
 import type { VNode } from 'preact'
 import type { HalfMessage, Transaction } from '../../console/api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'

@@ -1,11 +1,11 @@
-/** Keeps the state of a view in its address, so that every view can be bookmarked and shared. */
+/** Keeps the state of a view in the page's URL, so that every view can be bookmarked and shared. */
 import { useLocation } from 'preact-iso/router'
 import { type Query, queryString } from '../text/command.ts'
 
-/** `change` and `replace` add nothing to the browser's history. */
+/** The page's URL query. `change` sets some parameters and `replace` all; neither adds a browser history entry. */
 export interface Address {
   readonly query: Readonly<Record<string, string | undefined>>
-  /** Returns the current address with some parameters changed. */
+  /** Returns the current URL with some query parameters changed. */
   readonly hrefWith: (changes: Query) => string
   readonly change: (changes: Query) => void
   readonly replace: (query: Query) => void

@@ -1,4 +1,4 @@
-/** The caller's identity, which the frame loads for all screens. */
+/** The current user's identity, which the `Frame` component loads and provides to all screens. */
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { Me } from '../../console/api/schemas/clients.ts'
@@ -11,14 +11,14 @@ export function useMe (): Me {
 
 export const hasLogin = ({ mechanism }: Me): boolean => mechanism !== 'none' && mechanism !== 'listener'
 
-/** Returns the words that log curl in as the caller. With only a user name, curl asks for the password. */
+/** Returns the curl arguments that log in as the current user. Given only a user name, curl asks for the password. */
 export function curlLogin (me: Me): string[] {
   if (!hasLogin(me)) return []
   if (me.mechanism === 'certificate') return ['--cert', 'client.pem', '--key', 'client.key']
   return me.mechanism === 'OAUTHBEARER' ? ['--oauth2-bearer', 'TOKEN'] : ['-u', me.principal.replace(/^User:/, '')]
 }
 
-/** Returns whether an ACL may let the caller see the cluster. It only saves requests that the broker would refuse. */
+/** Guesses whether the user may describe the cluster. It serves only to skip requests that the broker would refuse. */
 export function maySeeCluster ({ isRestricted, acls }: Me): boolean {
   const allowed = acls.filter(({ resourceType, permission }) => resourceType === 'Cluster' && permission === 'allow')
   return !isRestricted || allowed.some(({ operation }) => ['All', 'Describe', 'Alter'].includes(operation))

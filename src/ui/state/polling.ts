@@ -14,16 +14,16 @@ export interface Polled<Data> {
 
 export const refreshMs = 5000
 const slowMs = 8000
-/** A list ends after this many pages. Its last cursor then tells the screen that there is more. */
+/** The most pages of a list that are loaded. If more exist, the result keeps a cursor, so the screen can tell. */
 const pagesMax = 20
 
-/** The polls of the current view, for its freshness mark and its commands. */
+/** The active polls. The page uses them for its Live/Stale indicator and to show the view as curl commands. */
 export const polls = new Store<ReadonlyArray<Poll<unknown>>>([])
 
 interface PollOptions {
-  /** The poll serves the frame of the page, so it is not one of the view's commands. */
+  /** Whether the poll is not for the screen's main data. It is then left out of the curl commands shown for a view. */
   readonly isBackground?: boolean
-  /** The response is one page of a list, and the poll follows its cursors. */
+  /** Whether the response is a paginated list, whose pages are all fetched and joined. */
   readonly isWholeList?: boolean
   /** The response never changes, so the poll ends with its first success. */
   readonly isConstant?: boolean
@@ -41,11 +41,11 @@ class Poll<Data> {
     this.options = options
   }
 
-  /** The next refresh is timed from the end of this one, so requests to a slow broker do not pile up. */
+  /** Loads the data, and only then schedules the next refresh, so that requests to a slow broker do not pile up. */
   async refresh (): Promise<void> {
     this.stop()
     const { signal } = this.#controller = new AbortController()
-    // A broker that hangs must not look live until the request times out.
+    // Mark the data as stale if the response is slow. Otherwise a hung broker would look live until the timeout.
     this.#timer = setTimeout(() => {
       if (this.state.value.data === undefined) return
       this.#publish({ ...this.state.value, problem: new Problem(0, 'The broker is slow to respond.') })
@@ -54,7 +54,7 @@ class Poll<Data> {
       (data): Polled<Data> => ({ data, loadedMs: nowMs() }),
       (error: unknown): Polled<Data> => {
         const problem = Problem.from(error)
-        // What was deleted or forbidden is not stale: it is gone.
+        // After a failure the old data stays on screen as stale, unless it is now forbidden (403) or deleted (404).
         return [403, 404].includes(problem.status) ? { problem } : { ...this.state.value, problem }
       }
     )
@@ -93,7 +93,7 @@ class Poll<Data> {
   }
 }
 
-/** Polls `call`. Without a call, there is never any data. */
+/** Sends `call` periodically and returns its latest result. If `call` is undefined, the result stays empty. */
 export function usePolled<Data> (call: Call<Data> | undefined, options: PollOptions = {}): Polled<Data> {
   const poll = useMemo(() => call && new Poll(call, options), [JSON.stringify(call)])
   useLayoutEffect(() => {
@@ -115,7 +115,7 @@ export function useList<Data extends { cursor: string | null }> (call: Call<Data
 
 const nothing = new Store<Polled<never>>({}) as Store<never>
 
-/** Counts the actions that have succeeded, for views that load without polling. */
+/** Counts the user's successful actions. Views that do not poll watch this counter to know when to reload. */
 export const actionsDone = new Store(0)
 
 export function refreshAll (): void {

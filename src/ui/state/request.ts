@@ -2,7 +2,7 @@
 import { type Call, urlOf } from '../text/command.ts'
 import { Store } from './store.ts'
 
-/** The ways to log in that the listener offers. They are set while the browser has no valid login. */
+/** The login methods that the broker offers. It is set only while a login is needed, and brings up the login form. */
 export const loginsOffered = new Store<readonly string[] | undefined>(undefined)
 /** The address at which a sign-in through the identity provider begins, if the broker has one. */
 export const signInUrl = new Store<string | undefined>(undefined)
@@ -55,7 +55,7 @@ export async function send<Result> (call: Call<Result>, signal?: AbortSignal): P
   }
   const body = parsed(text)
   if (response.ok && (body !== undefined || text === '')) return body as Result
-  // A proxy in front of the broker responds in a format of its own.
+  // The body may not be the broker's JSON error, because a proxy in front of the broker may have responded.
   const { title, detail, logins, signIn } = (body ?? {}) as ProblemBody
   if (logins !== undefined) signInUrl.set(signIn)
   if (response.status === 401) loginsOffered.set(logins ?? loginsOffered.value ?? ['password'])

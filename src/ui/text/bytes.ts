@@ -7,7 +7,7 @@ export function rawBytes ({ text, base64 }: Bytes): Uint8Array {
     : Uint8Array.from(atob(base64), byte => byte.charCodeAt(0))
 }
 
-/** What is not UTF-8 becomes the replacement character. A byte order mark stays. */
+/** Returns the bytes as text. Invalid UTF-8 becomes the replacement character, and a byte order mark is kept. */
 export function textOf (bytes: Bytes): string {
   return bytes.text ?? new TextDecoder('utf-8', { ignoreBOM: true }).decode(rawBytes(bytes))
 }

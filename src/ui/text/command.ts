@@ -40,15 +40,13 @@ function octal (character: string): string {
   return [...new TextEncoder().encode(character)].map(byte => `\\${byte.toString(8).padStart(3, '0')}`).join('')
 }
 
-/**
- * `login` holds the words that log curl in. A password in the body is replaced, because commands end up in histories.
- */
+/** Returns a request as a curl command. A password in the body is masked, as commands end up in shell histories. */
 export function curl (call: Call, origin: string, login: readonly string[] = []): string {
   const words = ['curl', ...login.map(shellWord)]
   if (call.method !== 'GET') words.push('-X', call.method)
   const lines = [[...words, shellWord(origin + urlOf(call))].join(' ')]
   if (typeof call.body === 'string') {
-    // No argument can contain a zero byte, so the body goes through a pipe.
+    // The body is piped in from printf, because it may contain a zero byte, which a command-line argument cannot.
     const format = call.body.replace(/[%\\]/g, '$&$&').replace(hiddenCharacters, octal)
     return `printf -- ${shellWord(format)} | ${lines[0]} --data-binary @-`
   }

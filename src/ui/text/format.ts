@@ -42,7 +42,7 @@ export const duration = orDash(ms => {
 })
 export const seconds = orDash(value => duration(value * 1000))
 
-/** Formats milliseconds exactly, as a form's field takes them. The field stays empty for 0. */
+/** Formats milliseconds without rounding, as a user would type them in a form (`90s`). Returns undefined for 0. */
 export function typedDuration (ms: Known): string | undefined {
   if (!ms) return undefined
   const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 })
@@ -56,7 +56,7 @@ export function relative (timeMs: number, nowMs: number): string {
   return timeMs < nowMs ? `${duration(distanceMs)} ago` : `in ${duration(distanceMs)}`
 }
 
-/** Formats a time in the browser's zone. Producers choose timestamps, so one that is no date is shown as a number. */
+/** Formats a time in the browser's zone. An out-of-range timestamp, which a producer can set, is shown as a number. */
 export const dateTime = orDash(timeMs => {
   const local = new Date(timeMs - new Date(timeMs).getTimezoneOffset() * 60_000)
   return Number.isNaN(local.getTime()) ? String(timeMs) : local.toISOString().slice(0, -5).replace('T', ' ')
@@ -71,7 +71,7 @@ export function sentence (text: string): string {
   return text.replace(/^[a-z]+ /, word => word[0]!.toUpperCase() + word.slice(1)).replace(/[^.!?]$/, '$&.')
 }
 
-/** Adds up what is known. The sum of a list with only unknown values is unknown. */
+/** Adds up the items' values, skipping unknown ones. Returns null if there are items but no value is known. */
 export function sum<Item> (items: readonly Item[], valueOf: (item: Item) => Known): Known {
   const values = items.map(valueOf).filter(value => typeof value === 'number')
   return values.length === 0 && items.length > 0 ? null : values.reduce((total, value) => total + value, 0)

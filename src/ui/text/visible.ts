@@ -9,7 +9,7 @@ const hiddenOrJoiner = new RegExp(`${emojiJoiner.source}|${hiddenCharacters.sour
 
 const names: Readonly<Record<string, string>> = { '\0': 'NUL', '\t': 'TAB', '\n': 'LF', '\r': 'CR', '\u001b': 'ESC' }
 
-/** Shows a hidden character by its name or number, such as ‹LF› or ‹U+202E›. Many fonts lack the control pictures. */
+/** Replaces invisible characters with labels such as ‹LF› or ‹U+202E›, since many fonts have no symbols for them. */
 export function visible (text: string, { keepsLines = false } = {}): string {
   return text.replace(hiddenOrJoiner, (character, joiner: string | undefined) => {
     if (joiner !== undefined || (keepsLines && (character === '\n' || character === '\t'))) return character

@@ -52,7 +52,7 @@ import {
 } from './topic-decisions.ts'
 import { topicNotes } from './topic-notes.ts'
 
-/** The maximum number of partitions that one check hands over to their preferred leaders. */
+/** The maximum number of partitions that one periodic leader balance check moves to their preferred leaders. */
 const handOversMax = 20
 
 export interface ActiveParts {
@@ -61,12 +61,11 @@ export interface ActiveParts {
   readonly host: StateMachineHost<MetadataRecord, Metadata>
   /** Returns the addresses of all brokers, for the reply to a broker that joins. */
   readonly peers: () => Extract<PlainReply, { kind: 'joined' }>['peers']
-  /**
-   * Publishes metadata changes to this broker's network actors, so that they know a change before it is acknowledged.
-   */
+  /** Sends metadata changes to this broker's network actors, which must know a change before it is acknowledged. */
   readonly publish: () => void
   /**
-   * Sends a message to the controller of a broker: the current leader for a handover, the next leader for a takeover.
+   * Sends a message to another broker's controller. `HandOver` asks a partition's leader to transfer its leadership,
+   * and `TakeOverRequest` asks a follower to replace a leader that is unreachable.
    */
   readonly tell: (to: MemberId, message: HandOver | TakeOverRequest, out: Outbox) => void
 }
@@ -85,7 +84,7 @@ export class Active {
   readonly #unreachableLeaders = new UnreachableLeaders()
   readonly #lostGroups: LostGroups
   readonly #topicContext: TopicContext
-  /** The partitions whose reassignment has completed in this turn. */
+  /** The partitions whose leaders have reported a finished reassignment. `turnEnd` commits them in one batch. */
   readonly #reassigned = new Map<string, Place>()
   /** The voters and learners that the metadata Raft group was last told to change to, as JSON. */
   #wanted = ''
@@ -269,7 +268,7 @@ export class Active {
         return this.#register(decideJoin(request.body, { state, isReachable: this.#isReachable }))
       case 'register-broker':
         return this.#register(decideRegistration(request, { state, isReachable: this.#isReachable }))
-      // A newer version forwarded this request. Throwing here would crash every controller that becomes active.
+      // A newer broker forwarded a request of an unknown kind. Throwing would crash each active controller in turn.
       default:
         return [[], notKnown(request)]
     }
@@ -331,7 +330,8 @@ export class Active {
       }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
-      // Brokers stop or are switched off on these replies, and without a commit nothing shows that they are current.
+      // A stale reply of these kinds could get a broker shut down by mistake. If nothing was committed, there is no
+      // proof that this controller is still the active one, so a majority must confirm that before the reply is sent.
       const isProgress = request.kind === 'list-reassignments' || request.kind === 'drain-broker'
       const isDismissal = reply.kind === 'joined' && reply.errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED
       if ((isProgress || isDismissal) && records.length === 0) this.#confirm(request, reply, respond, out)
@@ -383,10 +383,7 @@ export class Active {
   readonly #isAlive = ({ nodeId }: BrokerState): boolean =>
     nodeId === this.#options.nodeId || this.sessions.isAlive(nodeId, this.#now)
 
-  /**
-   * Returns the brokers that may be assigned partitions: the live ones if `live` is true, otherwise the unavailable
-   * ones.
-   */
+  /** Returns the brokers that may be assigned partitions: the live ones if `live`, else the unavailable ones. */
   #candidates (live: boolean): Candidate[] {
     const candidates: Candidate[] = []
     for (const broker of this.state.brokers.values()) {
@@ -396,7 +393,7 @@ export class Active {
       candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: this.sessions.bytesOf(nodeId) })
     }
     const { nodeId, member, registration: { rack } } = this.#options
-    // This is a standalone broker whose registration could not be written yet.
+    // A standalone broker is a candidate even if its own registration could not be written to the metadata yet.
     if (live && !this.state.brokers.has(nodeId)) {
       candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: 0 })
     }

@@ -86,9 +86,7 @@ function tallyOf (candidate: Candidate): Tally {
   }
 }
 
-/**
- * Picks replicas one at a time: the least loaded broker in the racks that have the fewest replicas of this partition.
- */
+/** Picks a partition's replicas one by one, each on the least loaded broker in the racks that it uses least. */
 function chooseSet (tallies: readonly Tally[], count: number, racks: ReadonlyArray<string | null>): Tally[] {
   const usedRacks = new Map<string | null, number>()
   for (const rack of racks) usedRacks.set(rack, (usedRacks.get(rack) ?? 0) + 1)
@@ -184,9 +182,9 @@ function passOn (sets: ReadonlyArray<readonly Tally[]>, leaders: Tally[], tallie
 }
 
 /**
- * The fallback when `passOn` finds no chain. The broker with the fewest leaderships replaces the broker with the most
- * as the leader of one partition, and gives that broker its place as a follower of another. Every broker keeps its
- * replica count.
+ * Evens out leaderships by swapping replicas, when changing leaders alone (`passOn`) cannot. The broker that leads the
+ * fewest partitions takes a leader replica from the broker that leads the most, and gives it a follower replica of
+ * another partition in return. Every broker keeps its replica count.
  */
 function exchange (sets: Tally[][], leaders: Tally[], tallies: readonly Tally[]): boolean {
   const most = tallies.reduce((best, tally) => tally.ownLeaders > best.ownLeaders ? tally : best)

@@ -39,7 +39,7 @@ function brokerProblem (broker: string, { featureLevel, brokers }: MetadataState
     : problem(ErrorCode.BROKER_ID_NOT_REGISTERED, `there is no broker ${broker}`)
 }
 
-/** Applies the changes, all or none. */
+/** Returns a broker's settings with all requested changes applied, or an error if any change is invalid. */
 function alter (before: Config, { replace, changes }: BrokerConfigRequest): { readonly config: Config } | Problem {
   const config = new Map(replace ? [] : Object.entries(before))
   for (const { name, operation, value } of changes) {

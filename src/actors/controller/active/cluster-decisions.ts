@@ -20,7 +20,7 @@ import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
 import { insyncProblem } from './config-decisions.ts'
 
-/** The outcome of a whole request. */
+/** The decision on a request: the metadata records to commit, or the error with which it is rejected. */
 export interface Verdict {
   readonly records: readonly MetadataRecord[]
   readonly errorCode: number
@@ -62,7 +62,7 @@ export function decideRemoveBroker (
   return allowed({ kind: 'broker-struck-off', nodeId })
 }
 
-/** Admitting a broker that may join already changes nothing, so the request can be repeated. */
+/** Lets a removed broker join again. If it may join already, nothing changes, so the request is safe to repeat. */
 export function decideAdmission (
   { nodeId: id, name }: Pick<AdmitBroker, 'nodeId' | 'name'>,
   state: MetadataState
@@ -77,7 +77,7 @@ export function decideAdmission (
       `broker ${id} is not the one with the name ${name}: give only one of the two`
     )
   }
-  // If the node has joined with a new folder, its removed ones stay out. They could otherwise displace the new one.
+  // If the broker has rejoined with a new data folder, its removed folders stay banned, or they could displace it.
   const isOut = !state.brokers.has(nodeId) && folders.some(({ isRemoved }) => isRemoved)
   return { ...isOut ? allowed({ kind: 'broker-admitted', nodeId }) : allowed(), nodeId }
 }
@@ -198,7 +198,7 @@ export function listReassignments (
   const listed: Reassignment[] = []
   const list = (topic: string, partition: PartitionIndex, assignment: Parameters<typeof nodesOf>[0]): void => {
     const nodes = nodesOf(assignment, state)
-    // If a node only replaces one data folder with another, clients see no reassignment.
+    // Clients see only broker ids, so a move from a broker's old data folder to its new one is not listed.
     if (nodes.adding.length + nodes.removing.length > 0) listed.push({ topic, partition, ...nodes })
   }
   if (partitions === null) {

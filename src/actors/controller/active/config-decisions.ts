@@ -25,7 +25,7 @@ export function newConfig (given: Config): DecidedConfig {
   )
 }
 
-/** Applies the changes in order, all or none. */
+/** Returns a topic's settings with the changes applied in order. One invalid change rejects them all. */
 export function alteredConfig (
   before: Config,
   request: Pick<ConfigRequest, 'replace' | 'changes'>,
@@ -54,7 +54,7 @@ function levelProblem (setting: string, neededLevel: number, featureLevel: numbe
     'after all brokers are upgraded, run: ringmq cluster upgrade'
 }
 
-/** Brokers below {@link compactionLevel} would ignore these values, or fail on them. */
+/** Topic settings that need feature level {@link compactionLevel}. Older brokers ignore them or fail on them. */
 const newValues = [['message.timestamp.type', 'LogAppendTime'], ['compression.type', 'uncompressed']] as const
 
 function newValueProblem (config: Config, featureLevel: number): string | undefined {
@@ -91,9 +91,7 @@ export function insyncProblem (config: Config, { replicas, featureLevel }: Confi
   return levelProblem(setting, compactionLevel, featureLevel)
 }
 
-/**
- * Applies the changes. Unchanged values are not validated again, because an earlier version may have been more lenient.
- */
+/** Applies the changes. Only changed values are validated, as a more lenient version may have stored the rest. */
 function changedConfig (
   before: Config,
   { replace, changes }: Pick<ConfigRequest, 'replace' | 'changes'>

@@ -1,6 +1,6 @@
 /**
- * The partition assignments of one request. Each topic's placement counts the load added by earlier topics in the
- * request.
+ * Assigns the new partitions of one request to brokers. When a request has several topics, the placement of each topic
+ * takes into account the load that the earlier ones add.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../domain/internal-topics.ts'
@@ -53,8 +53,8 @@ export class Draft {
   }
 
   /**
-   * Returns why a user cannot add this many partitions, if there is a reason. Capacity is reserved for the internal
-   * topics that do not exist yet.
+   * Returns an error if there is no room for this many more partitions of user topics. Internal topics that do not
+   * exist yet are counted too, so that there is always room to create them.
    */
   capacityProblem (partitions: number): Problem | undefined {
     const { state, partitionsMax } = this.#context

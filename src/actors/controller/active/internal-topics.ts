@@ -134,14 +134,15 @@ export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, contex
     : [{ kind: 'topic-config-changed', id: closed.topic.id, config: internalConfig(groupsTopic) }]
 }
 
-/** Recreates the topic under a new id, so that late writes by the broker that held the old topic cannot reach it. */
+/** Recreates the topic under a new id, so that late writes by the old topic's broker cannot reach the new topic. */
 function recreate ({ id, name }: TopicState, context: TopicContext): MetadataRecord[] {
   const created = createTopic(name, context)
   return 'errorCode' in created ? [] : [{ kind: 'topic-deleted', id }, created]
 }
 
 /**
- * Abandons the in-memory groups if the broker that holds them stays away. A broker that is only paused or cut off may
+ * During an upgrade, one broker migrates the consumer groups from its memory into `__consumer_offsets`. This class
+ * gives the groups up and recreates the topic if that broker stays down. A broker that is only paused or cut off may
  * still have the groups, and must stop coordinating them before the new topic opens:
  *
  * ```
@@ -154,10 +155,10 @@ function recreate ({ id, name }: TopicState, context: TopicContext): MetadataRec
  */
 export class LostGroups {
   readonly #graceMs: number
-  /** The time since which the broker that holds the groups has been fenced. */
+  /** When the broker that has the consumer groups in memory was first seen fenced. Undefined if it is not fenced. */
   #since: number | undefined
 
-  /** @param graceMs  must exceed the time for which a broker keeps trusting a leader that it no longer hears from */
+  /** @param graceMs The wait after fencing. It must exceed how long a broker trusts a silent active controller. */
   constructor (graceMs: number) {
     this.#graceMs = graceMs
   }
@@ -177,9 +178,7 @@ export class LostGroups {
 
 // ---- replicas
 
-/**
- * Returns at most `count` records that add the replicas which internal topics lack because there were too few brokers.
- */
+/** Returns up to `count` reassignments that add replicas to internal topics created with too few brokers. */
 export function missingReplicas ({ state, candidates }: MoverContext, count: number): PartitionReassigned[] {
   const records: PartitionReassigned[] = []
   if (candidates.length < internalReplicas) return records

@@ -21,17 +21,14 @@ export interface Preferred {
 
 export class LeaderBalance {
   readonly #limits: BalanceLimits
-  /** For each partition that another replica leads, the time since which its preferred leader has been able to lead. */
+  /** For each partition not led by its preferred leader, the time since which that replica has been fit to lead. */
   #since = new Map<string, number>()
 
   constructor (limits: BalanceLimits) {
     this.#limits = limits
   }
 
-  /**
-   * Checks all partitions and returns the handovers that are due. A failed handover is retried after another grace
-   * period.
-   */
+  /** Returns the leadership transfers that are due. A failed transfer is retried after another grace period. */
   check (context: LeaderContext, now: number): Preferred[] {
     const { state, leaders } = context
     const since = new Map<string, number>()

@@ -8,14 +8,11 @@ import { targetOf, type Assignment, type MetadataState, type TopicState } from '
 export interface LeaderContext {
   readonly state: MetadataState
   readonly leaders: LeadersTable
-  /**
-   * Whether a member may become a leader: its broker is live, is not shutting down, and is not being emptied of
-   * replicas (drained).
-   */
+  /** Whether a replica may become a leader: its broker is live, and is neither shutting down nor being drained. */
   readonly mayLead: (member: MemberId) => boolean
 }
 
-/** The member that a partition is handed over to, or the reason why there is no handover. */
+/** The replica that should become a partition's leader, or the reason why leadership is not transferred. */
 export type Choice =
   { readonly to: MemberId } |
   { readonly to?: undefined, readonly errorCode: number, readonly errorMessage: string }

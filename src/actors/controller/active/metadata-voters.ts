@@ -62,7 +62,7 @@ function successorOf (voter: MemberId, state: MetadataState, spares: readonly Br
   const retired = state.isRetired(voter)
   if (broker === undefined) return retired ? spares[0]?.member : voter
   if (broker.draining) return spares[0]?.member ?? voter
-  // If the node has a new data folder, the new member takes the seat only once it is live.
+  // A broker with a new data folder is a new Raft member, which replaces the old one as a voter only once it is live.
   return retired && spares.some(({ member }) => member === broker.member) ? broker.member : voter
 }
 

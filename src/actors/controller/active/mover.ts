@@ -11,8 +11,8 @@ import { targetOf, type MetadataState } from '../metadata/state.ts'
 import { moveTo, replaced } from './reassignment.ts'
 
 /**
- * The controller starts moves of its own (to empty a broker, or to replace or add replicas) only while fewer than this
- * many moves are advancing.
+ * The controller starts reassignments of its own (to empty a broker, or to replace or add replicas) only while fewer
+ * than this many reassignments are making progress.
  */
 export const movesMax = 100
 
@@ -22,9 +22,7 @@ export interface MoverContext {
   readonly candidates: readonly Candidate[]
 }
 
-/**
- * Returns at most `count` reassignment records. Returns none if nothing must move, or no broker can take the replicas.
- */
+/** Returns up to `count` reassignments that move replicas off drained brokers and lost data folders, if possible. */
 export function neededMoves ({ state, candidates }: MoverContext, count: number): PartitionReassigned[] {
   const leaving = new Set([...state.loadedMembers()].filter(member => mustLeave(member, state)))
   const records: PartitionReassigned[] = []
@@ -38,7 +36,8 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
     for (const [partition, assignment] of topic.partitions.entries()) {
       const before = targetOf(assignment)
       if (!before.some(member => leaving.has(member))) continue
-      // Moves that wait for a dead broker all begin to copy when it returns, so their number is bounded too.
+      // A partition without a live majority cannot move until a dead broker returns. All such moves would then start to
+      // copy at once, so their number is limited too.
       const wouldWait = assignment.origin === null && !hasMajority(before, live)
       if (wouldWait && state.movingCount + records.length >= movesMax) continue
       const after = withoutLeaving(before, leaving, state, loads, isInternal(topic))

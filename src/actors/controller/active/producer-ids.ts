@@ -1,7 +1,6 @@
 /**
  * Allocates producer ids from blocks. A block is made durable before its first id is used, so most allocations need no
- * disk write. A new active controller starts after the last block that any predecessor reserved, and the rest of that
- * block is never used.
+ * disk write. A new active controller skips whatever is left of the blocks that its predecessors reserved.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -9,7 +8,7 @@ import type { Respond } from '../replies.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 const blockSize = 1000
-/** The maximum number of requests that wait for a block. */
+/** The maximum number of requests that may wait while a new block of producer ids is being reserved. */
 export const waitersMax = 10_000
 
 /** Durably reserves the ids below `end`, and tells `done` whether that succeeded. */

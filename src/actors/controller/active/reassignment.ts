@@ -78,7 +78,6 @@ export function hasArrived (assignment: Assignment, { generation, voters, joint 
     sameMembers(voters, targetOf(assignment))
 }
 
-/** Returns `members` with `from` replaced by `to`. */
 export function replaced (members: Members, from: MemberId, to: MemberId): Members {
   return members.map(member => member === from ? to : member)
 }

@@ -26,7 +26,7 @@ export interface SecurityDecided extends Outcome {
 type Edit<Kind> = Extract<SecurityEdit, { kind: Kind }>
 type Table = 'users' | 'acls' | 'quotas'
 
-/** The most ACLs that the filters of one request may compare, so that the controller's thread does not stall. */
+/** The limit on delete filters times stored ACLs in one request, so that matching cannot stall the controller. */
 const comparisonsMax = 2_000_000
 const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
 
@@ -62,12 +62,12 @@ export function decideSecurity (
   return { ...done, records: draft.records, results }
 }
 
-/** The records of one request. Every edit is judged by the tables before the request, but all share the capacity. */
+/** Collects the records of one request. Edits do not see each other's changes, but share the size limits. */
 class SecurityDraft {
   readonly records: SecurityRecord[] = []
   readonly #tables: SecurityTables
   readonly #author: string
-  /** The keys of the ACLs that have a record. */
+  /** The keys of the ACLs that this request already creates or removes, so that none gets a second record. */
   readonly #aclKeys = new Set<string>()
   readonly #added = { users: 0, acls: 0, quotas: 0, bytes: 0 }
   readonly #matched = { count: 0, bytes: 0 }
@@ -147,7 +147,7 @@ class SecurityDraft {
     return this.#store(record, 'quotas', isNew, isNew ? quotaBytes(record) : 0)
   }
 
-  /** Adds a record by which a table grows, unless that would exceed a limit. */
+  /** Adds a record that stores a user, ACL or quota. Returns an error if that would exceed a count or size limit. */
   #store (record: SecurityRecord, table: Table, isNew: boolean, bytes: number): Problem | undefined {
     if (isNew && this.#tables[table].size + this.#added[table] >= limits[table]) {
       const noun = table === 'acls' ? 'ACLs' : table

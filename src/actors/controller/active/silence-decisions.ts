@@ -1,4 +1,4 @@
-/** Decides on the silences of alerts. */
+/** Decides requests that create, change or end a silence, which mutes matching alerts for a period of time. */
 import { ruleNames, type Silence, silenceLimits } from '../../../domain/alert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { suggestion } from '../../../base/text/nearest.ts'
@@ -8,7 +8,10 @@ import type { Verdict } from './cluster-decisions.ts'
 
 const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
 
-/** The controller has no wall clock, so the start of the requested silence decides which others have ended. */
+/**
+ * Decides a request to add, replace or end a silence of alerts, and removes expired silences along the way. The
+ * controller has no wall clock, so it takes the requested start time as the current time.
+ */
 export function decideSilence (silence: Silence, { featureLevel, silences }: MetadataState): Verdict {
   if (featureLevel < consoleLevel) {
     const cause = `silences need feature level ${consoleLevel}, and the cluster is at ${featureLevel}`

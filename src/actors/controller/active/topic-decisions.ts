@@ -145,10 +145,7 @@ function createPartitions (
   return { kind: 'partitions-added', id: topic.id, assignments }
 }
 
-/**
- * As in Kafka, a topic that the request lists twice (by name, id or both) is not deleted, and gets a single error
- * result.
- */
+/** Decides a DeleteTopics request. As in Kafka, a topic listed twice is not deleted, and gets one error result. */
 export function decideDeleteTopics (
   { topics }: Pick<DeleteTopics, 'topics'>,
   state: MetadataState
@@ -203,7 +200,7 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
     if (topic === undefined) {
       return rejection(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${request.topic}`)
     }
-    // Internal topics move like any other, so their moves can be throttled.
+    // Users may change only the replication throttles of an internal topic, as it is reassigned like any other.
     const onlyThrottles = !request.replace && request.changes.length > 0 &&
       request.changes.every(({ name }) => isThrottledReplicas(name))
     if (isInternal(topic) && !onlyThrottles) return { name: request.topic, ...internalProblem(topic.name) }
@@ -231,7 +228,7 @@ function manualAssignments (assignments: ReadonlyArray<readonly NodeId[]>, state
   return members
 }
 
-/** Returns the current member of each node, in the same order. */
+/** Maps broker ids to their current Raft member ids, in order, or returns why they are no valid replica list. */
 export function membersOfNodes (nodes: readonly NodeId[], state: MetadataState): Members | Problem {
   if (nodes.length === 0) return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'a partition has at least one replica')
   if (new Set(nodes).size !== nodes.length) {

@@ -30,8 +30,8 @@ export class UnreachableLeaders {
   #since = new Map<MemberId, number>()
 
   /**
-   * @param committed  the committed state. An uncommitted fencing does not count, as this controller may have been
-   *   deposed.
+   * Returns the partitions whose leader is on a fenced broker, each with the replica that should take over. A fencing
+   * counts only once it is in `committed`, because this controller may have been deposed without knowing it.
    */
   check (context: LeaderContext, committed: MetadataState, now: number): TakeOver[] {
     const { state, leaders } = context

@@ -22,16 +22,16 @@ export interface MetadataObserver {
 export class Metadata implements StateMachine<MetadataRecord> {
   readonly form = 'metadata-1'
   readonly state: MetadataState
-  /** Undefined while the log is being opened, because the records replayed then are not new. */
+  /** Is told of each applied change. Unset while the log is being opened, as records replayed then are not new. */
   observer: MetadataObserver | undefined
   /**
-   * Returns the partitions that may have files on this broker. It returns the snapshot's list until the controller
-   * replaces this function.
+   * Returns the partitions that may have files on this broker. The default returns the list from the last snapshot.
+   * Once the controller has started, it installs a function that returns the current list.
    */
   held: () => Held = () => this.#held
   #held: Held = []
 
-  /** @param founders  see {@link MetadataState} */
+  /** @param founders The initial voters of the metadata Raft group; see {@link MetadataState}. */
   constructor (founders: readonly Founder[]) {
     this.state = new MetadataState(founders)
   }

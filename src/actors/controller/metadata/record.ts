@@ -123,8 +123,9 @@ export interface SlotsTaken {
 }
 
 /**
- * Begins a release of slots if `generation` has risen, and frees the slots that were not taken since if `finished` has
- * reached it. Since feature level 13.
+ * Tracks a release, which unassigns a topic's slots (hash buckets of message groups) from their partitions. A higher
+ * `generation` begins a release. When `finished` reaches `generation`, the slots that no producer has requested since
+ * then are unassigned. Since feature level 13.
  */
 export interface SlotReleaseChanged {
   readonly kind: 'slot-release-changed'
@@ -134,7 +135,7 @@ export interface SlotReleaseChanged {
   readonly isPinned: boolean
 }
 
-/** Removes the silences of alerts that have these ids, and then adds others. Since feature level 12. */
+/** Removes the alert silences whose ids are in `removed`, then stores those in `added`. Since feature level 12. */
 export interface SilencesChanged {
   readonly kind: 'silences-changed'
   readonly removed: readonly string[]
@@ -147,7 +148,7 @@ export interface FeatureFinalized {
   readonly level: number
 }
 
-/** Every producer id below `end` may have been allocated. */
+/** Reserves a block of producer ids. Every id below `end` may have been given to a producer. */
 export interface ProducerIdsReserved {
   readonly kind: 'producer-ids-reserved'
   readonly end: number

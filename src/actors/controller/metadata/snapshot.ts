@@ -45,7 +45,7 @@ export function unpackState (
   return { tables, held }
 }
 
-/** A topic without slots keeps the older format, so that brokers below the feature level of slots can read it. */
+/** Encodes a topic for a snapshot. Unused slot fields are left out, so that older brokers can still read it. */
 function packTopic ({ id, name, config, configured, partitions, slots, slotRelease }: TopicState): PackedTopic {
   const packed = [id, name, config, configured, partitions.map(pack)] as const
   if (slots === undefined) return packed

@@ -41,7 +41,7 @@ export interface Assignment {
   readonly removing: Members
   /** The replicas before the current reassignment, or null if none is in progress. */
   readonly origin: Members | null
-  /** Counts the changes of this partition's replicas. */
+  /** The version of this assignment, which rises with every change to the partition's replicas. */
   readonly generation: number
 }
 
@@ -52,9 +52,7 @@ export interface TopicState {
   /** Whether the settings have been changed since the topic was created. Earlier versions need it in snapshots. */
   configured: boolean
   readonly partitions: Assignment[]
-  /**
-   * The partition of each slot (a hash bucket of message groups). Undefined until the topic's first slot is assigned.
-   */
+  /** The partition of each slot (a hash bucket of message groups). Undefined until the first slot is assigned. */
   slots?: SlotTable | undefined
   slotRelease?: SlotRelease | undefined
 }
@@ -74,11 +72,11 @@ export interface MemberState {
   readonly directoryId: string
   /** False for an initial voter of the metadata Raft group that has no registration in the log yet. */
   readonly registered: boolean
-  /** Whether the folder may not join, because its broker was removed. Omitted below {@link admissionLevel}. */
+  /** Whether this data folder may not rejoin, as its broker was removed. Omitted below {@link admissionLevel}. */
   readonly isRemoved?: boolean
 }
 
-/** The parts of the state from which all the rest can be derived. */
+/** The parts of the metadata that a snapshot stores. Indexes and counts are rebuilt from them. */
 export interface MetadataTables {
   readonly topics: readonly TopicState[]
   readonly brokers: readonly BrokerState[]
@@ -86,18 +84,15 @@ export interface MetadataTables {
   readonly names: ReadonlyArray<readonly [string, NodeId]>
   readonly producerIdEnd: number
   readonly featureLevel: number
-  /** Omitted if empty, as in the snapshots of earlier versions. */
+  /** The stored broker settings. Omitted if there are none, as in the snapshots of earlier versions. */
   readonly brokerConfigs?: BrokerConfigs
   /** Omitted until the first user, ACL or quota is stored. */
   readonly security?: PackedSecurity
-  /** Omitted if empty. */
+  /** The silences that mute alerts. Omitted if there are none. */
   readonly silences?: readonly Silence[]
 }
 
-/**
- * The load of one member once all reassignments are complete: replicas being added count, and those being removed do
- * not.
- */
+/** How many replicas and preferred leaderships a member will have once all reassignments are complete. */
 export interface Load {
   readonly replicas: number
   /** The number of partitions whose preferred leader is this member. */
@@ -123,19 +118,19 @@ const alone: Members = [1 as MemberId]
 export class MetadataState {
   readonly topics = new Map<TopicId, TopicState>()
   readonly brokers = new Map<NodeId, BrokerState>()
-  /** All members, including retired ones, so that their ids are never reused. */
+  /** Every Raft member that the cluster ever had. Replaced and removed ones stay, so that no id is reused. */
   readonly members = new Map<MemberId, MemberState>()
   partitionCount = 0
   producerIdEnd = 0
   /**
-   * An upper bound for `producerIdEnd` at the last topic deletion. Snapshots do not store it, so loading one sets it to
-   * the snapshot's `producerIdEnd`.
+   * Only producers with ids below this value can have written to a topic that was deleted. Snapshots do not store the
+   * value, so loading one uses the snapshot's `producerIdEnd` as a safe upper bound.
    */
   producerIdEndAtDeletion = 0
   featureLevel = firstFeatureLevel
   /** The stored broker settings. The object is replaced and never modified, because clones of this state share it. */
   brokerConfigs: BrokerConfigs = {}
-  /** The list is replaced and never modified, for the same reason. */
+  /** The silences that mute alerts. The list is replaced, never modified, because clones of this state share it. */
   silences: readonly Silence[] = []
   security = new SecurityTables()
   readonly #idByName = new Map<string, TopicId>()
@@ -151,10 +146,7 @@ export class MetadataState {
     }
   }
 
-  /**
-   * Returns the tables for a snapshot. They are not deep copies, so their contents change when later records are
-   * applied.
-   */
+  /** Returns the contents of a snapshot. They are not deep copies, so they change when later records are applied. */
   tables (): MetadataTables {
     const { topics, brokers, members, producerIdEnd, featureLevel, brokerConfigs } = this
     return {
@@ -235,12 +227,12 @@ export class MetadataState {
     return this.members.get(member)?.nodeId
   }
 
-  /** Returns a node's current member, or undefined if the node is not registered. */
+  /** Returns the Raft member id of a broker's current data folder, or undefined if the broker is not registered. */
   memberOf (nodeId: NodeId): MemberId | undefined {
     return this.brokers.get(nodeId)?.member
   }
 
-  /** Whether the member's node has a newer data folder, or has been unregistered. */
+  /** Whether this Raft member is obsolete, because its broker now has another data folder or was unregistered. */
   isRetired (member: MemberId): boolean {
     const known = this.members.get(member)
     if (known === undefined) return false
@@ -285,7 +277,7 @@ export class MetadataState {
     return last + 1 as NodeId
   }
 
-  /** @throws on a record that no controller can have decided, or that only a newer version knows */
+  /** Applies a record and returns what changed. Throws if it contradicts the state, or if its kind is unknown. */
   apply (record: MetadataRecord): Change {
     switch (record.kind) {
       case 'topic-created':
@@ -337,7 +329,7 @@ export class MetadataState {
         this.security.apply(record)
         return { security: record }
       default:
-        // New kinds are written only once all brokers support them, so fail instead of guessing.
+        // A new record kind is written only once all brokers support it, so an unknown kind is an error.
         return assertKnown(record)
     }
   }
@@ -485,7 +477,7 @@ export class MetadataState {
   }
 
   #markRemoved (nodeId: NodeId, isRemoved: boolean): void {
-    // Below that level, the state must stay the same as that of brokers with an earlier version.
+    // Older brokers do not set `isRemoved`, and all must have the same state, so the flag needs this feature level.
     if (this.featureLevel < admissionLevel) return
     for (const [member, known] of this.members) {
       if (known.nodeId === nodeId) this.members.set(member, { ...known, isRemoved })
@@ -494,7 +486,7 @@ export class MetadataState {
 
   #raiseLevel (level: number): Change {
     this.featureLevel = Math.max(this.featureLevel, level)
-    // Brokers that were removed before the upgrade stay out as well.
+    // Brokers that were removed before the feature level supported `isRemoved` get it now, so they cannot rejoin.
     for (const { nodeId, registered, isRemoved } of this.members.values()) {
       if (registered && isRemoved === undefined && !this.brokers.has(nodeId)) this.#markRemoved(nodeId, true)
     }

@@ -1,6 +1,7 @@
 /**
- * Spreads a deletion through its flow, one entry for each job. The cancelled rows stay until their neighbours have
- * finished, so a new leader finds the same doomed jobs and continues. It also cancels the jobs that debounce replaces.
+ * When a job in a flow (a tree of parent and child jobs) is deleted, this cancels the related jobs, with one log entry
+ * each. A cancelled job stays stored until its parent and children have finished, so a new leader can continue the
+ * work. It also cancels debounced jobs that a newer job has replaced.
  */
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -15,7 +16,7 @@ export interface CancellationsOptions extends JobParts<'busy' | 'tables' | 'time
 
 export class Cancellations {
   readonly #options: CancellationsOptions
-  /** The ids of the doomed jobs. Each is added again whenever it is placed. */
+  /** The ids of jobs to cancel because their parent or a child was cancelled. A job is re-added when it changes. */
   readonly #doomed = new Set<number>()
 
   constructor (options: CancellationsOptions) {
@@ -27,7 +28,7 @@ export class Cancellations {
     return this.#doomed.size > 0 || this.#options.tables.debounces.toCancel.size > 0
   }
 
-  /** Called when an unreserved, unfinished job was placed. A reserved job is left to its worker. */
+  /** Queues a waiting job for cancellation if its flow requires that. A reserved job is left to its worker. */
   placed (row: number): void {
     const flows = this.#options.tables.flows
     if (flows.has(row) && flows.isDoomed(row)) this.#doomed.add(this.#options.tables.rows.id(row))
@@ -35,7 +36,8 @@ export class Cancellations {
 
   processDue (out: Outbox): void {
     if (!this.isDue) return
-    // These cannot wait for a later turn, or a successor could finish first. The puts in flight bound their number.
+    // Cancel all jobs replaced by debounce now, or a replacement could finish before the old job is cancelled. No limit
+    // is needed, because the puts in flight bound their number.
     this.#cancel(this.#options.tables.debounces.toCancel, Infinity, out)
     this.#cancel(this.#doomed, cancelsPerTurn, out)
   }

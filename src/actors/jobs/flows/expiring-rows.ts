@@ -1,4 +1,4 @@
-/** The rows of the done jobs that no flow needs, in the two orders in which they are removed. */
+/** Orders the finished jobs that may be removed, both by expiry time and, for eviction, by the time they ended. */
 import { IndexHeap, Places } from '../../../base/collections/index-heap.ts'
 import type { Rows } from '../../../pending/rows.ts'
 
@@ -17,11 +17,11 @@ export class ExpiringRows {
   get count (): number {
     return this.#byDue.count
   }
-  /** The job that expires first, or -1. */
+  /** The store row of the finished job that expires first, or -1 if there is none. */
   get soonest (): number {
     return this.#byDue.first
   }
-  /** The job that ended first, or -1. */
+  /** The store row of the job that finished longest ago, or -1 if there is none. */
   get oldest (): number {
     return this.#byEnd.first
   }
@@ -41,7 +41,7 @@ export class ExpiringRows {
     this.#byEnd.replace(from, to)
   }
 
-  /** Sets the capacity: all rows must be below it. */
+  /** Resizes the heaps' position tables, so that they can hold any row number below `size`. */
   resize (size: number): void {
     this.#duePlaces.resize(size)
     this.#endPlaces.resize(size)

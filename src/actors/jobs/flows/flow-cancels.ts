@@ -1,6 +1,6 @@
 /**
- * Cancels a job in any state, together with the jobs of its flow that this reaches. It holds each of them as soon as it
- * has no entry in flight, and then ends them all in one step. See docs/internals/job-control.md.
+ * Cancels a job in any state, with the parents and children to which the cancellation spreads. Each job is locked once
+ * it has no uncommitted change, and then all are cancelled together. See docs/internals/job-control.md.
  */
 import { Operation, tubeResource } from '../../../domain/acl.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -14,7 +14,7 @@ import type { Receipts } from '../queue/receipts.ts'
 import type { Statuses } from './statuses.ts'
 
 const expiriesPerTurn = 4096
-/** The delay before an expiry that has met a busy row is tried again. */
+/** How long to wait before trying again to expire a buried job, if another change to it or its flow is pending. */
 const busyMs = 100
 
 type Parts = JobParts<'replica' | 'busy' | 'access' | 'tables' | 'time' | 'responses' | 'entries' | 'guardedDateMs'>
@@ -26,10 +26,10 @@ export interface FlowCancelsOptions extends Parts {
 
 export class FlowCancels {
   readonly handlers = { 'cancel-job': this.handle.bind(this) }
-  /** The buried jobs with `keepFailedMs`. */
+  /** The buried jobs that are cancelled automatically once their `keepFailedMs` has passed, by expiry time. */
   expiring = new DueRows()
   readonly #options: FlowCancelsOptions
-  /** For the id of each job that a cancellation is collecting, the row at which that cancellation has begun. */
+  /** Maps the id of each job in a pending cancellation to the row of the job at which that cancellation began. */
   readonly #origins = new Map<number, number>()
 
   constructor (options: FlowCancelsOptions) {
@@ -63,7 +63,7 @@ export class FlowCancels {
     busy.wait(row, () => respond('cancelled', tube))
   }
 
-  /** Called when a job was placed. The due time of a buried job is that of its burial. */
+  /** Sets or clears a job's `keepFailedMs` expiry after it changed. For a buried job, `due` is its burial time. */
   placed (row: number): void {
     const rows = this.#options.tables.rows
     const keepFailedMs = rows.state(row) === RowState.buried ? rows.optional.number(row, 'keepFailedMs') : 0
@@ -92,14 +92,17 @@ export class FlowCancels {
     return this.#options.guardedDateMs(this.#options.time.now)
   }
 
-  /** Returns the rows to cancel, beginning with this one, or a busy row for which the cancellation must wait first. */
+  /**
+   * Returns the rows of all jobs that cancelling this job affects, starting with its own. If another change is in the
+   * way, it returns a single row number instead, and the caller must wait for that job's change to finish.
+   */
   #reachOf (row: number): number[] | number {
     const { busy, tables } = this.#options
     if (busy.has(row)) return row
     const predecessor = tables.debounces.predecessorOf(row)
     if (busy.has(predecessor)) return predecessor
     const reach = tables.flows.reachOf(row)
-    // Two cancellations that each held a part of a flow would wait for each other.
+    // Wait for any overlapping cancellation. If two of them each locked a part of the flow, they would deadlock.
     const shared = reach.find(other => this.#origins.has(tables.rows.id(other)))
     return shared === undefined ? reach : this.#origins.get(tables.rows.id(shared))!
   }

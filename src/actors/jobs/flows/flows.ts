@@ -1,7 +1,7 @@
 /**
- * Derives from the rows how the jobs of flows depend on each other. A row stores only its parent's id and its flow's
- * policy. Stored counters would be counted twice in a replay, and unblocking a parent in the entry of its last child
- * would fail when two children finish together.
+ * Tracks in memory how the jobs of a flow (a tree of parent and child jobs) depend on each other. A job stores only its
+ * parent's id and its `onChildFailure` policy. Stored child counters would be counted twice in a replay, and unblocking
+ * a parent in the log entry of its last child would fail when two children finish together.
  *
  * | a job is | while |
  * |---|---|
@@ -16,7 +16,7 @@ import { type Rows, RowState } from '../../../pending/rows.ts'
 import { StoredOutcome, StoredPolicy } from '../job-rows.ts'
 import { RowTrees } from './row-trees.ts'
 
-/** The effect of a job on its parent. A failing job is unfinished too. Rows outside flows have `none`. */
+/** How a job affects its parent job. `failing` also counts as unfinished. Jobs outside flows have `none`. */
 const Effect = { none: 0, unfinished: 1, failing: 2, finished: 3, cancelling: 4 } as const
 
 const isUnfinished = (effect: number): boolean => effect === Effect.unfinished || effect === Effect.failing
@@ -24,28 +24,28 @@ const isUnfinished = (effect: number): boolean => effect === Effect.unfinished |
 export class Flows {
   readonly #rows: Rows
   readonly #changed: (row: number) => void
-  /** Failing children come first, so that a buried descendant is found without a search. */
+  /** The parent-child links. Failing children come first, so that a buried descendant is found without a search. */
   readonly #trees = new RowTrees()
   readonly #effects = new PagedNumbers()
-  /** For each parent, the number of its children with that effect. */
+  /** These three count each parent's children that are unfinished, that make it fail, and that cancel it. */
   readonly #unfinished = new PagedNumbers()
   readonly #failing = new PagedNumbers()
   readonly #cancelling = new PagedNumbers()
-  /** While the store applies a flow's put: the children of each parent that it has not reached, by the parent's id. */
+  /** The rows of children that were stored before their parent in the same batch, by the parent's job id. */
   readonly #early = new NumberMap<number[]>()
 
-  /** @param changed  called for a job whose place may have changed because of its parent or a child */
+  /** @param changed Called with a job's row when its parent or a child may have changed the job's state. */
   constructor (rows: Rows, changed: (row: number) => void) {
     this.#rows = rows
     this.#changed = changed
   }
 
-  /** Whether the row is a job of a flow. */
+  /** Whether the job in this row belongs to a flow, which is a tree of parent and child jobs. */
   has (row: number): boolean {
     return this.#effects.get(row) !== Effect.none
   }
 
-  /** Returns the state of an unfinished job that no worker may get, or undefined if the flow does not hold it back. */
+  /** Returns `blocked` or `failed` if the job's parent or children keep it from running, and otherwise undefined. */
   heldAs (row: number): 'blocked' | 'failed' | undefined {
     if (!this.has(row)) return undefined
     if (this.isDoomed(row)) return 'blocked'
@@ -53,7 +53,10 @@ export class Flows {
     return this.unfinishedChildren(row) > 0 ? 'blocked' : undefined
   }
 
-  /** Whether an unfinished job must be cancelled. Only cancelling makes a parent done before its children. */
+  /**
+   * Whether an unfinished job must be cancelled because a child or its parent was cancelled. A parent that is done must
+   * have been cancelled, since nothing else ends a parent before its children.
+   */
   isDoomed (row: number): boolean {
     return this.#cancelling.get(row) > 0 || this.#rows.state(this.#trees.parent(row)) === RowState.done
   }
@@ -63,7 +66,7 @@ export class Flows {
     return this.unfinishedChildren(row) > 0 || (parent !== -1 && this.#rows.state(parent) !== RowState.done)
   }
 
-  /** Whether burying the job ends it for good, so that its parent can run. */
+  /** Whether a failure ends this child job instead of burying it, so that its parent runs (`onChildFailure`). */
   failsForGood (row: number): boolean {
     return this.#trees.parent(row) !== -1 && !this.isDoomed(row) &&
       this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.run
@@ -90,14 +93,14 @@ export class Flows {
     return [...reach]
   }
 
-  /** Returns the row of a buried descendant of a failed job. */
+  /** Returns the row of a buried descendant that causes this job to be reported as failed. */
   buriedBelow (row: number): number {
     let below = row
     while (this.#failing.get(below) > 0) below = this.#trees.firstChild(below)
     return below
   }
 
-  /** Call it for each row that was added or changed, before the row is placed. Rows may come in any order. */
+  /** Updates the flow after a job was added or changed. Call it before queueing the job. Any job order works. */
   update (row: number): void {
     const { optional } = this.#rows
     if (!optional.has(row) || optional.number(row, 'onChildFailure') === 0) return
@@ -109,7 +112,7 @@ export class Flows {
     if (isUnfinished(before) && !isUnfinished(effect)) this.children(row).forEach(child => this.#changed(child))
   }
 
-  /** Called when a row was removed. All children that it leaves behind are done. */
+  /** Unlinks a job from its flow after it was removed from the store. Any children that it still has are done. */
   end (row: number): void {
     const before = this.#effects.get(row)
     if (before === Effect.none) return
@@ -122,7 +125,7 @@ export class Flows {
     }
   }
 
-  /** Called when the store has moved a row to another number. */
+  /** Moves a job's flow links and counters when the store has moved the job to another row number. */
   move (from: number, to: number): void {
     if (!this.has(from)) return
     this.#trees.move(from, to)
@@ -143,7 +146,7 @@ export class Flows {
     if (parentId === 0) return
     const parent = rows.find(parentId)
     if (parent !== -1) return this.#trees.attach(row, parent)
-    // A done job may outlive its parent. Any other job lacks one only because that comes later in the same batch.
+    // The parent is not stored. A done job may have outlived it. Otherwise the parent comes later in the same batch.
     if (rows.state(row) === RowState.done) return
     const siblings = this.#early.get(parentId)
     if (siblings === undefined) this.#early.set(parentId, [row])
@@ -162,7 +165,7 @@ export class Flows {
     return spreads && (state === RowState.buried || this.#failing.get(row) > 0) ? Effect.failing : Effect.unfinished
   }
 
-  /** Passes a change up the tree as far as it makes a difference, which the depth of a flow limits. */
+  /** Sets how a job affects its parent, and updates its ancestors. The limit on flow depth bounds the recursion. */
   #setEffect (row: number, effect: number): void {
     const before = this.#effects.get(row)
     const parent = this.#trees.parent(row)
@@ -186,7 +189,7 @@ export class Flows {
     else if (effect === Effect.cancelling) add(this.#cancelling, parent, change)
   }
 
-  /** Returns one bit for each count that is above 0. */
+  /** Returns three bits that tell whether the job has any unfinished, any failing and any cancelling children. */
   #summaryOf (row: number): number {
     return Math.sign(this.#unfinished.get(row)) + 2 * Math.sign(this.#failing.get(row)) +
       4 * Math.sign(this.#cancelling.get(row))

@@ -3,12 +3,12 @@
  * would cost a replicated write for each report. Beyond the budget, the oldest reports are evicted.
  */
 
-/** The approximate size of a report's objects. */
+/** The approximate memory that a progress report takes in addition to its payload. */
 const overheadBytes = 200
 
 export class Progress {
   readonly #bytesMax: number
-  /** By row, oldest first. The row of a reserved job keeps its number. */
+  /** The latest report of each job, oldest first. The key is the job's row, which never moves while reserved. */
   readonly #reports = new Map<number, Uint8Array>()
   #bytes = 0
 
@@ -20,13 +20,13 @@ export class Progress {
     return this.#reports.get(row)
   }
 
-  /** @param report  is kept, so it must not be borrowed */
+  /** Stores a job's progress. `report` is not copied, so it must not point into a buffer that will be reused. */
   set (row: number, report: Uint8Array): void {
     this.delete(row)
     this.#reports.set(row, report)
     this.#bytes += overheadBytes + report.length
     if (this.#bytes <= this.#bytesMax) return
-    // An eighth is evicted at once, because each iteration of a Map first skips its deleted entries.
+    // Evict an eighth of the budget at once. One at a time is slow, as each new Map iterator skips deleted entries.
     for (const oldest of this.#reports.keys()) {
       if (this.#bytes <= 0.875 * this.#bytesMax) break
       this.delete(oldest)

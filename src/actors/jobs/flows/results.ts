@@ -1,10 +1,10 @@
 /**
- * Keeps jobs that have ended. One entry overwrites the job's row with the state `done` and the result as its body, so
- * the result stays on disk and the row keeps the token that ended it, and its idempotency key unless cancelled.
+ * Keeps finished jobs and their results. One log entry sets the job's state to `done` and replaces its body with the
+ * result, which thus stays on disk. The job keeps its reservation token and, unless cancelled, its idempotency key.
  *
- * A done job is removed at its due time. While results exceed their budget, the oldest are evicted. If those that
- * expire first went, a tube that keeps results for days would displace each new result of the others before anyone
- * had read it. A job that its flow still needs is never removed.
+ * A done job is removed when it expires. While results exceed their budget, the oldest are evicted. If those that
+ * expire soonest were evicted instead, a tube that keeps results for days would push out other tubes' new results
+ * before anyone had read them. A job with an unfinished parent or child is never removed.
  */
 import { copied } from '../../../base/collections/index-heap.ts'
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
@@ -18,9 +18,9 @@ import type { FinishJob, JobOutcome } from '../messages.ts'
 import { NewestBodies } from '../queue/newest-bodies.ts'
 
 const removalsPerTurn = 8192
-/** Expired jobs are removed together at multiples of this time, to save commits. Until then they are hidden. */
+/** Expired jobs are removed in batches at this interval, to save commits. Meanwhile clients do not see them. */
 const sweepMs = 250
-/** A job that seems to have ended further in the future than this was dated by another clock. */
+/** The tolerated clock skew. If a job's end time is further in the future, its stored expiry is not trusted. */
 const skewMsMax = 60_000
 const newestBytesMax = 8 << 20
 const pieceBytes = 256 * 1024
@@ -37,29 +37,35 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
 
 type Parts = JobParts<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'guardedDateMs'>
 export interface ResultsOptions extends Parts {
-  /** Called when a done job's row is gone. */
+  /** Called once the removal of a finished job from the store is committed. */
   readonly removed: (id: number, tube: string, outcome: JobOutcome, hadResult: boolean) => void
 }
 
 export class Results {
-  /** The numbers of results that were not stored, and of those that were removed before their time. */
+  /** Counts the results that were never stored (`dropped`), and those removed early to free space (`evicted`). */
   readonly totals = { dropped: 0, evicted: 0 }
   readonly #options: ResultsOptions
   #expiring: ExpiringRows
   /**
-   * The jobs that seem to have ended in the future, by their monotonic expiry. Either clock may be the wrong one, so
-   * they keep their dates, and get their whole time from when this leader noticed.
+   * The jobs whose stored end time is in the future, because this clock or the one that wrote it is wrong. The stored
+   * time is left alone, and they expire on the monotonic clock, a full `keepMs` after this leader noticed.
    */
   #misdated = new DueRows()
-  /** The most that the date has been ahead of the monotonic clock since all jobs were checked. */
+  /** The highest value of wall clock minus monotonic clock. A large drop means that the wall clock was set back. */
   #clockOffsetMs = -Infinity
-  /** By row. The size is kept here because the store reports a row's end after removing it. */
+  /**
+   * For each finished job, by row: whether it may expire, and the size of its result. The size is copied here because
+   * the store reports a removal only after the job's data is gone.
+   */
   #statuses = new Uint8Array(0)
   #sizes = new Uint32Array(0)
   #bytes = 0
   /** The size of the results that cannot be evicted, because a flow needs them or they are not committed yet. */
   #neededBytes = 0
-  /** Most results are read at once, by a waiter or a parent. The cache needs rising numbers, which ids are not. */
+  /**
+   * Caches the newest results, because a waiting client or a parent job usually reads them right away. The cache needs
+   * ascending keys, and jobs do not finish in id order, so each result gets a number from a counter.
+   */
   readonly #newest = new NewestBodies(newestBytesMax, pieceBytes)
   #cacheNumbers = new PagedNumbers()
   #lastCacheNumber = 0
@@ -69,11 +75,11 @@ export class Results {
     this.#expiring = new ExpiringRows(() => options.tables.rows)
   }
 
-  /** The size of all results. */
+  /** The total size in bytes of all stored job results. */
   get bytes (): number {
     return this.#bytes
   }
-  /** The number of done jobs that no flow needs. They have their own budget, and do not count as pending. */
+  /** The number of finished jobs that only wait to expire. They have their own limit and do not count as pending. */
   get expiringCount (): number {
     return this.#expiring.count
   }
@@ -87,13 +93,16 @@ export class Results {
     return this.#isOverBudget ? 0 : Math.ceil(this.#options.tables.rows.due(soonest) / sweepMs) * sweepMs - this.#dateMs
   }
 
-  /** Whether the job keeps its row when it ends. */
+  /** Whether the job stays stored after it ends, because it has `keepMs` or an unfinished parent or child. */
   keeps (row: number): boolean {
     const { tables } = this.#options
     return tables.rows.optional.number(row, 'keepMs') > 0 || (tables.flows.has(row) && tables.flows.isNeeded(row))
   }
 
-  /** Writes the entry that makes a job done. Ending a reservation must always work, so the result may be dropped. */
+  /**
+   * Writes the log entry that marks a job as done and stores its result. A worker must always be able to finish its
+   * job, so if there is no space for the result, the result is dropped and the job still ends.
+   */
   store (row: number, ending: Ending, committed: () => void): void {
     const { entries, time, jobLimits, isDiskLow } = this.#options
     const rows = this.#options.tables.rows
@@ -119,7 +128,7 @@ export class Results {
       attempts,
       crashes,
       token,
-      // A cancelled job has not done its work, so it must not swallow a new put.
+      // A cancelled job never did its work, so a new job with its idempotency key must not count as a duplicate.
       idempotencyKey: outcome === 'cancelled' ? '' : idempotencyKey,
       ttrMs,
       tube,
@@ -146,14 +155,14 @@ export class Results {
     return this.#newest.get(this.#cacheNumbers.get(row))
   }
 
-  /** Whether the row is a done job whose time is over, and which only waits for its removal. */
+  /** Whether this is a finished job whose retention time has passed, but which has not been removed yet. */
   isExpired (row: number): boolean {
     const { tables } = this.#options
     return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= this.#dateMs &&
       !tables.flows.isNeeded(row)
   }
 
-  /** Places a done job. Call it again when its flow may no longer need it. */
+  /** Tracks a finished job, and lets it expire unless its parent or a child needs it. Call again if that changes. */
   place (row: number): void {
     const status = this.#options.tables.flows.isNeeded(row) ? Status.needed : Status.expiring
     if (this.#statuses[row] === status) return
@@ -167,7 +176,7 @@ export class Results {
     this.#checkDate(row, this.#dateMs)
   }
 
-  /** Called when a row was removed. */
+  /** Stops tracking a job that was removed from the store, and drops its cached result. */
   end (row: number): void {
     this.#takeOut(row)
     const number = this.#cacheNumbers.get(row)
@@ -197,7 +206,7 @@ export class Results {
     }
   }
 
-  /** Writes the entry that removes a done job, which must have none in flight. */
+  /** Writes the log entry that removes a finished job. The job must have no other uncommitted entry. */
   remove (row: number): void {
     const { entries, removed } = this.#options
     const rows = this.#options.tables.rows
@@ -207,11 +216,11 @@ export class Results {
     const outcome = outcomeOf(rows, row)!
     const hadResult = this.sizeOf(row) > 0 || isResultDropped(rows, row)
     this.#takeOut(row)
-    // With the token, the worker's retry is recognised even after the row has gone.
+    // Log the reservation token, so that a worker that retries its completion is recognised after the job is gone.
     entries.end(row, outcome === 'completed' ? jobs.token(row) : 0, () => removed(id, tube, outcome, hadResult))
   }
 
-  /** Called when the store has moved a row to another number. */
+  /** Moves a finished job's expiry and cache data when the store has moved the job to another row number. */
   move (from: number, to: number): void {
     const status = this.#statuses[from] ?? Status.none
     if (status === Status.none) return
@@ -224,7 +233,7 @@ export class Results {
     this.#cacheNumbers.set(from, 0)
   }
 
-  /** Releases memory after a burst. */
+  /** Shrinks the per-job arrays after the number of stored jobs has dropped, to release memory. */
   shrink (): void {
     this.#misdated.shrink(this.#options.tables.rows.end)
     if (this.#statuses.length > 2 * this.#options.tables.rows.end) this.#resize()
@@ -248,7 +257,7 @@ export class Results {
     return this.#expiring.count > resultsMax || this.#bytes > resultsBytesMax
   }
 
-  /** Checks the dates of all jobs if the clock was set back. */
+  /** If the wall clock was set back, finds the finished jobs whose end time now lies in the future. */
   #watchClock (): void {
     const dateMs = this.#dateMs
     const offsetMs = dateMs - this.#options.time.now

@@ -1,10 +1,10 @@
 /**
- * Trees of rows, outside the JavaScript heap. The children of a row form a ring, so a child joins at either end and
- * leaves in constant time. A row that is in no tree takes no memory.
+ * Parent-child links between jobs, by their row numbers in the store, kept outside the JavaScript heap. Siblings form a
+ * circular list, so adding one at either end or removing one takes constant time. Unlinked rows take no memory.
  */
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
 
-/** For each row, the number of another row, or -1. */
+/** Maps a job's row number to that of a related job, such as its parent or next sibling, or to -1 for none. */
 class Links {
   readonly #numbers = new PagedNumbers()
 
@@ -22,11 +22,11 @@ export class RowTrees {
   readonly #nexts = new Links()
   readonly #previous = new Links()
 
-  /** Returns -1 for a root. */
+  /** Returns the row of the job's parent, or -1 if it has none. */
   parent (row: number): number {
     return this.#parents.get(row)
   }
-  /** Returns -1 for a leaf. */
+  /** Returns the row of the job's first child, or -1 if it has no children. */
   firstChild (row: number): number {
     return this.#firsts.get(row)
   }
@@ -63,7 +63,7 @@ export class RowTrees {
     this.#previous.set(row, -1)
   }
 
-  /** Gives a row another number, which is in no tree. It keeps its place among its siblings. */
+  /** Moves a job's links from row `from` to the unlinked row `to`. The job keeps its place among its siblings. */
   move (from: number, to: number): void {
     for (const child of this.children(from)) this.#parents.set(child, to)
     this.#firsts.set(to, this.#firsts.get(from))

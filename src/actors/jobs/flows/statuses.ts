@@ -20,7 +20,7 @@ import { UnreadableResults } from './unreadable-results.ts'
 
 /** A response is full once it has reached this size. */
 const pageBytesMax = 1 << 20
-/** The approximate size of a status without its texts and bytes. */
+/** The approximate size of one job status in a response, excluding its tube name, result, progress and error. */
 const statusBytes = 32
 
 type Status = { -readonly [Name in keyof JobStatus]: JobStatus[Name] }
@@ -75,7 +75,7 @@ export class Statuses {
     return row === -1 || !this.mayRead(request, this.#options.tables.rows.jobs!.tube(row)) ? -1 : row
   }
 
-  /** Returns the row of a job, or -1 if it does not exist or only waits for its removal. */
+  /** Returns the job's row in the store, or -1 if the job does not exist or is only waiting to be removed. */
   rowOf (id: number): number {
     const { tables, results } = this.#options
     const row = findJob(tables.rows, id)
@@ -102,14 +102,14 @@ export class Statuses {
       (state === RowState.buried ? 'buried' : tables.rows.due(row) > time.dateMs ? 'delayed' : 'ready')
   }
 
-  /** Returns the job's last error. The leader's memory has it if it could not be stored. */
+  /** Returns the job's last error from the store or, if it could not be stored, from the leader's memory. */
   lastErrorOf (row: number): string | undefined {
     const rows = this.#options.tables.rows
     const stored = rows.optional.text(row, 'lastError')
     return stored === '' ? this.#options.histories.find(rows.id(row))?.lastError : stored
   }
 
-  /** Adds the status of a job that the client may read. */
+  /** Adds a job's status to the response page. The caller must have checked that the client may read the job. */
   describe (request: StatusRequest, row: number, page: StatusPage): void {
     const { tables, progress, results, access } = this.#options
     const rows = tables.rows
@@ -132,7 +132,7 @@ export class Statuses {
     page.add(status, resultBytes)
   }
 
-  /** Responds to an open request, once the page's results have been read. */
+  /** Sends a page of job statuses to the client, after reading any uncached results from the log. */
   send (request: FindStatuses | WaitJobs, { jobs, unread }: StatusPage, hasMore: boolean, out: Outbox): void {
     const { correlation } = request
     this.#send(request, { kind: 'job-statuses', correlation, errorCode: ErrorCode.NONE, jobs, hasMore }, unread, out)
@@ -189,13 +189,13 @@ export class Statuses {
       for (const [index, status] of unread.entries()) {
         status.result = jobBytes(read[index])
         if (status.result !== undefined) continue
-        // The file may have been deleted, because the job was removed or relocated meanwhile.
+        // The read failed. The segment file may be gone because the job was removed or moved to another meanwhile.
         const row = rows.find(status.id)
         if (row === -1) status.resultDropped = true
         else if (rows.segment(row) !== segments[index]) again.push(status)
         else {
           responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)
-          // Every wait that includes this job fails until a replica with an intact copy leads.
+          // Report the damage, because requests for this result fail until a replica with an intact copy leads.
           return this.#unreadable.report(status.id, rows.segment(row), out)
         }
       }

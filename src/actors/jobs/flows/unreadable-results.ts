@@ -1,6 +1,6 @@
 /**
- * Reports results that cannot be read, so that the replicas search for an intact copy (see replica/unreadable-data.ts).
- * A message is gone once a leader has used it, but a result stays, so its search must sometimes be repeated:
+ * Reports job results that cannot be read, so that leadership passes from replica to replica in search of an intact
+ * copy (see replica/unreadable-data.ts). A result can be read many times, so a search must sometimes be repeated:
  *
  * - No copy is intact. Leadership returns at once from each replica, and the search ends.
  * - Another leader stays for a while before leadership returns. It may have served the result, so a new search begins.

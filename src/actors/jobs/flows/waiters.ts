@@ -1,7 +1,7 @@
 /**
- * Tells waiting clients when their jobs have settled; see {@link WaitJobs}. A job's row is read when it joins a wait,
- * because waiting for an event alone would hang if the job had finished first. Waits are kept only in memory, so
- * clients begin them again at a new leader.
+ * Tells waiting clients when their jobs have settled, that is, are done, buried or failed; see {@link WaitJobs}. A
+ * job's state is also checked when a client starts to wait for it, because it may have finished already. Waits are kept
+ * only in memory, so clients begin them again at a new leader.
  */
 import { NumberMap } from '../../../base/collections/number-map.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -24,17 +24,17 @@ const waitMsMax = 60_000
 
 interface Wait extends FromClient {
   readonly token: number
-  /** The request that has no response yet. */
+  /** The client's long-poll request that has no response yet. Undefined between two requests. */
   request: WaitJobs | undefined
   readonly ids: Set<number>
-  /** The jobs to report. One that has a row is described when the response is built; the others have their status. */
+  /** The ended jobs to report next, by id. An undefined status is read from the store when the response is built. */
   readonly settled: Map<number, JobStatus | undefined>
   timer: TimerId | undefined
   /** Identifies the current timer, because a cancelled one may still be delivered. */
   alarm: number
 }
 
-/** Ends the waiting time of a request, or a wait that has had no request for too long. */
+/** The timer message that times out a long poll for job results, or drops a wait whose client stopped polling. */
 export interface WaitOver extends Message {
   readonly kind: 'wait-over'
   readonly token: number
@@ -49,7 +49,7 @@ export class Waiters {
   readonly #options: WaitersOptions
   readonly #byToken = new NumberMap<Wait>()
   readonly #byJob = new NumberMap<Wait[]>()
-  /** The waits that have a request and jobs to report. */
+  /** The waits that can be answered now, because they have an open request and ended jobs to report. */
   readonly #fresh = new Set<Wait>()
   #idCount = 0
   #lastAlarm = 0
@@ -58,11 +58,11 @@ export class Waiters {
     this.#options = options
   }
 
-  /** The number of awaited jobs, counted once for each wait. */
+  /** The number of jobs that clients are waiting for. A job in several waits counts once for each. */
   get idCount (): number {
     return this.#idCount
   }
-  /** Whether {@link advance} has work to do at the end of the turn. */
+  /** Whether {@link advance} has responses to send to waiting clients. */
   get isDue (): boolean {
     return this.#fresh.size > 0
   }
@@ -92,7 +92,7 @@ export class Waiters {
     out.turnEnd()
   }
 
-  /** Ends a wait, unless it belongs to another principal. */
+  /** Ends a wait for job results at the client's request, unless another principal started that wait. */
   endForClient (message: EndWait, out: Outbox): void {
     const wait = this.#byToken.get(message.token)
     if (wait !== undefined && isOwnerOf(wait, message)) this.#end(wait, out)
@@ -102,13 +102,13 @@ export class Waiters {
     const wait = this.#byToken.get(token)
     if (wait?.alarm !== alarm) return
     if (wait.request === undefined) return this.#forget(wait, out)
-    // The jobs may have settled under a newer leader.
+    // Confirm leadership before reporting that no job has ended, because some may have ended under a newer leader.
     this.#options.responses.confirm(out, () => {
       if (wait.alarm === alarm) this.#respond(wait, out)
     })
   }
 
-  /** Called when a job was placed, or the state that it has from its flow may have changed. */
+  /** Called when a job's state may have changed. If it is done, buried or failed, its waiters will be told. */
   placed (row: number): void {
     if (this.#idCount === 0) return
     const id = this.#options.tables.rows.id(row)
@@ -116,14 +116,14 @@ export class Waiters {
     if (waits !== undefined && this.#isSettled(row)) { for (const wait of waits) this.#settle(wait, id, undefined) }
   }
 
-  /** Called when a job's row is gone. */
+  /** Called when a job was removed from the store. Saves its final status for the clients that wait for it. */
   removed (id: number, tube: string, outcome: JobOutcome, resultDropped = false): void {
     if (this.#idCount === 0) return
     const status: JobStatus = { id, state: 'done', tube, outcome, isGone: true, ...resultDropped && { resultDropped } }
     for (const wait of this.#byJob.get(id) ?? []) this.#settle(wait, id, status)
   }
 
-  /** Sends one response to each wait whose jobs have settled in this turn. */
+  /** Sends one response to each waiting client that has ended jobs to be told about. */
   advance (out: Outbox): void {
     if (this.isDue) { for (const wait of this.#fresh) this.#respond(wait, out) }
   }
@@ -169,7 +169,8 @@ export class Waiters {
       else if (row === -1 || this.#isSettled(row)) unconfirmed.push(id)
     }
     if (unconfirmed.length === 0) return
-    // A done job stays done. An unknown or buried one may have been put or kicked under a newer leader.
+    // Confirm leadership before reporting a job as unknown, buried or failed, because a newer leader may have created
+    // or retried (kicked) it. A done job needs no such check, as that state is final.
     responses.confirm(out, () => {
       for (const id of unconfirmed) {
         if (!wait.ids.has(id) || wait.settled.has(id)) continue
@@ -190,7 +191,7 @@ export class Waiters {
     if (wait.request !== undefined) this.#fresh.add(wait)
   }
 
-  /** Responds to the wait's request, if it has one. The reported jobs leave the wait. */
+  /** Answers the client's open request, if any, with the jobs that have ended, and stops watching those jobs. */
   #respond (wait: Wait, out: Outbox): void {
     const { statuses, responses } = this.#options
     const { request, settled } = wait
@@ -200,7 +201,7 @@ export class Waiters {
     for (const [id, status] of settled) {
       if (page.isFull) break
       const row = status === undefined ? rows.find(id) : -1
-      // The job may have been kicked since, and then stays in the wait.
+      // A buried job may have been made ready again (kicked) in the meantime. The client then keeps waiting for it.
       if (row !== -1 && !this.#isSettled(row)) {
         settled.delete(id)
         continue
@@ -238,7 +239,7 @@ export class Waiters {
     this.#forget(wait, out)
   }
 
-  /** Removes a wait that has no request. */
+  /** Discards a wait with its job ids and its timer. Any open request must have been answered already. */
   #forget (wait: Wait, out: Outbox): void {
     for (const id of wait.ids) this.#leave(wait, id)
     if (wait.timer !== undefined) out.cancel(wait.timer)

@@ -1,19 +1,19 @@
 /**
- * Derives from the rows how the jobs with one debounce id depend on each other. An unreserved job is *replaced* once
+ * Tracks the jobs that share a debounce id, of which only the newest should run. An unreserved job is *replaced* once
  * there is a newer one: clients see it as cancelled, and the leader cancels it. The newest job is blocked while an
- * older one is reserved, or has an entry in flight that may reserve it.
+ * older one is reserved, or has an uncommitted log entry that may reserve it.
  */
 import { type Rows, RowState } from '../../../pending/rows.ts'
 import { scopedKey } from '../queue/job-numbers.ts'
 
 interface Group {
   readonly key: string
-  /** The ids of the jobs that are not replaced, in ascending order. There are rarely more than two. */
+  /** The ids of the jobs with this debounce id that no newer job has replaced, ascending. Rarely more than two. */
   readonly ids: number[]
 }
 
 export class Debounces {
-  /** The ids of the replaced jobs whose cancellation the leader has yet to write. */
+  /** The ids of jobs replaced by a newer one with the same debounce id, which the leader has yet to cancel. */
   readonly toCancel = new Set<number>()
   readonly #rows: Rows
   readonly #changed: (row: number) => void
@@ -21,7 +21,7 @@ export class Debounces {
   readonly #byJob = new Map<number, Group>()
   readonly #replaced = new Set<number>()
 
-  /** @param changed  called for a job whose place may have changed because of another job */
+  /** @param changed Called with a job's row when another job may have replaced, blocked or unblocked it. */
   constructor (rows: Rows, changed: (row: number) => void) {
     this.#rows = rows
     this.#changed = changed
@@ -44,7 +44,7 @@ export class Debounces {
     return (this.#groupOf(row)?.ids.at(-1) ?? 0) > this.#rows.id(row)
   }
 
-  /** Returns the row of the job that blocks this one, or -1. */
+  /** Returns the row of the older job with the same debounce id that this job must wait for, or -1 if none. */
   predecessorOf (row: number): number {
     const oldest = this.#groupOf(row)?.ids[0]
     return oldest === undefined || oldest === this.#rows.id(row) ? -1 : this.#rows.find(oldest)
@@ -54,12 +54,12 @@ export class Debounces {
     return this.isReplaced(row) ? 'replaced' : this.predecessorOf(row) === -1 ? undefined : 'blocked'
   }
 
-  /** Call it for each job before it is placed. Rows may come in any order. */
+  /** Tracks a new or changed job, which a newer one may replace. Call it before queueing the job, in any order. */
   update (row: number): void {
     const rows = this.#rows
     const id = rows.id(row)
     const debounceId = rows.optional.text(row, 'debounceId')
-    // The entry that buries or finishes a job also removes its debounce id.
+    // The job is not debounced, or no longer is: burying or finishing a job removes its debounce id.
     if (debounceId === '') return this.end(id)
     if (this.#replaced.has(id)) return
     if (!this.#byJob.has(id)) this.#join(id, scopedKey(rows.jobs!.tube(row), debounceId))
@@ -69,7 +69,7 @@ export class Debounces {
     this.toCancel.add(id)
   }
 
-  /** Called when a job has lost its debounce id or its row. */
+  /** Stops tracking a job that was removed or is no longer debounced, which may unblock a newer job. */
   end (id: number): void {
     if (this.#byJob.size + this.#replaced.size === 0) return
     this.#replaced.delete(id)

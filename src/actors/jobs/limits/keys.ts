@@ -1,29 +1,29 @@
 /**
- * Shares a tube's workers fairly among the keys of its jobs. The next job is the first one of the key with
+ * Shares a tube's workers fairly among its jobs' fairness keys (tenants). The next job comes from the key with
  *
- * 1. the smallest priority at its front, then
+ * 1. the most urgent ready job (the lowest priority number), then
  * 2. the fewest running jobs, then
  * 3. the longest time since it was served.
  *
- * Taking turns alone would give nearly all worker time to the key with the slowest jobs. Keys at their limit wait in a
- * heap of their own, so every operation takes logarithmic time however many of them there are.
+ * Plain round-robin would give nearly all worker time to the key with the slowest jobs. Keys at their concurrency limit
+ * wait in a separate heap, so every operation takes logarithmic time however many of them there are.
  */
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import { copied, type IndexHeap } from '../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../base/collections/numbered.ts'
 import type { KeyCounts } from '../messages.ts'
 
-/** One key of one tube. It exists while it has unfinished jobs, and takes about 650 bytes. */
+/** One fairness key (tenant) of one tube. It exists while it has unfinished jobs, and takes about 650 bytes. */
 class Key implements HeapItem {
   readonly name: string
   readonly number: number
   readonly ready: IndexHeap
-  /** The number of its jobs in any state. */
+  /** The number of unfinished jobs with this fairness key, in any state. */
   jobs = 0
   running = 0
-  /** Its place in the line of the tube's keys. A key that is served goes to the end. */
+  /** The fairness key's position in the round-robin order. It moves to the end when one of its jobs starts. */
   turn = 0
-  /** The heap that holds the key while it has ready jobs, and the values by which it was sorted into that heap. */
+  /** The heap that holds this fairness key while it has ready jobs. The next three fields are its sort values. */
   heap: Heap<Key> | undefined = undefined
   rank = 0
   subrank = 0
@@ -37,15 +37,15 @@ class Key implements HeapItem {
   }
 }
 
-/** The key of each row, for all tubes. It is kept here because the store reports a row's end after removing it. */
+/** Maps each job's row to its fairness key, which the store no longer has when it reports the job's removal. */
 export class RowKeys {
   readonly #keys = new Numbered<Key>()
-  /** The number of each row's key plus 1, or 0 for none. It is empty until a job has a key. */
+  /** For each job's row, the index of its fairness key in `#keys` plus 1, or 0 for none. Allocated on first use. */
   #numbers = new Uint32Array(0)
   #size = 0
   #count = 0
 
-  /** The number of keys in all tubes together. */
+  /** The number of fairness keys in all tubes together. */
   get count (): number {
     return this.#count
   }
@@ -89,13 +89,13 @@ export interface KeysOptions {
   readonly newHeap: () => IndexHeap
 }
 
-/** The ready jobs of a tube with keys. It takes the place of the tube's plain heap, and has the same methods. */
+/** A tube's ready jobs, grouped by fairness key. It replaces the tube's plain heap, and has the same methods. */
 export class Keys {
   readonly #options: KeysOptions
   readonly #byName = new Map<string, Key>()
-  /** The key that the jobs without one share. */
+  /** The placeholder key that is shared by all jobs without a fairness key. */
   readonly #keyless: Key
-  /** The keys with ready jobs that are below their limit, and those that are at it. */
+  /** The fairness keys with ready jobs: `#open` has those below their concurrency limit, `#full` those at it. */
   readonly #open = new Heap<Key>()
   readonly #full = new Heap<Key>()
   #runningMax = Infinity
@@ -103,7 +103,7 @@ export class Keys {
   #turns = 0
   #lastServed: Key
 
-  /** Takes over the ready and running jobs of a tube that has had no keys so far. */
+  /** Created when a tube gets its first fairness key. The existing ready and running jobs count as having no key. */
   constructor (options: KeysOptions, ready: IndexHeap, running: number) {
     this.#options = options
     this.#count = ready.count
@@ -112,18 +112,18 @@ export class Keys {
     this.#sort(keyless)
   }
 
-  /** The number of ready jobs, including those of keys at their limit. */
+  /** The number of ready jobs, including those whose fairness key is at its concurrency limit. */
   get count (): number {
     return this.#count
   }
-  /** The next job, or -1 if no key below its limit has a ready one. */
+  /** The row of the job to run next, or -1 if no fairness key below its concurrency limit has a ready job. */
   get first (): number {
     return this.#open.first?.ready.first ?? -1
   }
   get keyCount (): number {
     return this.#byName.size
   }
-  /** The number of keys whose ready jobs wait because the key is at its limit. */
+  /** The number of fairness keys whose ready jobs must wait because the key is at its concurrency limit. */
   get fullCount (): number {
     return this.#full.count
   }
@@ -132,12 +132,12 @@ export class Keys {
     return this.#byName.has(name)
   }
 
-  /** Returns the number of running jobs that have the same key as this one. */
+  /** Returns the number of running jobs that have the same fairness key as the job in `row`. */
   runningLike (row: number): number {
     return this.#of(row).running
   }
 
-  /** Sets the maximum number of running jobs of each key, or lifts it with 0. */
+  /** Sets the maximum number of running jobs per fairness key. 0 means unlimited. */
   limit (keyConcurrency = 0): void {
     const runningMax = keyConcurrency === 0 ? Infinity : keyConcurrency
     if (runningMax === this.#runningMax) return
@@ -147,7 +147,7 @@ export class Keys {
     }
   }
 
-  /** Records that a job with a key has entered the tube. */
+  /** Records that a job with the fairness key `name` has entered the tube. */
   enter (row: number, name: string): void {
     const key = this.#byName.get(name) ?? this.#create(name)
     key.jobs++
@@ -179,7 +179,7 @@ export class Keys {
     this.#sort(key)
   }
 
-  /** Renumbers a ready job. {@link RowKeys.move} must follow. */
+  /** Updates a ready job's row number after the store has moved it. Call {@link RowKeys.move} afterwards. */
   replace (from: number, to: number): void {
     this.#of(from).ready.replace(from, to)
   }
@@ -190,27 +190,27 @@ export class Keys {
     this.#sort(key)
   }
 
-  /** Sends the job's key to the end of the line. */
+  /** Moves the job's fairness key to the end of the round-robin order, because the job was given to a worker. */
   served (row: number): void {
     this.#toEnd(this.#lastServed = this.#of(row))
   }
 
-  /** Returns at most `count` ready jobs from the fronts of the keys, unsorted. */
+  /** Returns an unsorted sample of at most `count` ready jobs, taken from the front of each fairness key's queue. */
   some (count: number): number[] {
     const each = Math.ceil(count / (this.#open.count + this.#full.count))
     return this.#waiting().take(count).flatMap(({ ready }) => ready.some(each)).take(count).toArray()
   }
 
   /**
-   * Yields the ready jobs in the order in which they would start if none finished and no further key reached its limit.
-   * The jobs of keys at their limit come last. Nothing may change during the iteration.
+   * Yields the ready jobs in the order in which they would start if none finished and no further fairness key reached
+   * its concurrency limit. Jobs of keys already at the limit come last. Nothing may change during the iteration.
    */
   *inOrder (): Generator<number> {
     yield* this.#inTurns(this.#open)
     yield* this.#inTurns(this.#full)
   }
 
-  /** Returns the keys with the most ready jobs, and then those with only reserved jobs. It reads all keys. */
+  /** Scans all fairness keys for the `count` with the most ready jobs. Keys with only reserved jobs come last. */
   busiest (count: number): KeyCounts[] {
     const top: Key[] = []
     for (const key of [this.#keyless, ...this.#byName.values()]) {
@@ -226,8 +226,8 @@ export class Keys {
   }
 
   /**
-   * A new key joins the line just before the key that was served last. At the very front, a steady stream of new keys
-   * would starve the older ones.
+   * Creates a fairness key, second to last in the round-robin order, before the key that was served most recently. If
+   * new keys went to the front, a steady stream of them would starve the older ones.
    */
   #create (name: string): Key {
     const key = this.#options.rowKeys.create(name, this.#options.newHeap())
@@ -262,7 +262,10 @@ export class Keys {
     yield* this.#open.inOrder()
   }
 
-  /** Merges the jobs of the keys in a heap. A key joins the merge only when the key before it has yielded a job. */
+  /**
+   * Yields the ready jobs of the fairness keys in `heap`, in the order in which they would be served. To save work, a
+   * key is looked at only once the key before it has yielded a job.
+   */
   *#inTurns (heap: Heap<Key>): Generator<number> {
     const keys = heap.inOrder()
     const fronts = new Heap<HeapItem & { readonly row: number, readonly rest: Iterator<number> }>()

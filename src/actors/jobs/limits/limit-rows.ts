@@ -1,6 +1,7 @@
 /**
- * Stores the limits of tubes, and gives each tube its {@link Limiter}. The limits of a tube are one row, so they are
- * replicated like a job, and the tube exists as long as that row does. Limits apply from their commit on.
+ * Stores the concurrency, rate and attempt limits of tubes, and gives each such tube its {@link Limiter}. A tube's
+ * limits are one row in the job store, so they are replicated like a job, and the tube exists as long as that row does.
+ * Limits take effect when they are committed.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { jobBounds } from '../../../domain/job-bounds.ts'
@@ -16,7 +17,7 @@ import type { NewJobs } from '../queue/new-jobs.ts'
 import type { Receipts } from '../queue/receipts.ts'
 import type { Tube } from '../queue/tubes.ts'
 
-/** The ids of these rows are above those of all jobs and pauses. */
+/** Tube limits are stored as rows beside jobs and pauses. Their ids start here, so that they cannot collide. */
 const firstId = 2 ** 52 + 2 ** 50
 const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
 const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
@@ -31,9 +32,9 @@ export interface LimitRowsOptions extends Parts {
 export class LimitRows {
   readonly handlers = { 'set-limits': this.handle.bind(this) }
   readonly #options: LimitRowsOptions
-  /** The tubes with limits, by the id of their row. Row numbers may change. */
+  /** The tubes with limits, by the id of the store row that holds the limits. Unlike its number, the id is fixed. */
   readonly #limited = new Map<number, Tube>()
-  /** For each tube whose first row is not committed yet, the requests that wait for it. */
+  /** By tube, the `set-limits` requests that wait until the request that first set its limits is committed. */
   readonly #waiting = new Map<string, SetLimits[]>()
   #nextId = firstId
 
@@ -57,7 +58,7 @@ export class LimitRows {
     const row = limiter === undefined ? -1 : tables.rows.find(limiter.id)
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     const done = (): void => responses.done(request, true, out)
-    // Nothing is written, so confirm leadership: a newer leader may have changed the limits.
+    // The limits seem unchanged, so nothing is written. Confirm leadership, as a newer leader may have changed them.
     if (isSame(limits, limiter?.limits ?? noLimits)) return responses.confirm(out, done)
     if (!replica.canAppend) return responses.fail(request, out)
     if (row === -1) this.#create(request, out)
@@ -67,8 +68,9 @@ export class LimitRows {
   }
 
   /**
-   * Writes the usage of a slow rate. Call it before writing a reservation, so that no leader finds that without it.
-   * @returns -1, or the busy row for which the reservation must wait
+   * Logs how much of a slow rate limit is used up, so that a new leader can continue from there. Call it before writing
+   * a reservation, so that the log never has a reservation that is not counted.
+   * @returns -1, or the row of the tube's limits if the reservation must wait for a pending change to it
    */
   recordUsage (limiter: Limiter): number {
     const { tables, busy, entries, time, featureLevel } = this.#options
@@ -80,7 +82,7 @@ export class LimitRows {
     return -1
   }
 
-  /** Responds to a request whose new row the store has applied, and handles the requests that waited for it. */
+  /** Responds once a tube's first limits are committed, and then handles the requests that queued up behind them. */
   stored (request: SetLimits, out: Outbox): void {
     const waiting = this.#waiting.get(request.tube)!
     this.#waiting.delete(request.tube)
@@ -89,8 +91,8 @@ export class LimitRows {
   }
 
   /**
-   * Applies the limits in a row that was added or changed.
-   * @param isInherited  whether a new leader has found the row
+   * Applies a tube's limits after the store row that holds them was added or changed.
+   * @param isInherited whether this leader is loading limits that were stored before it was elected
    */
   place (row: number, isInherited: boolean, out: Outbox): void {
     const { tables, claims, time } = this.#options
@@ -113,7 +115,7 @@ export class LimitRows {
     claims.limitsChanged(tube, out)
   }
 
-  /** Lifts a tube's limits if the removed row with this id held them. */
+  /** Called when a row was removed from the store. If it held a tube's limits, the tube becomes unlimited. */
   ended (id: number, out: Outbox): void {
     const tube = this.#limited.get(id)
     if (tube === undefined) return

@@ -1,18 +1,18 @@
 /**
- * The limits of one tube as the leader applies them, with the token bucket and the sliding window of its rate. Only
- * one of them decides, but both count each job, so that changing the limits admits no further jobs. They run on the
- * monotonic clock, so setting the date neither frees nor stops the tube.
+ * Enforces the limits of one tube. A strict rate limit uses a sliding window, and any other a token bucket. Both count
+ * every job, so that switching between them lets no extra jobs through. They run on the monotonic clock, so a change of
+ * the wall clock has no effect.
  */
 import { nextStartMs, type Rate, type RecentStarts, recordStarts, windowOf } from '../../../base/rate-window.ts'
 import type { TubeLimits } from '../messages.ts'
 
-/** How long a new leader may hold a tube back for not knowing its usage. */
+/** The longest that a new leader may delay a tube's jobs because it must assume that the rate limit is used up. */
 const drainMsMax = 1000
 
-/** The stored usage, as JSON. The times of the starts count from `dateMs`, and `tokens` is null for a full bucket. */
+/** A rate limiter's stored state, as JSON. Job start times are relative to `dateMs`. Null `tokens` means full. */
 type Usage = [dateMs: number, tokens: number | null, starts: RecentStarts]
 
-/** Whether the rate is so slow that its usage must be stored. */
+/** Whether a rate limit refills so slowly that its state must be stored, or a new leader would wait too long. */
 export const isSlow = ({ rate, perMs, isStrict }: TubeLimits): boolean =>
   rate > 0 && (isStrict === true ? perMs : perMs / rate) > drainMsMax
 
@@ -30,17 +30,17 @@ export interface LimiterOptions {
 export class Limiter {
   readonly id: number
   readonly freed: () => void
-  /** Whether a job was charged since the usage was last written. */
+  /** Whether a job has been counted against the rate limit since the limiter's state was last written to the log. */
   isCharged = false
   readonly #now: () => number
   #limits: TubeLimits
   #window: Rate
-  /** The tokens times `perMs`, at the time {@link #creditAt}. In this unit, whole milliseconds add whole numbers. */
+  /** The bucket's token count at {@link #creditAt}, multiplied by `perMs` so that refills need no fractions. */
   #credit = Infinity
   #creditAt = 0
   #starts: RecentStarts = []
 
-  /** The bucket starts full. */
+  /** Creates a limiter whose token bucket starts full. */
   constructor (limits: TubeLimits, { id, now, freed }: LimiterOptions) {
     this.#limits = limits
     this.#window = windowOf(limits)
@@ -60,7 +60,7 @@ export class Limiter {
     return rate === 0 ? 0 : Math.max(0, Math.ceil((perMs - this.#creditNow) / rate))
   }
 
-  /** The bucket keeps its tokens, so that a program that sets its limits at each start gains no burst. */
+  /** Applies new limits. The token bucket is not refilled, so setting the limits repeatedly gains no extra burst. */
   change (limits: TubeLimits): void {
     const { rate, perMs } = this.#limits
     this.#setCredit(rate === 0 || limits.rate === 0 ? Infinity : this.#creditNow * limits.perMs / perMs)
@@ -69,7 +69,7 @@ export class Limiter {
     this.#limits = limits
   }
 
-  /** Takes the token of one job. */
+  /** Counts one job against the rate limit, in both the token bucket and the sliding window. */
   charge (): void {
     if (this.#limits.rate === 0) return
     this.#setCredit(Math.max(0, this.#creditNow - this.#limits.perMs))
@@ -78,8 +78,8 @@ export class Limiter {
   }
 
   /**
-   * Counts a charged job from now, when its reservation is committed. After a slow commit, workers would otherwise see
-   * the next period's jobs too early.
+   * Under a strict rate limit, moves a job's start time from `chargedAt` to now, when its reservation is committed.
+   * After a slow commit, workers would otherwise get the next period's jobs too soon after this one.
    */
   started (chargedAt: number): void {
     if (this.#limits.isStrict !== true) return
@@ -88,7 +88,7 @@ export class Limiter {
     recordStarts(this.#starts, this.#window, this.#now(), 1)
   }
 
-  /** Uses the rate up. A new leader does not know what its predecessor has just spent. */
+  /** Treats the rate limit as used up, because a new leader does not know how many jobs were just started. */
   drain (): void {
     this.#setCredit(0)
     if (this.#limits.isStrict === true) this.#starts = [[this.#now(), this.#limits.rate]]
@@ -98,11 +98,11 @@ export class Limiter {
     const { rate, perMs } = this.#limits
     if (rate === 0) return noUsage
     const starts: RecentStarts = this.#starts.map(([at, count]) => [Math.ceil(at - this.#now()), count])
-    // The date is rounded down, and the usage must not seem older than it is.
+    // Add 1 ms because `dateMs` is rounded down. Too early a timestamp would give the next leader extra tokens.
     return JSON.stringify([dateMs + 1, this.#creditNow / perMs, starts] satisfies Usage)
   }
 
-  /** Continues from the {@link usage} of an earlier leader. */
+  /** Restores the token bucket and the sliding window from the state that an earlier leader stored (`usage`). */
   restore (usage: string, dateMs: number): void {
     const [writtenMs, tokens, starts] = JSON.parse(usage) as Usage
     this.#credit = (tokens ?? Infinity) * this.#limits.perMs

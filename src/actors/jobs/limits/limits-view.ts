@@ -1,4 +1,4 @@
-/** Shows an operator a tube's limits and keys, and why its ready jobs are not handed out. */
+/** Shows an operator a tube's limits and fairness keys, and why its ready jobs are not given to workers. */
 import type { TubeCounts } from '../messages.ts'
 import type { Tube } from '../queue/tubes.ts'
 
@@ -6,7 +6,7 @@ const busiestKeysMax = 10
 
 type LimitsView = Pick<TubeCounts, 'limits' | 'heldBy' | 'keys' | 'keysAtLimit' | 'busiestKeys'>
 
-/** @param namesKeys  whether to list the keys with the most ready jobs, for which all keys are read */
+/** @param namesKeys Whether to list the fairness keys with the most ready jobs, which takes a scan of all keys. */
 export function limitsView (tube: Tube, namesKeys: boolean): LimitsView {
   const { limiter, keys, heldBy } = tube
   return {

@@ -1,6 +1,6 @@
 /**
- * Hands out jobs to claims. Across all tubes of a claim, the lowest priority value goes first, then the lowest id.
- * Jobs that a limit holds back count as not ready.
+ * Hands out jobs to claims, which are workers' requests to reserve jobs. Across all tubes of a claim, the lowest
+ * priority value goes first, then the lowest id. Jobs that a limit holds back count as not ready.
  *
  * ```
  *  claim -> picked: busy -> body loaded -> reservation appended -> committed in this term -> response
@@ -30,15 +30,15 @@ import { OpenRequests } from '../open-requests.ts'
 /** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
 const claimBytesMax = 1 << 20
 export const claimJobsMax = 1000
-/** The longest wait. The worker must then claim again, so that jobs do not go to workers that are gone. */
+/** The longest that a claim waits for jobs. The worker must then ask again, so jobs do not go to dead workers. */
 const waitMsMax = 60_000
 /**
- * The longest wait of a claim that names a tube without the right to read it. The client's broker has allowed the tube,
- * so one of the two brokers has not applied the latest ACLs yet.
+ * The longest wait of a claim that names a tube which it may not read. The broker that forwarded the claim allowed the
+ * tube, so one of the two brokers has outdated ACLs, and the worker should ask again soon.
  */
 const deniedWaitMsMax = 1000
 const unreadMs = 1000
-/** How often a claim that does not wait looks again while other claims take every job that becomes ready. */
+/** How many times a non-blocking claim searches its tubes again when other claims have just taken the ready jobs. */
 const looksMax = 2
 
 export interface ClaimOver extends Message {
@@ -52,7 +52,7 @@ export interface JobAgain extends Message {
   readonly id: number
 }
 
-/** The rate of a tube allows its next job. */
+/** The timer message that fires when a tube's rate limit allows the next job to start. */
 export interface RateDue extends Message {
   readonly kind: 'rate-due'
   readonly tube: string
@@ -73,7 +73,7 @@ type Parts = JobParts<
 >
 export interface ClaimsOptions extends Parts {
   readonly inherited: InheritedReservations
-  /** Writes how much of a rate is used. Returns -1, or a busy row that prevents it. */
+  /** Writes the usage of a rate limit to the log. Returns -1, or a row whose pending write must be awaited first. */
   readonly recordUsage: (limiter: Limiter) => number
 }
 
@@ -85,7 +85,7 @@ export class Claims {
   /** The requests that have no response yet. */
   readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
-  /** A {@link RateDue} timer for each tube whose rate makes claims wait. */
+  /** A {@link RateDue} timer for each tube in which claims are waiting because of the rate limit. */
   readonly #rateTimers = new Map<string, TimerId>()
 
   constructor (options: ClaimsOptions) {
@@ -187,19 +187,19 @@ export class Claims {
     else this.end(message.token, out)
   }
 
-  /** Called when a job of the tube has become ready, or the tube's pause has ended. */
+  /** Wakes the tube's waiting claims. Called when one of its jobs has become ready, or its pause has ended. */
   markReady (tube: Tube, out: Outbox): void {
     if (tube.waiting.size === 0) return
     this.#fresh.add(tube)
     out.turnEnd()
   }
 
-  /** Called when a job of a tube with limits has stopped running. The caller of the store checks {@link isDue}. */
+  /** Called when a job of a tube with limits stops running. Waiting claims are served by the next {@link advance}. */
   slotFreed (tube: Tube): void {
     if (tube.waiting.size > 0) this.#fresh.add(tube)
   }
 
-  /** Called when the tube's limits were set or lifted. Its next token may now come at another time. */
+  /** Cancels the tube's rate timer and wakes its claims, as new limits may let the next job start at another time. */
   limitsChanged (tube: Tube, out: Outbox): void {
     const timer = this.#rateTimers.get(tube.name)
     if (timer !== undefined) out.cancel(timer)
@@ -252,7 +252,7 @@ export class Claims {
   #isFull (names: readonly string[]): boolean {
     const { reservations, jobLimits } = this.#options
     if (this.#open.size > jobLimits.claimsMax || reservations.count >= jobLimits.reservationsMax) return true
-    // A claim creates the tubes that it names.
+    // A claim creates any missing tubes that it names, so it must respect the limit on the number of tubes.
     const tubes = this.#options.tables.tubes
     return tubes.count + names.length > allTubesMax(jobLimits) && names.some(name => tubes.find(name) === undefined)
   }
@@ -276,7 +276,7 @@ export class Claims {
     const { reservations, bodies, busy, tables, deadlineOf, responses } = this.#options
     const again = reservations.with(request.token)
     if (again.length === 0) return false
-    // A job may have an entry in flight, for example because its TTR has expired.
+    // If a job has an uncommitted change (for example, its TTR has just expired), wait for it and start over.
     const inFlight = again.find(({ row }) => busy.has(row))
     const retake = (): void => request.kind === 'claim-jobs' ? this.take(request, out) : this.takeOne(request, -1, out)
     if (inFlight !== undefined) {
@@ -320,8 +320,8 @@ export class Claims {
   }
 
   /**
-   * Continues a claim that has found no job and does not wait for one. A job with an entry in flight counts as ready
-   * until that is applied. By then it may be back, or another may be ready, so that the tubes were never empty.
+   * Retries a non-blocking claim that has found no job. A job that another request is taking still counts as ready
+   * until that change commits, so the claim cannot report empty tubes yet. It waits for the commit and looks again.
    */
   #lookAgain (claim: Claim, names: readonly string[], looksLeft: number, out: Outbox): void {
     const { replica, busy, tables } = this.#options
@@ -341,7 +341,7 @@ export class Claims {
     })
   }
 
-  /** Returns a ready job of the claim's tubes that was picked for an entry which is not applied yet. */
+  /** Returns the row of a job in the claim's tubes that is leaving the ready state by an uncommitted change. */
   #leavingRow ({ tubes }: Claim): number | undefined {
     return tubes.map(tube => tube.lastPicked('ready')).find(row => this.#options.busy.has(row))
   }
@@ -361,7 +361,7 @@ export class Claims {
     return claim.open > before
   }
 
-  /** Wakes the claims of tubes that only their rate holds back, when the next token is there. */
+  /** For each tube that only its rate limit blocks, sets a timer to wake the claims when the next job may start. */
   #awaitRates ({ tubes }: Claim, out: Outbox): void {
     for (const tube of tubes) {
       const { name, limiter } = tube
@@ -406,7 +406,7 @@ export class Claims {
     if (body !== undefined && replica.canAppend) return this.#reserve(claim, row, body, out)
     const { rows } = tables
     claim.open--
-    // The job returns to its tube a little later, so that it does not block other jobs meanwhile.
+    // The job cannot be handed out now. Requeue it after a delay, so that it does not block the jobs behind it.
     out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
     if (body === undefined) reportUnread([row], rows, replica, out)
     busy.free(row, out)
@@ -453,7 +453,7 @@ export class Claims {
       : claim.jobs
     if (claim.timer !== undefined) out.cancel(claim.timer)
     this.#forget(claim)
-    // The client may have lost its right while the claim waited.
+    // Check the ACLs again: the client may have lost read access to a tube while the claim waited.
     if (claim.isAbandoned || !this.#mayRead(request, jobs)) reservations.abandon(request.token, 'postponed')
     else if (jobs.length > 0) {
       // Restart the TTR of all jobs, because the first reservations may have been committed long before the last ones.

@@ -1,4 +1,4 @@
-/** Rows in the order of a time that their owner gives them, outside the JavaScript heap. */
+/** A priority queue of the job store's row numbers, ordered by due time and kept outside the JavaScript heap. */
 import { IndexHeap, Places } from '../../../base/collections/index-heap.ts'
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
 

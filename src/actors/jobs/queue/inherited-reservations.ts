@@ -1,23 +1,23 @@
 /**
- * Lets a reservation expire although no leader stays for a whole TTR. A leader records in the log how much of the TTR
- * has passed for the reservations that it found at its election, and the next leader grants only the rest.
+ * Makes reservations expire even if leaders change more often than a job's time to run (TTR). For each reservation that
+ * a leader inherits, it records in the log how much of the TTR has passed. The next leader grants only the rest.
  *
- * - The worker touches the job or repeats its claim. The response waits until the record is cleared, and this leader
- *   writes no further one, so later touches need no entry.
- * - A record is lost with its leader. The job returns later, but never early.
- * - The brokers' clocks differ. Records are durations on a monotonic clock.
- * - The job is reserved again. The entry that reserves it clears the record.
+ * - If the worker extends the reservation or retries its claim, the response waits until the record is cleared. This
+ *   leader then writes no more records for the job, so later extensions need no log entry.
+ * - If a record is lost with its leader, the reservation expires late, but never early.
+ * - Records are durations on a monotonic clock, so the brokers' clocks may differ.
+ * - If the job is reserved again, the log entry that reserves it clears the record.
  */
 import { jobControlLevel } from '../../../base/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { Reservation } from './reservations.ts'
 
-/** The time between two rounds of records is half the leader's time in office, so a stable leader writes few. */
+/** The minimum interval for recording elapsed TTRs. It grows to half the time since this leader was elected. */
 const intervalMsMin = 250
 const recordsPerTurn = 8192
 
-/** The change that gives a job its whole TTR under the next leader. */
+/** The change that clears a job's recorded elapsed time, so that the next leader grants its whole time to run (TTR). */
 export const unusedTtr = { optional: { usedTtrMs: 0 } } as const
 
 type InheritedOptions = JobParts<
@@ -53,8 +53,8 @@ export class InheritedReservations {
   }
 
   /**
-   * Call it before a worker is promised a whole TTR. The job must have no entry in flight.
-   * @returns false if the promise must wait: for the row if it is busy now, or else for a leader that can append
+   * Clears the job's recorded elapsed time before a worker is promised a full TTR. No change to it may be in flight.
+   * @returns false if the caller must wait: for the commit if the row is now busy, or else for a writable leader
    */
   renew (reservation: Reservation, out: Outbox): boolean {
     const { replica, entries } = this.#options

@@ -14,16 +14,16 @@ import { NewestBodies } from './newest-bodies.ts'
 const newestBytesMax = 16 << 20
 const pieceBytes = 256 * 1024
 
-/** Receives the bodies in row order, including their heads (see pending/body.ts). An unreadable body is undefined. */
+/** Receives the stored bodies in request order, with headers (see pending/body.ts), or undefined if unreadable. */
 type Read = (bodies: ReadonlyArray<Uint8Array | undefined>) => void
 interface Reading extends RowBodies {
   readonly done: Read
 }
 
-/** Returns the job's payload: the body without its head. */
+/** Returns the job's payload: the stored body without its header. */
 export const jobBytes = (body: Uint8Array | undefined): Uint8Array | undefined => body?.subarray(bodyHeadBytes)
 
-/** This message never leaves its actor, so it may hold functions. */
+/** Reports that job bodies were read from the log. The message never leaves its actor, so it may hold functions. */
 export interface JobBodiesRead extends Message {
   readonly kind: 'job-bodies-read'
   readonly reading: Reading
@@ -40,7 +40,7 @@ export class JobBodies {
     this.#reads = reads
   }
 
-  /** Caches a copy of a new job's body. `body` is borrowed. */
+  /** Caches a copy of a new job's body, so the caller may reuse the memory of `body`. */
   keep (id: number, body: Uint8Array): void {
     this.#newest.add(id, body)
   }
@@ -54,7 +54,7 @@ export class JobBodies {
     this.#newest.remove(id)
   }
 
-  /** Calls `done` once, unless the leader is deposed first. */
+  /** Reads the jobs' bodies from the log and calls `done` once, unless this replica loses leadership first. */
   read (rows: readonly number[], store: PendingStore, out: Outbox, done: Read): void {
     const reading: Reading = { rows, bodies: [], done }
     this.#readings.add(reading)

@@ -22,12 +22,12 @@ import type { Reservation } from './reservations.ts'
 import type { Ending, Results } from '../flows/results.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
-/** The last errors of reservations that their workers did not end. */
+/** The texts stored as a job's last error when the broker, rather than the worker, ends its reservation. */
 export const takenBackErrors = {
   expired: 'the time to run (TTR) expired',
   lost: 'the connection to the worker was lost'
 } as const
-/** The token of a job that has lost its worker without counting a crash, because the worker's broker has stopped. */
+/** Stored as a job's reservation token if its worker was cut off by a broker stopping, which counts as no crash. */
 const interruptedToken = -1
 const cancelled: Ending = { outcome: 'cancelled', token: 0 }
 
@@ -47,9 +47,9 @@ export class JobChanges {
     this.#options = options
   }
 
-  /** Completes a job for its worker, or cancels it for any other client. */
+  /** Deletes a job. It counts as completed if its worker sent the request, and as cancelled otherwise. */
   delete (row: number, { token, isLate, mayBeLate, result, resultDropped }: FinishJob, committed: () => void): void {
-    // No worker can have run a job that still waits for others.
+    // A worker that lost its reservation may still complete the job, unless the job still waits for other jobs.
     const hasRun = token !== 0 ||
       ((isLate === true || (mayBeLate === true && this.#wasLost(row))) && !this.#options.tables.tubes.isHeld(row))
     this.#end(row, hasRun ? { outcome: 'completed', token, result, resultDropped } : cancelled, committed)
@@ -121,9 +121,9 @@ export class JobChanges {
   }
 
   /**
-   * Writes a change with the job's new last error, if it has one. Under the policy `run`, burying a child ends it for
-   * good instead: a kick could otherwise block a parent that is already running.
-   * @param token  the token of the request, or 0
+   * Writes a change with the job's new last error, if it has one. With `onChildFailure: 'run'`, a child job fails for
+   * good instead of being buried, because retrying it later could block a parent that is already running.
+   * @param token the reservation token that the request carries, or 0
    */
   #change (
     row: number,
@@ -156,7 +156,7 @@ export class JobChanges {
     })
   }
 
-  /** Every unfinished job ends here. It becomes a done job, or is removed. */
+  /** Ends a job, whatever its outcome. It stays in the `done` state if it must be kept, and is removed otherwise. */
   #end (row: number, ending: Ending, committed: () => void): void {
     const { tables, entries, bodies, histories, results, waiters } = this.#options
     const { outcome, token } = ending
@@ -174,7 +174,7 @@ export class JobChanges {
     else entries.end(row, token, ended)
   }
 
-  /** Whether rows can take another error. Ending a reservation must work either way. */
+  /** Whether the feature level and the memory budget allow storing another error. If not, only the text is left out. */
   get #storesErrors (): boolean {
     const { tables, featureLevel, jobLimits } = this.#options
     return featureLevel() >= schedulesLevel && tables.rows.optional.textMemory('lastError') < jobLimits.errorsBytesMax
@@ -185,7 +185,7 @@ export class JobChanges {
     return featureLevel() >= jobControlLevel && tables.rows.optional.textMemory('stack') < jobLimits.stacksBytesMax
   }
 
-  /** Whether the job's last reservation was taken from its worker. One that the worker has ended leaves its token. */
+  /** Whether the broker revoked the job's last reservation. If the worker ended it, the job still has its token. */
   #wasLost (row: number): boolean {
     const jobs = this.#options.tables.rows.jobs!
     return jobs.token(row) === interruptedToken || (jobs.token(row) === 0 && jobs.crashes(row) > 0)
@@ -209,7 +209,7 @@ export class JobChanges {
     const rows = this.#options.tables.rows
     if (rows.state(row) !== RowState.buried) return 0
     change.attempts = 0
-    // `crashes` is written only if it is above 0, which proves that the cluster's feature level supports the field.
+    // Older feature levels lack `crashes`, so write it only if it is above 0, which proves that it is supported.
     if (rows.jobs!.crashes(row) > 0) change.crashes = 0
     return rows.jobs!.attempts(row)
   }

@@ -62,7 +62,7 @@ export class JobCommands {
     claims.takeOne(request, isFree && this.#mayTake(request, row) ? row : -1, out)
   }
 
-  /** Reserving a job that is buried, delayed or paused has the effect of a kick, so it needs the same right. */
+  /** Checks the ACLs. Reserving a buried, delayed or paused job forces it to run, so it needs Alter, as a kick does. */
   #mayTake (request: ClaimJob, row: number): boolean {
     const { tables, access } = this.#options
     if (request.caller === undefined || !tables.tubes.canTake(row)) return true
@@ -84,10 +84,10 @@ export class JobCommands {
       const isDone = to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token
       return this.#repeated(request, isDone, out)
     }
-    // A job that is about to be replaced would survive if its successor went first.
+    // If this debounced job is replacing an older one, wait for that. Otherwise the older job would survive.
     const busyRow = busy.has(row) ? row : tables.debounces.predecessorOf(row)
     if (busyRow !== -1 && busy.has(busyRow)) {
-      // The result is borrowed for this turn only.
+      // Copy the result before waiting, because the request's buffer is valid only during this event loop turn.
       const own = { ...request, result: result && new Uint8Array(result) }
       return busy.wait(busyRow, () => this.finish(own, out))
     }
@@ -177,7 +177,7 @@ export class JobCommands {
     }
   }
 
-  /** Rejects the request if the bytes exceed their limit. */
+  /** Rejects the request and returns true if `bytes`, a job's result or progress, is longer than `bytesMax`. */
   #isTooLarge (
     request: FinishJob | ExtendJob,
     name: string,
@@ -200,7 +200,7 @@ export class JobCommands {
     return this.#options.access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
   }
 
-  /** Responds to a request for a reservation that has ended. It succeeds only if its token ended the reservation. */
+  /** Answers a request to end a reservation that is over. Only a retry of the request that ended it succeeds. */
   #repeated (request: FinishJob, isDone: boolean, out: Outbox): void {
     const wasDone = isDone && request.token !== 0
     this.#options.responses.done(request, wasDone, out, wasDone)

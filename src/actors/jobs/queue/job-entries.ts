@@ -1,6 +1,6 @@
 /**
- * Collects the entries that the leader writes about jobs in one turn, and appends one batch per entry type. A job with
- * an entry in flight is busy until the store has applied that entry.
+ * Collects the log entries that the leader writes about jobs in one event loop turn, and appends one batch per entry
+ * type. A job is marked busy from when its entry is written until the store has applied that entry.
  */
 import type { Offset } from '../../../base/ids.ts'
 import { PendingStatus } from '../../../domain/pending-status.ts'
@@ -24,7 +24,7 @@ export class JobEntries {
   readonly #overwrites = new EntryWriter(true)
   readonly #ends = new EntryWriter(true)
   readonly #steps = new EntryWriter(true)
-  /** Takes all entries while {@link together} runs. */
+  /** While {@link together} runs, entries of all types go to this writer, so that they end up in one batch. */
   #step: EntryWriter | undefined
 
   constructor (replica: PendingReplica, busy: BusyRows, rows: () => Rows) {
@@ -33,7 +33,7 @@ export class JobEntries {
     this.#rows = rows
   }
 
-  /** Whether entries are waiting for the end of the turn. */
+  /** Whether log entries are waiting to be appended at the end of the event loop turn. */
   get isDue (): boolean {
     return this.#changes.count + this.#overwrites.count + this.#ends.count + this.#steps.count > 0
   }
@@ -43,7 +43,7 @@ export class JobEntries {
     return this.#puts.count > 0 && this.#puts.size + bodyBytes > putBytesMax
   }
 
-  /** Whether the entries of this turn fill a batch, so that {@link flush} must not wait for the turn's end. */
+  /** Whether the collected entries already fill a batch, so that {@link flush} must be called right away. */
   get isOverdue (): boolean {
     return this.#changes.size + this.#overwrites.size + this.#steps.size > putBytesMax
   }
@@ -79,14 +79,14 @@ export class JobEntries {
     this.#busy.wait(row, taken)
   }
 
-  /** @param token  the token of the request, or 0; a retry with the same token is told that it has succeeded */
+  /** @param token the request's reservation token, or 0. It is remembered, so that a retry also reports success. */
   end (row: number, token: number, taken: RowFree): void {
     const ends = this.#step ?? this.#ends
     ends.finish(this.#rows().id(row), PendingStatus.ended, token)
     this.#busy.wait(row, taken)
   }
 
-  /** Removes a row without remembering its outcome, which would displace that of a job. */
+  /** Removes a row without recording how it ended. The history of outcomes is bounded, and is needed for jobs. */
   discard (row: number): void {
     this.#ends.finish(this.#rows().id(row), PendingStatus.unknown, 0)
     this.#busy.add(row)
@@ -123,7 +123,7 @@ export class JobEntries {
 function writeJob (puts: EntryWriter, id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
   const bytes = bodyHeadBytes + body.length
   puts.reserve(bytes)
-  // The one copy on the way from the socket to the log's memory.
+  // This is the only time that the body is copied between the socket and the log's memory.
   puts.bytes.set(body, puts.end + bodyHeadBytes)
   finishBody(puts.bytes, puts.end, puts.end + bytes, createdMs, 0, body.length)
   puts.end += bytes

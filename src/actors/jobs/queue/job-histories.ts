@@ -22,7 +22,7 @@ export const noHistory: Readonly<JobHistory> = {
 
 export class JobHistories {
   readonly #countMax: number
-  /** When the newer generation is full, it replaces the older one. */
+  /** Two generations of histories by job id approximate an LRU cache: when `#newer` is full, it replaces `#older`. */
   #newer = new Map<number, JobHistory>()
   #older = new Map<number, JobHistory>()
 

@@ -1,18 +1,18 @@
 /**
- * Decides which jobs of a put are new, and gives them their ids. This precedes writing them, because a child's row
- * names its parent, which comes later in the put.
+ * Decides which jobs of a put request are new, and assigns their ids. All ids are assigned before any job is written,
+ * because a child job stores the id of its parent, which comes later in the request.
  */
 import type { Rows } from '../../../pending/rows.ts'
 import type { NewJob } from '../messages.ts'
 
 export interface JobNumbers {
-  /** New jobs have rising ids above `highestJob`. The descendants of a root that already exists have the id 0. */
+  /** Each job's id. New ids rise above `highestJob`. If a flow's root job already exists, its descendants get 0. */
   readonly ids: readonly number[]
   /** The indexes of the jobs whose idempotency keys exist, in the store or earlier in the request. */
   readonly known: readonly number[]
   /** The idempotency keys of the new jobs, see {@link scopedKey}. */
   readonly keys: readonly string[]
-  /** For each job of a flow, the index of its root. Undefined if the request has no flow. */
+  /** For each job in a flow (a tree of jobs), the index of the root job. Undefined if the request has no flow. */
   readonly roots: ReadonlyArray<number | undefined> | undefined
 }
 
@@ -22,7 +22,7 @@ const nothing: readonly never[] = []
 export const scopedKey = (tube: string, idempotencyKey: string): string => `${tube.length} ${tube}${idempotencyKey}`
 
 export function numberJobs (jobs: readonly NewJob[], rows: Rows, highestJob: number): JobNumbers {
-  /** By index, the id of the stored job with the same key, or the complement of an earlier job's index. */
+  /** Maps a duplicate's index to the id of the stored original, or to `~index` if the original is in this request. */
   let duplicates: Map<number, number> | undefined
   let firsts: Map<string, number> | undefined
   for (let index = 0; index < jobs.length; index++) {

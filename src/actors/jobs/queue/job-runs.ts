@@ -1,6 +1,6 @@
 /**
- * The runs of the job queue's schedules. Each is a job that is put in the same batch as its schedule's change. The
- * schedule's row has the tube and the options of the job, and its payload is the job's body, or a packed flow.
+ * Creates the jobs of schedules that are due. Each job is written in the same batch as the update of its schedule. A
+ * schedule's row holds the job's tube and options. Its payload is the job's body, or an encoded tree of jobs.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -27,7 +27,7 @@ import { type NewJob, ttrMsMax } from '../messages.ts'
 import { atOnce, type NewJobs } from './new-jobs.ts'
 
 const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
-/** As in beanstalkd. */
+/** The longest delay of a job equals the longest time to run (TTR), as in beanstalkd. */
 const delayMsMax = ttrMsMax
 
 export interface JobRunsOptions extends JobParts<'replica' | 'access' | 'tables' | 'bodies'> {
@@ -68,7 +68,7 @@ export class JobRuns implements Runs {
     return { value, key: null, headers: [], tube, priority, ttrMs, jobKey, keepMs, keepFailedMs, ...flow }
   }
 
-  /** A run in another tube does not count. An earlier version has left it there, perhaps without workers. */
+  /** Whether the schedule's last job is unfinished. A job left in a former tube is ignored: it may have no workers. */
   isRunning (row: number): boolean {
     const [rows, flows] = [this.#options.tables.rows, this.#options.tables.flows]
     const run = rows.find(rows.optional.number(row, 'lastRun'))

@@ -22,7 +22,7 @@ import type { Tube } from './tubes.ts'
 
 /** An actor that serves job clients (an edge) is considered gone if it sends no {@link UseTubes} for this long. */
 const edgeMsMax = 60_000
-/** The limits of one response. */
+/** The maximum number of jobs in one response, and (below) the maximum total size of their bodies. */
 const foundMax = 1000
 const foundBytesMax = 1 << 20
 /**
@@ -64,7 +64,7 @@ export class JobViews {
     this.#options = options
   }
 
-  /** Whether a read of bodies is in flight, which refers to rows by their numbers. */
+  /** Whether job bodies are being read. A read refers to jobs by row number, so rows must not move meanwhile. */
   get isReading (): boolean {
     return this.#readings > 0
   }
@@ -75,7 +75,10 @@ export class JobViews {
     this.#readings = 0
   }
 
-  /** Leaves out new tubes above the limit. Each edge limits only its own, and a cluster may have hundreds of edges. */
+  /**
+   * Records the tubes that one actor's clients use. New tubes above the cluster-wide limit are left out: each actor
+   * limits only its own tubes, and a cluster may have hundreds of such actors.
+   */
   use ({ from, tubes: reported }: UseTubes, now: number): void {
     const known = this.#options.tables.tubes
     let room = allTubesMax(this.#options.jobLimits) - known.count
@@ -141,7 +144,7 @@ export class JobViews {
     const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
     const segments = found.map(row => rows.place(row).segment)
     this.#readings++
-    // The creation time of a job is stored in its body.
+    // Read the bodies even if the client did not ask for them, because they hold the jobs' creation times.
     bodies.read(found, tables.store, out, read => {
       this.#readings--
       const isRead = found.every((_, index) => read[index] !== undefined)
@@ -153,7 +156,7 @@ export class JobViews {
         const whole = read[index]!
         const createdMs = createdMsOf(whole)
         const delayMs = job.state === 'done' ? 0 : histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
-        // An error or the progress may quote the body, so they need the same right.
+        // Errors and progress reports may quote the job's body, so only clients that may read the body get them.
         const quotes = withBody &&
           {
             ...lastError !== undefined && { lastError },
@@ -235,7 +238,7 @@ export class JobViews {
     }
   }
 
-  /** Describes the job's result and its place in a flow, as far as it has them. */
+  /** Describes the job's optional fields: retention, debounce id, parent and children, and outcome. */
   #optionsOf (row: number): Partial<SeenJob> {
     const rows = this.#options.tables.rows
     const flows = this.#options.tables.flows

@@ -1,4 +1,4 @@
-/** Makes a tube's buried or delayed jobs ready, a limited number per turn, because there may be millions. */
+/** Kicks (makes ready) a tube's buried or delayed jobs. There may be millions, so each event loop turn does a batch. */
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { JobParts } from '../job-parts.ts'
@@ -29,7 +29,7 @@ export class Kicks {
   handle (request: KickJobs, out: Outbox): void {
     const { busy, tables } = this.#options
     const tube = tables.tubes.find(request.tube)
-    // A kick goes to delayed jobs only if none is buried, so wait if every buried job has a change in flight.
+    // Delayed jobs are kicked only if none is buried. If the last buried job is being changed, wait for the commit.
     const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
     const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
     if (busy.has(row)) busy.wait(row, () => this.handle(request, out))

@@ -1,6 +1,6 @@
 /**
- * Stores new jobs, in one batch per turn. While a tube has a job with an idempotency key, in any state, no second job
- * with that key is put.
+ * Stores new jobs, in one batch per event loop turn. While a tube has a job with an idempotency key, in any state, no
+ * second job with that key is stored.
  *
  * A duplicate is reported only when the existing job has no entry in flight and leadership is confirmed, because the
  * job may have ended under another leader.
@@ -22,20 +22,19 @@ import type { Results } from '../flows/results.ts'
 export const atOnce = 0
 /** The approximate size of a job's entry without its body, tube and idempotency key. */
 const entryBytes = 64
-/** The trace contexts of one put must fit into a message between brokers, beside its bodies. */
+/** Limits the trace contexts of one put request, so that they fit into an inter-broker message with the job bodies. */
 const putTracesBytesMax = 1 << 20
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
-/** Stands for a schedule's job in the check of the limits, which reads only whether it has an idempotency key. */
+/** A placeholder for a scheduled job in capacity checks, which only look at whether it has an idempotency key. */
 const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
 
-/** Returns the size that a debounce id adds to a batch, including the row of its mark. */
+/** Returns the bytes that a debounce id adds to a batch: in the job, and in a row that marks the newest put. */
 const debounceBytes = ({ tube, debounceId }: NewJob): number =>
   debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
 
 type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
 
-/** The result of a put. */
 export interface Put {
   readonly request: PutJobs | PauseTube | SetLimits
   readonly ids: readonly number[]
@@ -64,16 +63,16 @@ export interface NewJobsOptions extends Parts {
 }
 
 export class NewJobs {
-  /** The rows that only remember calls which have changed schedules. */
+  /** The number of rows that only serve to detect retried schedule changes. They do not count toward the job limit. */
   scheduleReceipts = 0
   readonly #options: NewJobsOptions
   #ofTurn: PutInFlight[] = []
   #inFlight: PutInFlight[] = []
   /** The number of new jobs that the store has not applied yet. */
   #count = 0
-  /** An upper bound on the number of tubes that the new jobs create which the store has not applied yet. */
+  /** An upper bound on the number of tubes that will be created by jobs which are written but not yet applied. */
   #tubes = 0
-  /** The same upper bound for fairness keys. */
+  /** An upper bound on the number of fairness keys that will be added by jobs which are written but not yet applied. */
   #keys = 0
   /** The size of all puts that are not committed, including those that wait for another one. */
   #bytes = 0
@@ -84,7 +83,7 @@ export class NewJobs {
     this.#options = options
   }
 
-  /** Whether new jobs are waiting for the end of the turn. */
+  /** Whether new jobs are waiting to be appended at the end of the event loop turn. */
   get isDue (): boolean {
     return this.#ofTurn.length > 0
   }
@@ -120,7 +119,7 @@ export class NewJobs {
     )
     const waiting = this.#waitingFor(jobs, out)
     if (waiting !== undefined) {
-      // The bodies are borrowed for this turn only, so they must be copied.
+      // Copy the bodies before waiting, because the request's buffer is valid only during this event loop turn.
       const own = jobs.map(job => ({ ...job, body: new Uint8Array(job.body) }))
       this.#bytes += allBytes
       return waiting(() => {
@@ -173,10 +172,10 @@ export class NewJobs {
     return state.highestJob - before
   }
 
-  /** A debounced job that arrives after a newer one is cancelled from the start, so it needs a row only if kept. */
+  /** Cancels a debounced job that arrived after a newer one. It is stored, as done, only if it has a `keepMs`. */
   #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
     const { entries, bodies } = this.#options
-    // The cache would begin a new piece at a gap in its ids.
+    // Pass the id through the body cache anyway, because a gap in the ids would make the cache start a new buffer.
     bodies.keep(id, noBody)
     bodies.forget(id)
     if (keepMs === undefined) return
@@ -218,8 +217,8 @@ export class NewJobs {
   }
 
   /**
-   * Counts the jobs that a schedule puts in a batch of its own, and takes their root's idempotency key.
-   * @returns a function to call once the store has applied that batch, or undefined if the key is taken
+   * Counts a schedule's new jobs toward the limits, and reserves the root job's idempotency key.
+   * @returns a function to call once the store has applied the jobs, or undefined if the key is already in use
    */
   admit (tube: string, idempotencyKey: string, count: number): (() => void) | undefined {
     const key = scopedKey(tube, idempotencyKey)
@@ -236,7 +235,7 @@ export class NewJobs {
     }
   }
 
-  /** Returns an upper bound: a new tube is counted again if its jobs are not adjacent in the request. */
+  /** Counts the tubes that the jobs would create. A tube counts repeatedly if its jobs are not adjacent. */
   #newTubesOf (jobs: readonly NewJob[]): number {
     const table = this.#options.tables.rows.jobs!
     let count = 0
@@ -294,7 +293,7 @@ export class NewJobs {
    */
   #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
     const { busy, tables, results } = this.#options
-    // Search from the end: once the last key is free, the earlier ones are free too.
+    // Search backwards: entries are applied in order, so waiting for the last key also covers the earlier ones.
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
       if (ownId === '') continue
@@ -305,7 +304,7 @@ export class NewJobs {
         }
       }
       const row = tables.rows.jobs!.findByKey(tube, ownId)
-      // An expired result gives up its key now, rather than at the next sweep.
+      // If a finished job with this idempotency key has expired, remove it now, so that the key can be reused.
       if (row !== -1 && !busy.has(row) && results.isExpired(row)) {
         results.remove(row)
         out.turnEnd()

@@ -12,17 +12,17 @@ interface Piece {
   count: number
 }
 
-/** Limits the length of `ends`, because empty bodies would never fill a piece. */
+/** The most bodies per buffer. Empty bodies never fill a buffer, so `ends` could otherwise grow forever. */
 const pieceJobsMax = 8192
 
 export class NewestBodies {
   readonly #bytesMax: number
   readonly #pieceBytes: number
-  /** The pieces, oldest first. New bodies go into the last one. */
+  /** The buffers, oldest first. New bodies go into the last one. */
   #pieces: Piece[] = []
   #bytes = 0
 
-  /** @param pieceBytes  the size of a piece; a larger body gets a piece of its own */
+  /** @param pieceBytes the size of each of the cache's buffers; a larger body gets a buffer of its own */
   constructor (bytesMax: number, pieceBytes: number) {
     this.#bytesMax = bytesMax
     this.#pieceBytes = pieceBytes
@@ -46,7 +46,7 @@ export class NewestBodies {
     return piece.memory.subarray(index === 0 ? 0 : piece.ends[index - 1]!, piece.ends[index]!)
   }
 
-  /** Call it once when the job has ended. */
+  /** Releases the body of a job that has ended. It must be called only once per job. */
   remove (id: number): void {
     const piece = this.#find(id)
     if (piece !== undefined && --piece.count === 0 && piece !== this.#pieces.at(-1)) {

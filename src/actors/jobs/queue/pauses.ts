@@ -1,6 +1,4 @@
-/**
- * Pauses tubes. Each pause is a row, so it is replicated like a job. A request gets its response after its own commit.
- */
+/** Pauses tubes. A pause is stored and replicated like a job, and each request is answered once its change commits. */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -10,7 +8,7 @@ import type { NewJobs } from './new-jobs.ts'
 import type { Receipts } from './receipts.ts'
 import type { Tube } from './tubes.ts'
 
-/** Ids of pauses are above those of all jobs. */
+/** The first id for a pause. Pauses share the store with jobs, so their ids start above every possible job id. */
 const firstId = 2 ** 52
 /** The due time of a pause without end. */
 export const never = 2 ** 52
@@ -24,7 +22,7 @@ export interface PausesOptions extends Parts {
 export class Pauses {
   readonly handlers = { 'pause-tube': this.handle.bind(this) }
   readonly #options: PausesOptions
-  /** For each tube, the requests that wait until the row of an earlier request is committed. */
+  /** For each tube whose new pause is not committed yet, the later pause requests that wait for that commit. */
   readonly #waiting = new Map<string, PauseTube[]>()
   #nextId = firstId
 

@@ -1,6 +1,6 @@
 /**
- * Keeps the leader's derived state consistent with the store. Each row that is added, changed or removed passes
- * through here, and so does each row that a new leader finds.
+ * Keeps the leader's in-memory indexes (tubes, reservations, flows) consistent with the rows of the job store. To
+ * *place* a row is to index it by its state. Rows are placed on every change, and all of them after an election.
  */
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -17,7 +17,7 @@ import type { Results } from '../flows/results.ts'
 import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
-/** The maximum number of rows that a new leader places in one event loop turn. A job of a flow takes about 1 µs. */
+/** The most stored rows that a new leader indexes per event loop turn. A job with dependencies takes about 1 µs. */
 const rowsPerTurn = 16_384
 
 type Parts = JobParts<'busy' | 'tables' | 'time' | 'deadlineOf' | 'reservations' | 'progress'>
@@ -36,26 +36,26 @@ export interface PlacementOptions extends Parts {
 
 export class Placement {
   readonly #options: PlacementOptions
-  /** The rows below this number have been placed. */
+  /** How far a new leader has come in indexing the store: the rows below this number are done. */
   #placedEnd = 0
   #isComplete = false
-  /** The outbox of the change that is being placed, for the other jobs that it affects. */
+  /** The outbox of the current change, saved so that {@link refresh} can use it for the dependent jobs. */
   #out!: Outbox
 
   constructor (options: PlacementOptions) {
     this.#options = options
   }
 
-  /** Whether all rows are placed, so that the leader may serve requests. */
+  /** Whether the leader has indexed all rows of the store, so that it may serve requests. */
   get isComplete (): boolean {
     return this.#isComplete
   }
-  /** Whether a new leader has placed some of its rows, but not all. */
+  /** Whether a new leader has indexed some of the store's rows, but not all. */
   get isRunning (): boolean {
     return !this.#isComplete && this.#placedEnd > 0
   }
 
-  /** Places the next rows of a new leader. Call it until {@link isComplete}. */
+  /** Indexes the next batch of the store's rows after an election. Call it until {@link isComplete}. */
   step (out: Outbox): void {
     const rows = this.#options.tables.rows
     const end = Math.min(rows.end, this.#placedEnd + rowsPerTurn)
@@ -71,14 +71,14 @@ export class Placement {
 
   /** Called when a row was added or changed, before the requests that wait for it are resumed. */
   set (row: number, out: Outbox): void {
-    // A new leader will reach this row later.
+    // The new leader's initial scan has not reached this row yet, and will index it when it does.
     if (!this.#isComplete && row >= this.#placedEnd) return
     const isNew = this.#options.tables.tubes.isNew(row)
     const tube = this.place(row, out)
     if (isNew && tube !== undefined) tube.totals.put++
   }
 
-  /** Places a row according to its state. Returns its tube if the row is an unfinished job. */
+  /** Adds a row to the in-memory indexes for its state. Returns its tube if the row is an unfinished job. */
   place (row: number, out: Outbox): Tube | undefined {
     const { reservations, progress, tables, claims, pauses, results, cancellations, time, deadlineOf } = this.#options
     const rows = tables.rows
@@ -123,10 +123,10 @@ export class Placement {
         tables.tubes.put(row, time.dateMs)
         pauses.seen(rows.id(row))
         return undefined
-      // The leader's schedules index these rows themselves.
+      // Schedules are indexed by the scheduler, so there is nothing to do here.
       case RowState.schedule:
         return undefined
-      // No job queue has these rows.
+      // A job queue never has rows in these states.
       case 0:
       case RowState.waiting:
       case RowState.prepared:
@@ -149,12 +149,12 @@ export class Placement {
     return tables.tubes.put(row, time.dateMs)
   }
 
-  /** Places a job again whose row is unchanged, because a job that it depends on has changed. */
+  /** Re-indexes a job that has not changed itself, because a job that it depends on has changed. */
   refresh (row: number): void {
     const { tables, busy, results, time } = this.#options
     if (tables.rows.state(row) === RowState.done) return results.place(row)
     if (busy.has(row)) {
-      // The counts must not show a job as blocked by children that they show as finished.
+      // Update the tube's counts now, or they would show the job as blocked although its children have finished.
       if (tables.rows.state(row) === RowState.job && tables.tubes.isHeldBack(row)) tables.tubes.put(row, time.dateMs)
       this.setAside(row)
     } else {
@@ -168,13 +168,13 @@ export class Placement {
     tables.tubes.pick(row)
     busy.wait(row, (outcome, out) => {
       if (outcome !== undefined) return
-      // An earlier waiter may have written the next entry.
+      // Another callback that waited for this row may have run first and started a new change.
       if (busy.has(row)) this.setAside(row)
       else this.place(row, out)
     })
   }
 
-  /** Called when a row was removed. */
+  /** Removes a row from the in-memory indexes after the store has deleted it. */
   ended (row: number, id: number, out: Outbox): void {
     const { reservations, progress, claims, tables, flowCancels, results } = this.#options
     const tubes = tables.tubes
@@ -196,7 +196,7 @@ export class Placement {
     tubes.drop(tube)
   }
 
-  /** Whether the store may give a row another number. It may if only a heap refers to the row by its number. */
+  /** Whether the store may renumber this row to free memory. That is safe if only a heap refers to its number. */
   canMove (row: number): boolean {
     if (!this.#isComplete) return this.#placedEnd === 0
     const state = this.#options.tables.rows.state(row)

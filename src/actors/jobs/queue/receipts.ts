@@ -1,8 +1,8 @@
 /**
- * Makes a call take effect once, however often its client sends it. A receipt is a row in the same batch as the call's
- * change, with the call's name as its idempotency key, its lifetime as the TTR, and the response as its body. A
- * debounced put also leaves a *mark*, by which older puts are recognised after its job has gone. See
- * docs/internals/job-control.md.
+ * Makes a client's call take effect once, however often it is retried. Each change is written in one batch with a
+ * *receipt*: a row stored like a job, with the call's id as idempotency key, its lifetime as TTR, and the response as
+ * body. A debounced put also writes a *mark* row, which identifies older puts as outdated even after its job is gone.
+ * See docs/internals/job-control.md.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { decode, encodeInPlace } from '../../../base/encoding/msgpack.ts'
@@ -16,11 +16,11 @@ import type { JobParts } from '../job-parts.ts'
 import { callOf } from '../job-responses.ts'
 import { type JobRequest, reject, type Retried, type RetryToken } from '../messages.ts'
 
-/** The ids of these rows lie between those of pauses and of limits. */
+/** The first id for receipts (stored responses for retries). Their range lies between those of pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 49
-/** No job can be in this tube, so the names of calls meet no idempotency keys. */
+/** The tube name for receipts (stored responses). No job can use it, so call ids never clash with idempotency keys. */
 const noTube = ''
-/** How long an attempt may still arrive after its client has given up. */
+/** How long a delayed request may still arrive after its client has timed out. */
 const lateMsMax = 60_000
 const keepMsMax = 24 * 3_600_000
 /** Expired receipts are removed together at multiples of this time, to save commits. */
@@ -30,7 +30,7 @@ const noBody = new Uint8Array(0)
 
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
 
-/** The receipt of a request whose response is `job-done`. */
+/** The result that is stored for a successful request with a `job-done` response, so that a retry gets the same. */
 export const wasDone = { isDone: true } as const
 
 export type ReceiptsOptions = JobParts<
@@ -38,20 +38,20 @@ export type ReceiptsOptions = JobParts<
 >
 
 export class Receipts {
-  /** By monotonic time, so that setting the date removes no receipt. */
+  /** The receipts (stored responses) by expiry. The time is monotonic, so that a clock change removes none early. */
   #expiring = new DueRows()
   /**
-   * By the monotonic time of their writing, plus {@link keepMsMax} to keep it positive. The oldest make way for new
-   * ones. If those went that expire first, a client with a long timeout would leave the others no receipts.
+   * The receipts (stored responses) by monotonic write time, plus {@link keepMsMax} to keep it positive. The oldest is
+   * evicted first: evicting by expiry would let a client with a long timeout crowd out all other clients.
    */
   #byAge = new DueRows()
   readonly #options: ReceiptsOptions
-  /** Each sender's newest put of a debounce id, by the text of its mark. `id` is that of the mark's row. */
+  /** The newest debounced put for each sender, tube and debounce id. `id` identifies the row that records the put. */
   readonly #newestOfSender = new Map<string, { readonly id: number, readonly sequence: number }>()
-  /** The newest put of a debounce id under this leader, with the monotonic time at which its call began. */
+  /** For each tube and debounce id, the newest put that this leader has seen, and when its call began (monotonic). */
   readonly #newest = new Map<string, { readonly id: number, readonly sender: string, readonly calledAt: number }>()
   #nextId = firstId
-  /** The monotonic time up to which receipts may have been removed early, by this leader or an earlier one. */
+  /** Receipts written up to this monotonic time may have been evicted, so retries of such calls cannot be detected. */
   #forgottenAt = -Infinity
 
   constructor (options: ReceiptsOptions) {
@@ -67,7 +67,7 @@ export class Receipts {
       : Math.ceil(nextDue / sweepMs) * sweepMs - this.#options.time.now
   }
 
-  /** Opens a request, and returns whether it must be served. If it repeats another, it gets its response here. */
+  /** Registers a request and returns whether to execute it. A retry of an earlier request is answered here instead. */
   admit (request: JobRequest & Retried, out: Outbox): boolean {
     const { responses, tables, bodies } = this.#options
     const call = callOf(request)
@@ -87,7 +87,7 @@ export class Receipts {
       return false
     }
     bodies.read([row], tables.store, out, ([body]) => {
-      // The receipt may have been relocated meanwhile. A storage error would say that the call had no effect.
+      // The stored response may have moved in the log. Report a timeout, as a storage error would imply no effect.
       if (body === undefined) return responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out)
       responses.succeed(request, decode<object>(jobBytes(body)!), out)
     })
@@ -95,15 +95,15 @@ export class Receipts {
   }
 
   /**
-   * Writes a request's receipt into the batch of new rows, or into the current step.
-   * @param result  the fields in which the response differs from a rejection; their names are stored
+   * Stores a request's response for its retries, in the batch of new jobs or of the running `entries.together`.
+   * @param result the response fields that differ from an error response; the field names are stored too
    */
   write (request: JobRequest & Retried, result: object): void {
     if (request.retry === undefined || this.#options.isDiskFull()) return
     this.#put(request.retry, { idempotencyKey: callOf(request)! }, encodeInPlace(result))
   }
 
-  /** Writes the entries of `change` together with the receipt of a request whose response is `job-done`. */
+  /** Runs `change`, and stores a success response in the same batch, so that a retry does not repeat the change. */
   cover (request: JobRequest & Retried, change: () => void): void {
     if (request.retry === undefined || this.#options.featureLevel() < jobControlLevel) return change()
     this.#options.entries.together(() => {
@@ -113,7 +113,7 @@ export class Receipts {
   }
 
   /**
-   * Writes the mark of a debounced put, and returns false if a newer put has come first.
+   * Records a debounced put as the newest for its debounce id. Returns false if a newer put has already arrived.
    * @param key  the job's tube and debounce id
    */
   markNewest (retry: RetryToken, key: string): boolean {
@@ -135,7 +135,7 @@ export class Receipts {
     const [id, mark, sequence] = [rows.id(row), rows.optional.text(row, 'mark'), rows.jobs!.token(row)]
     this.#nextId = Math.max(this.#nextId, id + 1)
     const [now, leftMs] = [this.#options.time.now, rows.due(row) - this.#options.time.dateMs]
-    // The clock of the leader that wrote the row may differ from this one.
+    // Clamp the remaining lifetime, because the leader that wrote the expiry time may have had a different clock.
     this.#expiring.set(row, now + clamp(leftMs, lateMsMax, keepMsMax))
     this.#byAge.set(row, now + clamp(keepMsMax + leftMs - rows.jobs!.ttrMs(row), 1, keepMsMax))
     if (this.#byAge.count === this.#options.jobLimits.receiptsMax) this.#forgetOldest()
@@ -167,7 +167,7 @@ export class Receipts {
     this.#newest.clear()
   }
 
-  /** Stops relying on receipts up to the oldest one, and returns its row. */
+  /** Returns the oldest receipt's row for eviction, and notes that retries of calls this old are now undetectable. */
   #forgetOldest (): number {
     this.#forgottenAt = Math.max(this.#forgottenAt, this.#byAge.nextDue - keepMsMax)
     return this.#byAge.first

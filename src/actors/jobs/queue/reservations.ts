@@ -6,8 +6,8 @@ import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
 
 /**
- * Why a worker is gone. A job gets its attempt back if the worker never got it (`postponed`), or if the worker's broker
- * has stopped (`interrupted`).
+ * Why a worker no longer holds a job: its connection was `lost`, it never received the job (`postponed`), or its broker
+ * has stopped (`interrupted`). In the last two cases, the attempt is not counted.
  */
 export type Abandonment = 'lost' | 'postponed' | 'interrupted'
 

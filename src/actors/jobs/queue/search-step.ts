@@ -1,14 +1,14 @@
 /**
- * Chooses the jobs that one step of a search examines. It walks the row numbers downwards, because the store moves rows
- * only to lower numbers, where the search still meets them. Each replica has its own numbers, so a cursor names its
- * leader's term, and the search starts again in another term.
+ * Chooses the jobs to examine for one page of a search. It scans row numbers downwards: the store only moves rows to
+ * lower numbers, so the scan misses no moved job. Row numbers differ between replicas, so a cursor includes the
+ * leader's term, and the search restarts if the term has changed.
  */
 import { searchBounds } from '../../../domain/job-search.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
 
-/** All tubes share the rows, and passing over this many takes about a millisecond. */
+/** The most rows that one search step scans, including those of other tubes. This many take about a millisecond. */
 const rowsMax = 65_536
-/** The bodies are matched in one turn, and may all be returned. */
+/** Limits the job bodies of one search step, because all are matched in one event loop turn and may be returned. */
 const bytesMax = 1 << 20
 
 export interface Selection {
@@ -16,7 +16,7 @@ export interface Selection {
   readonly cursor?: string
 }
 
-/** @param isWanted  decides about an unfinished job, without its body */
+/** @param isWanted whether the unfinished job in this row is a candidate, judged before its body is read */
 export function searchStep (rows: Rows, term: number, cursor: string, isWanted: (row: number) => boolean): Selection {
   const [, cursorTerm, cursorEnd] = /^(\d+)-(\d+)$/.exec(cursor) ?? []
   let end = Number(cursorTerm) === term ? Math.min(Number(cursorEnd), rows.end) : rows.end

@@ -9,9 +9,9 @@
  *   failed    by due time, then id      placed again when its buried descendants are kicked
  *   done      by expiry                 removed, see results.ts
  * ```
- * {@link Tubes.put} places a job according to its row. A job with an entry in flight is in no heap, so it cannot be
- * picked. A job is *running* from when a claim takes it until the end of its reservation is committed. Limits count
- * running jobs, because two claims in one turn would otherwise both see a free slot.
+ * {@link Tubes.put} adds a job to the heap for its state. A job with an uncommitted change is in no heap, so it cannot
+ * be chosen again. A job is *running* from when a claim takes it until the end of its reservation commits. Limits count
+ * running jobs, because two concurrent claims would otherwise both see the same free slot.
  */
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import { copied, IndexHeap, type IndexOrder, Places } from '../../../base/collections/index-heap.ts'
@@ -32,7 +32,7 @@ export interface Claim {
   bytes: number
   /** The monotonic time at which its jobs were picked. */
   pickedAt: number
-  /** The number of commits that the claim awaits: those of its reservations, or one before it looks again. */
+  /** The number of commits that the claim awaits: one per job being reserved, or one that delays its next search. */
   open: number
   /** Whether the claim has stopped waiting for more jobs. */
   isEnded: boolean
@@ -47,7 +47,7 @@ export interface Claim {
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
-/** The maximum number of delayed jobs that become ready per turn. */
+/** The maximum number of delayed jobs that become ready per event loop turn. */
 const duePerTurn = 8192
 const sizeMin = 64
 
@@ -62,19 +62,19 @@ const StatusInTube = {
   failed: 7,
   done: 8,
   reserved: 9,
-  /** It is in no heap and no count, see debounces.ts. */
+  /** A newer job with the same debounce id replaces this one, so it is in no heap or count. See debounces.ts. */
   replaced: 10
 } as const
 /** A flag that is added to a job's status while the job is out of its heap, because a change to it is in flight. */
 const picked = 16
-/** A further flag, if that change is the job's reservation. */
+/** A flag that is added to a job's status on top of `picked` if the change in flight reserves the job. */
 const taken = 32
 
 /** Whether a status is `ready` or `urgent`, with or without flags. */
 const isReady = (status: number): boolean =>
   status % picked === StatusInTube.ready || status % picked === StatusInTube.urgent
 
-/** `ready` includes the `urgent` jobs. */
+/** The number of jobs in each state. `ready` includes the `urgent` jobs. */
 export type JobCounts = Readonly<Record<JobState | 'urgent', number>>
 
 /** A count for each {@link StatusInTube}. A plain array, as a typed one costs three times the memory. */
@@ -98,14 +98,14 @@ export class Tube implements HeapItem {
   readonly blocked: IndexHeap
   readonly failed: IndexHeap
   readonly done: IndexHeap
-  /** The tube's job counts by {@link StatusInTube}, including picked jobs. */
+  /** The tube's job counts by {@link StatusInTube}, including jobs with an uncommitted change. */
   readonly #counts = noCounts()
-  /** Set from the tube's first job with a key on, and then the same as {@link ready}. */
+  /** The ready jobs by fairness key. Undefined until a job has such a key, then the same object as {@link ready}. */
   keys: Keys | undefined = undefined
-  /** Undefined if the tube has no limits. */
+  /** Enforces the tube's rate and concurrency limits. Undefined if the tube has no limits. */
   limiter: Limiter | undefined = undefined
   running = 0
-  /** The row that was picked last from each heap. */
+  /** For each heap, the row of the job that was last taken out of it to be changed, or -1. */
   readonly picks = { ready: -1, delayed: -1, buried: -1 }
   /** The row of the tube's pause, or -1 if the tube is not paused. */
   pause = -1
@@ -150,7 +150,7 @@ export class Tube implements HeapItem {
 
   /**
    * Returns the limit that keeps a job from starting now, if any.
-   * @param row  -1 if all keys with ready jobs are at their limit
+   * @param row the job's row, or -1 if all fairness keys with ready jobs are at their concurrency limit
    */
   limitOn (row: number): TubeCounts['heldBy'] {
     const { limiter, keys, running } = this
@@ -169,7 +169,7 @@ export class Tube implements HeapItem {
     this.keys?.limit(limiter?.limits.keyConcurrency)
   }
 
-  /** Returns the tube's keys. From the first call on, they order its ready jobs. */
+  /** Returns the tube's index of fairness keys. The first call creates it, and it then replaces the `ready` heap. */
   withKeys (options: KeysOptions): Keys {
     if (this.ready instanceof Keys) return this.ready
     const keys = this.ready = this.keys = new Keys(options, this.ready, this.running)
@@ -193,7 +193,7 @@ export class Tube implements HeapItem {
 }
 
 export interface TubesOptions {
-  /** The state in which other jobs hold back one that is not reserved or buried. Put it again when that changes. */
+  /** Returns how other jobs keep a queued job from running, if they do. Call `put` again when the answer changes. */
   readonly heldAs?: (row: number) => 'blocked' | 'failed' | 'replaced' | undefined
 }
 
@@ -240,7 +240,7 @@ export class Tubes {
   get count (): number {
     return this.#byName.size
   }
-  /** The number of keys with unfinished jobs. A key counts once for each tube that it has jobs in. */
+  /** The number of fairness keys with unfinished jobs. A key counts once for each tube that it has jobs in. */
   get keyCount (): number {
     return this.#rowKeys.count
   }
@@ -305,7 +305,7 @@ export class Tubes {
     const tube = this.pick(row)!
     tube.limiter?.charge()
     tube.keys?.served(row)
-    // A job whose body could not be read stays taken for a while, and may be claimed by its id meanwhile.
+    // Do not count the job as running twice: after a failed body read it stays `taken`, yet can be claimed by id.
     if (this.#statuses[row]! >= taken) return
     this.#statuses[row]! += taken
     tube.countRunning(row, 1)
@@ -322,7 +322,7 @@ export class Tubes {
     return (this.#statuses[row] ?? 0) === 0
   }
 
-  /** Places a job or a pause according to the state in its row, and returns its tube. */
+  /** Files a job or a pause in its tube's heaps and counts according to its stored state, and returns the tube. */
   put (row: number, dateMs: number): Tube {
     const wasReady = isReady(this.#statuses[row]!)
     const status = this.#statusOf(row, dateMs)
@@ -377,13 +377,13 @@ export class Tubes {
     return tube
   }
 
-  /** Whether the job is in a heap: it is neither reserved nor picked. */
+  /** Whether the job is in one of its tube's heaps, which means that it is neither reserved nor being changed. */
   isInOrder (row: number): boolean {
     const status = this.#statuses[row] ?? 0
     return status >= StatusInTube.ready && status <= StatusInTube.done
   }
 
-  /** Updates the row number of a job for which {@link isInOrder} is true, or of a row that is in no tube. */
+  /** Follows a row that the store has renumbered. The row must be in a heap ({@link isInOrder}) or in no tube. */
   move (from: number, to: number): void {
     if (this.isNew(from)) return
     this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
@@ -434,7 +434,7 @@ export class Tubes {
         if (left-- === 0) return tubes
         this.put(row, dateMs)
       }
-      // The tube's pause is due, and the caller ends it.
+      // If the tube is still due, its pause has expired. The caller ends the pause, so stop timing the tube.
       if (tube.rank <= dateMs) {
         this.#timed.remove(tube)
         tube.rank = Infinity

@@ -40,8 +40,8 @@ export class CompactionBounds {
 
   /**
    * Returns the offset below which this replica removes tombstones and transaction markers. It is 0 until the replica
-   * has compacted its log up to the newest `purgeTo`: such a replica, if it leads, sends followers a different version
-   * of the old batches than the other replicas would, and that version must not change during its term.
+   * has compacted up to the newest `purgeTo`. Until then, its old batches differ from those of the other replicas, and
+   * if it leads, the version that it sends to followers must not change during its term.
    */
   purgeBelow (): number {
     const { log } = this.#replica
@@ -69,7 +69,7 @@ export class CompactionBounds {
   nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number): number {
     const { cleanTo } = this.#state.compactions.last
     const segments = this.#replica.log.readableSegments
-    // While a transaction is open, the last stable batch may be an aborted one, which a round would remove.
+    // During an open transaction, stop before the last stable batch: it must stay, but would be removed if aborted.
     const limit = Math.min(this.limit(), this.#stableEnd < this.#replica.highWatermark ? this.#lastStable : Infinity)
     let [end, bytes, dirtyBytes, oldestMs] = [cleanTo, 0, 0, Infinity]
     for (const [index, segment] of segments.entries()) {
@@ -135,8 +135,8 @@ export class CompactionBounds {
   }
 
   /**
-   * The last visible offset below the last stable offset. Its batch must stay, because a replica that reopens or copies
-   * the log finds from it the offsets that clients are told, and those must never fall.
+   * The last offset below the last stable offset that clients can see. Compaction must keep its batch: a replica that
+   * reopens or copies the log derives from it the offsets that it reports, and those must never decrease.
    */
   get #lastStable (): number {
     return this.#replica.log.visibleEnd(this.#stableEnd) - 1

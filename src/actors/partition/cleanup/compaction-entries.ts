@@ -15,7 +15,7 @@ export const noEntry: LoggedEntry = { offset: -1, cleanTo: 0, purgeTo: 0 }
 export type CompactionEntriesSnapshot = ReadonlyArray<readonly [offset: number, cleanTo: number, purgeTo: number]>
 
 export class CompactionEntries {
-  /** In log order. A leader writes no entry before its previous one is committed, so the list stays short. */
+  /** The uncommitted entries in log order. There are few, as a leader waits for each commit before writing the next. */
   #uncommitted: LoggedEntry[] = []
   /** The newest entry that is committed and durable on this replica. */
   committed = noEntry
@@ -36,9 +36,7 @@ export class CompactionEntries {
     }
   }
 
-  /**
-   * Handles a truncation of the log at `end`. Only a failed sync removes a committed entry, which then arrives again.
-   */
+  /** Drops the entries at or above `end`. A committed one is lost only after a failed fsync, and is then resent. */
   truncate (end: number): void {
     if (this.committed.offset >= end) this.committed = noEntry
     this.#uncommitted = this.#uncommitted.filter(({ offset }) => offset < end)
@@ -50,7 +48,7 @@ export class CompactionEntries {
       .map(({ offset, cleanTo, purgeTo }) => [offset, cleanTo, purgeTo])
   }
 
-  /** The entries count as uncommitted until the next {@link commit}. */
+  /** Loads the entries from a snapshot. They count as uncommitted until the next {@link commit}. */
   restore (entries: CompactionEntriesSnapshot): void {
     this.committed = noEntry
     this.#uncommitted = entries.map(([offset, cleanTo, purgeTo]) => ({ offset, cleanTo, purgeTo }))

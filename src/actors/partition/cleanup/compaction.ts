@@ -7,7 +7,7 @@
  *  every replica   entry committed -> close the segment that holds cleanTo -> save a snapshot -> round -> ageing
  * ```
  * A replica acts on a committed entry whatever its own topic settings say, because they may be stale.
- * {@link Maintenance} gives this class its turns, so it has no timer of its own.
+ * {@link Maintenance} calls this class regularly, so it has no timer of its own.
  */
 import type { Offset } from '../../../base/ids.ts'
 import type { Log, LogEvent } from '../../../log/log.ts'
@@ -39,7 +39,7 @@ export interface CompactionOptions {
 }
 
 export interface CompactionStatus {
-  /** See {@link CompactionBounds.dirtyShare}. */
+  /** The fraction of the closed segments, by size, that this replica has not compacted yet. */
   readonly dirtyShare: number
   /** The number of tombstones in the compacted part of the log. */
   readonly tombstones: number
@@ -55,7 +55,7 @@ export class Compaction {
   readonly #bounds: CompactionBounds
   /** Whether the last compaction pass ended early. If so, the next pass waits for the periodic retention check. */
   #hasFailed = false
-  /** Whether the last retention check started no round, because a snapshot was about to be saved. */
+  /** Whether the last retention check put off compacting, because a snapshot was about to be saved. */
   #hasDeferred = false
 
   constructor (options: CompactionOptions) {
@@ -66,12 +66,12 @@ export class Compaction {
     this.#bounds = new CompactionBounds(replica, state)
   }
 
-  /** Whether the topic is compacted, or the log has an entry from a time when it was. */
+  /** Whether the topic is compacted, or once was, so that its log has a compaction entry. */
   get isActive (): boolean {
     return this.#options.limits().compaction.isEnabled || this.#entries.last !== noEntry
   }
 
-  /** Undefined unless the topic is compacted. */
+  /** The compaction statistics of this replica, or undefined if the topic is not compacted. */
   get status (): CompactionStatus | undefined {
     if (!this.#options.limits().compaction.isEnabled) return undefined
     const bounds = this.#bounds
@@ -92,14 +92,14 @@ export class Compaction {
     return this.#log.snapshotOffset < Math.max(committed.offset + 1, this.#roundEnd ?? 0)
   }
 
-  /** Whether a round is about to start, so that {@link step} should be called again soon. */
+  /** Whether a compaction pass is about to start, so that {@link step} should be called again soon. */
   get isPreparing (): boolean {
     const { committed } = this.#entries
     if (committed === noEntry || this.#hasFailed || this.#log.compaction.isRunning) return false
     return this.needsSnapshot || !isCleanUpTo(this.#log, committed.cleanTo) || this.#hasWork
   }
 
-  /** Whether an entry, a snapshot or a round is in flight. */
+  /** Whether a compaction pass is running, or is waiting for its log entry to commit or for a snapshot. */
   get isWorking (): boolean {
     return this.#log.compaction.isRunning || this.#entries.last !== this.#entries.committed || this.needsSnapshot
   }
@@ -126,14 +126,13 @@ export class Compaction {
     this.#hasFailed = false
     this.#age(out, now)
     if (this.#log.closedEnd < this.#entries.committed.cleanTo) this.#closeSegment(out)
-    // A pass is put off for a snapshot by one check at most, because each new compaction entry needs a new snapshot.
+    // Wait at most one check for a snapshot. Each new compaction entry needs another, so the wait might never end.
     this.#hasDeferred = this.needsSnapshot && !this.#hasDeferred
     if (!this.#hasDeferred) this.#startRound(out)
     // Followers load the segments' timestamps too, because they need them to report their dirty ratio.
     if (this.#log.compaction.loadTimes(out)) this.#writeEntry(out, now)
   }
 
-  /** Handles an event of the log. */
   handle (event: LogEvent, out: Outbox, now: number): void {
     const { compaction } = this.#log
     switch (event) {

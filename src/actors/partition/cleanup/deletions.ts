@@ -3,8 +3,8 @@
  * that it reaches all replicas. Each replica moves its own start when that batch is committed. The reply waits until
  * the leader's start has moved durably.
  *
- * The new start is the end of the last deleted message. A consumer that stands there stays in range, and the control
- * batch itself is no reason for a further deletion.
+ * The new start is the offset right after the last deleted message. So a consumer positioned there stays in range, and
+ * repeating the request does not cause another deletion just to remove the control batch.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -21,14 +21,14 @@ const deletionsMax = 1000
 
 interface Deletion {
   readonly request: DeleteRecords
-  /** The new start; Infinity while the log is searched for it. */
+  /** The new log start offset, or Infinity while it is still being looked up in the log. */
   target: number
 }
 
 export interface TargetFound extends Message {
   readonly kind: 'deletion-target-found'
   readonly deletion: Deletion
-  /** Undefined if the log could not be read. */
+  /** The new log start offset, or undefined if the log could not be read. */
   readonly target: Offset | undefined
 }
 
@@ -73,7 +73,7 @@ export class Deletions {
     })
   }
 
-  /** Continues a request after the search for its target. A non-zero `errorCode` rejects it. */
+  /** Continues a request once its new log start offset has been looked up. A non-zero `errorCode` rejects it. */
   found ({ deletion, target }: TargetFound, errorCode: number, out: Outbox): void {
     const index = this.#waiting.indexOf(deletion)
     // The request has failed already if this replica was deposed meanwhile.
@@ -101,7 +101,7 @@ export class Deletions {
     const { log, highWatermark, state } = this.#replica
     this.#starts.commit(highWatermark)
     const start = Math.max(this.#localStart, this.#starts.committed) as Offset
-    // Hidden batches after the last deleted message must not keep files on the disk, since no request can name them.
+    // Also delete the internal batches after the last deleted message. Clients cannot, so their files would stay.
     const hiddenEnd = start === 0 ? 0 : log.skipHidden(start)
     if (hiddenEnd > log.wantedStartOffset) {
       // The only batch that holds the Raft configuration must not be deleted before a snapshot holds it too.
@@ -114,9 +114,9 @@ export class Deletions {
   }
 
   /**
-   * Leader only: replicates the start if the log's files still hold messages below it, because a new replica copies
-   * whole files and must not expose those messages. That is so after a deletion by a sole replica, and when retention
-   * passes segments that are kept for pending messages. Otherwise each replica applies retention by itself.
+   * Leader only: replicates the log start offset if the files still hold deleted messages below it, because a new
+   * replica copies whole files and must not expose them. This happens after a deletion by a sole replica, and when
+   * expired segments are kept for undelivered messages. Otherwise each replica applies retention by itself.
    */
   share (out: Outbox): void {
     const replica = this.#replica

@@ -5,24 +5,24 @@
 import type { Offset } from '../../../base/ids.ts'
 import type { HiddenRun } from '../../../record/control-record.ts'
 
-/** The maximum number of uncommitted starts. Beyond it the oldest is dropped, because the next one supersedes it. */
+/** The most uncommitted log start offsets to track. Beyond it the oldest is dropped, as the next one supersedes it. */
 const uncommittedMax = 1000
 
 /**
- * Makes the replicas of an upgraded partition report the same end offset. Earlier versions did not save where the
- * messages ended that retention removed, so an emptied replica can only take its log start for that end. The leader
- * therefore writes one entry with its own start and the hidden run after its last stable message. A replica with a
- * lower start deletes up to the leader's, and one whose start lies in the run reports the run's start.
+ * A log entry that makes all replicas report the same end offset after an upgrade. Older versions did not save where
+ * the messages removed by retention ended, so an emptied replica could only report its own log start. The entry holds
+ * the leader's log start, and the range of internal batches after its last stable message. A replica with a lower log
+ * start deletes up to the leader's. One whose log start lies in that range reports the range's start.
  */
 export interface Agreement extends HiddenRun {
   /** The offset of the entry. */
   readonly at: number
 }
 
-/** The agreement of a partition that needs no entry, because no earlier version has had another replica of it. */
+/** The placeholder for a partition that older versions never replicated, so its replicas agree on offsets already. */
 export const agreedFromStart: Agreement = { at: -1, start: 0, end: 0 }
 
-/** The committed start, two numbers for each uncommitted one, and the agreement if there is one. */
+/** The committed log start, then (batch offset, new start) for each uncommitted one, then any {@link Agreement}. */
 export type LogStartsSnapshot = readonly [committed: number, ...rest: Array<number | Agreement>]
 
 export class LogStarts {
@@ -30,12 +30,12 @@ export class LogStarts {
    * The control batches not known to be committed, in ascending order: the offset of each, and the start that it sets.
    */
   #uncommitted: Array<{ readonly at: number, readonly offset: number }> = []
-  /** The highest committed start. */
+  /** The highest log start offset that a committed control batch sets. */
   committed = 0 as Offset
-  /** Undefined in a log that was begun below `visibleOffsetsLevel`, until it has the entry. */
+  /** The entry that aligns replicas' offsets. A log older than `visibleOffsetsLevel` has none until it is written. */
   agreement: Agreement | undefined = agreedFromStart
 
-  /** The highest start that any batch sets, committed or not. */
+  /** The highest log start offset that any control batch sets, committed or not. */
   get last (): number {
     return this.#uncommitted.at(-1)?.offset ?? this.committed
   }

@@ -1,6 +1,6 @@
 /**
- * The offsets that a replica reports to clients. The broker's own batches take offsets too, and a client must notice
- * them only as gaps between messages. See docs/internals/offsets.md.
+ * Computes the offsets that a replica reports to clients. The broker's internal (hidden) batches take offsets too, and
+ * a client must notice them only as gaps between messages (m). See docs/internals/offsets.md.
  *
  * ```
  *  removed m m | removed hidden | m m hidden m | hidden | uncommitted
@@ -26,7 +26,7 @@ export class ClientOffsets {
     this.featureLevel = featureLevel
   }
 
-  /** False until an upgrade is complete. Clients are then told the log's own offsets, as by earlier versions. */
+  /** Whether reported offsets ignore internal batches. Until an upgrade completes they do not, as in older versions. */
   get excludesHidden (): boolean {
     const { agreement } = this.#state.starts
     return agreement !== undefined && agreement.at < this.#replica.highWatermark
@@ -40,7 +40,7 @@ export class ClientOffsets {
     return Math.max(this.#replica.log.logStartOffset, this.#deletedEnd) as Offset
   }
 
-  /** The lowest position that is in range. No message lies between it and {@link logStart}. */
+  /** The lowest offset that a client may fetch from. No message lies between it and {@link logStart}. */
   get visibleStart (): Offset {
     return Math.max(this.#agreed(this.#replica.log.visibleStart), this.#deletedEnd) as Offset
   }
@@ -60,7 +60,7 @@ export class ClientOffsets {
   /** Returns the first offset of the oldest undecided transaction, and at most `end`. */
   stableEnd (end: Offset): Offset {
     const { transactions } = this.#state
-    // The transaction's first batch may be below the log start offset.
+    // Never return less than the log start offset, although the open transaction may have begun below it.
     return transactions === undefined
       ? end
       : Math.min(end, Math.max(this.logStart, transactions.lastStableOffset(end))) as Offset
@@ -74,13 +74,13 @@ export class ClientOffsets {
   /** Returns what clients are told in place of a high watermark or a last stable offset. */
   reportedEnd (end: Offset): Offset {
     if (this.excludesHidden) return this.visibleEnd(end)
-    // Earlier versions exclude hidden batches only in compacted topics.
+    // During an upgrade, act like earlier versions, which ignore trailing internal batches only in compacted topics.
     return this.#replica.log.config.isCompacted
       ? Math.max(this.visibleEnd(end), Math.min(this.logStart, end)) as Offset
       : end
   }
 
-  /** Completes the upgrade of a partition once the cluster's level allows it; see {@link Agreement}. */
+  /** Once the feature level allows it, logs the {@link Agreement} after which offsets ignore internal batches. */
   maybeAgree (out: Outbox): void {
     const replica = this.#replica
     const { starts } = this.#state
@@ -94,7 +94,7 @@ export class ClientOffsets {
     }
   }
 
-  /** A new leader does not know yet which deletions its predecessor acknowledged, so it applies all in its log. */
+  /** The offset below which records count as deleted. A new leader includes deletions not yet known as committed. */
   get #deletedEnd (): number {
     const { starts } = this.#state
     return this.#replica.established ? starts.committed : starts.last

@@ -6,7 +6,7 @@ const none: readonly Fetch[] = []
 export class FetchWaiters {
   #waiters: Fetch[] = []
   readonly #max: number
-  /** No waiting fetch can be served until the visible end rises above this offset. */
+  /** No waiting fetch can be served until the end of the consumer-visible records rises above this offset. */
   #takenTo = -1
 
   /** @param max  the maximum number of waiting fetches; further ones get an immediate reply */
@@ -18,7 +18,7 @@ export class FetchWaiters {
     return this.#waiters.length
   }
 
-  /** @returns false if the limit is reached */
+  /** Adds a waiting fetch. Returns false if too many are waiting already. */
   add (fetch: Fetch): boolean {
     if (this.#waiters.length >= this.#max) return false
     this.#waiters.push(fetch)

@@ -69,7 +69,7 @@ export class Fetches {
     }
   }
 
-  /** @param confirmed  leadership is confirmed, so the requested offset or epoch does not exist */
+  /** Answers a request that waited for a leadership check. `confirmed` says whether this replica still leads. */
   respondRejected (rejected: Fetch | EpochEnd | ListOffset, confirmed: boolean, out: Outbox): void {
     if (rejected.kind === 'fetch') this.#reads.respondToFetch(rejected, out, confirmed)
     else if (rejected.kind === 'list-offset') this.#reads.listOffset(rejected, out, !confirmed)

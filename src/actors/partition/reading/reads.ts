@@ -17,7 +17,7 @@ import {
 } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 
-/** The maximum number of aborted ranges in one read plan. The plan ends where the next range begins. */
+/** The most aborted transactions that one read covers. The read ends where the next such transaction begins. */
 const abortedRangesMax = 1000
 
 export class Reads {
@@ -129,8 +129,8 @@ export class Reads {
   }
 
   /**
-   * Returns the end that a client at `position` is told. A position in the hidden run before `end` is at the end too,
-   * and clients test for that by equality.
+   * Returns the end offset to report to a client at `position`. If only internal batches lie between `position` and
+   * `end`, the client has read everything. It is then told its own position, because clients test for equality.
    */
   #endFor (position: number, end: Offset): Offset {
     const reported = this.#offsets.reportedEnd(end)
@@ -139,7 +139,7 @@ export class Reads {
 
   #plan ({ offset: position, bytesMax, committedOnly, passed }: Fetch, end: Offset): ReadPlan | undefined {
     const { log } = this.#replica
-    // The log may have been reopened with a loss since the read, so that other batches have those offsets now.
+    // Skip what an earlier read has scanned only if its term still matches: a reopened log may have lost that range.
     const hasPassed = passed !== undefined && log.termAt(passed.end - 1 as Offset) === passed.term
     if (hasPassed) log.noteHidden(passed.hiddenFrom, passed.end)
     const offset = log.skipHidden(Math.max(hasPassed ? passed.end : position, this.#offsets.logStart))
@@ -157,7 +157,7 @@ export class Reads {
   #diverging ({ offset, lastFetchedEpoch = -1 }: Fetch): { readonly epoch: number, readonly endOffset: number } | null {
     if (lastFetchedEpoch < 0) return null
     const { log, readable, term } = this.#replica
-    // A leader never loses entries of its own term. A sole replica has no entry of its term until a client writes.
+    // A client in the leader's own term has not diverged, even if the log (of a sole replica) lacks that term so far.
     if (readable && lastFetchedEpoch === term && log.lastTerm < term) return null
     // A follower may just be behind the client. It can detect divergence only once its log has a later term.
     if (!readable && log.lastTerm <= lastFetchedEpoch) return null
@@ -166,12 +166,12 @@ export class Reads {
     return end.term < lastFetchedEpoch || end.endOffset < offset ? { epoch: end.term, endOffset: end.endOffset } : null
   }
 
-  /** @param isInDoubt  the request asked for a confirmation of leadership, and there was none */
+  /** @param isInDoubt whether the request asked to confirm leadership first, and that confirmation failed */
   listOffset (request: ListOffset, out: Outbox, isInDoubt = false): void {
     const { replyTo, correlation, timestamp, leaderEpoch, committedOnly, visibleOnly } = request
     const { log, term, highWatermark, established } = this.#replica
     const offsets = this.#offsets
-    // The epoch is that of the next batch that a client at `offset` can receive, or an earlier one.
+    // The reply's leader epoch is at most that of the next batch which a client at `offset` will receive.
     const respond = (errorCode: number, offset: number, plan: TimestampPlan | null = null): void => {
       const next = log.skipHidden(Math.max(offset, offsets.logStart))
       const epoch = offset >= 0 ? Math.max(0, next < log.logEndOffset ? log.termAt(next) ?? 0 : term) : -1

@@ -1,15 +1,15 @@
 /**
- * Moves aborted ranges out of a partition's memory and snapshots, into files beside the segments that they overlap. A
- * partition that runs for months may accumulate millions of ranges.
+ * Moves the offset ranges of aborted transactions out of a partition's memory and snapshots, into files beside the
+ * segments that they overlap. A partition that runs for months may accumulate millions of ranges.
  *
  * ```
  *  segment    | segment     | segment        | newest
  *  filed      | filed       | an open transaction begins here, and may still be aborted
  *                      5–9           in the files of both
  * ```
- * A file is valid only while the partition's state lists its segment. All of the file's markers were settled when the
- * segment was listed, so they lie below every snapshot that lists it. A truncation that removes one of these markers
- * therefore removes those snapshots too.
+ * A file is valid only while the partition's state lists its segment. A segment is listed only once all of its abort
+ * markers are committed and durable, so they lie below every snapshot that lists it. A truncation that removes one of
+ * these markers therefore removes those snapshots too.
  */
 import type { EffectSink } from '../../../base/effect.ts'
 import type { SegmentAborted } from '../../../log/segments/aborted-files.ts'
@@ -40,7 +40,7 @@ export function fileAborted (transactions: Transactions, log: Log, out: EffectSi
       log.endSegment(out)
     }
     if (base >= closedEnd || end > lastStableOffset || unwritten.length === filesMax) break
-    // Compaction may have merged segments since the snapshot that the state was restored from.
+    // Skip the part whose ranges are in a file already. It can end mid-segment if compaction has merged segments.
     const start = Math.max(base, transactions.filedEnd)
     const ranges = transactions.abortedIn(start, end, Infinity).ranges!
     if (ranges.length > 0 && !segment.hasAborted) unwritten.push({ segment, ranges })

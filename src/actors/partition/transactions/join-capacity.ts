@@ -40,13 +40,13 @@ export class JoinCapacity {
     return copy
   }
 
-  /** The copy's bytes stay unchanged until the next {@link take}. */
+  /** Returns a buffer from {@link take} for reuse. Its bytes stay unchanged until the next {@link take}. */
   release (copy: Uint8Array): void {
     this.#count--
     this.#bytes -= copy.length
     const sizeClass = sizeClassOf(copy.length)
     if (this.#spareBytes + 2 ** sizeClass > this.#bytesMax) {
-      // Start afresh, or buffers of sizes that are no longer used would keep their place forever.
+      // The pool is full. Empty it, or buffers of sizes that are no longer used would occupy it forever.
       this.#spares = []
       this.#spareBytes = 0
       return

@@ -9,8 +9,8 @@
  *               v
  *            a copy waits, with others of its producer --> join-transaction --> yes: appended in their order
  * ```
- * The coordinator's reply may be older than the log. It is therefore accepted only in the term of the request, which
- * ends with {@link Joins.deposed}, and only if the log has no marker of the same or a later transaction by then.
+ * The coordinator's reply may be outdated when it arrives. It is therefore accepted only if this replica has led
+ * without a break since it asked, and if the log has no marker of the same or a later transaction by then.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
@@ -25,12 +25,12 @@ import type { Append } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import { producersMaxDefault } from '../writing/producer-state.ts'
 
-/** The maximum time that a batch is held. The coordinator gets less time, so that its reply arrives before then. */
+/** The longest that a batch waits for its transaction coordinator, which gets less time so that it replies in time. */
 const heldMsMax = 6000
 const coordinatorMs = 4000
 /** The time allowed for the round trip to the coordinator. */
 const travelMs = 1000
-/** The maximum number of aborted ranges that one partition keeps in memory. */
+/** The maximum number of aborted transactions in a partition's memory. At the limit, no transaction may begin. */
 const abortedMax = 100_000
 
 export interface JoinsOptions {
@@ -44,19 +44,19 @@ export interface JoinsOptions {
   readonly metrics: TransactionMetrics
   /** Appends a batch whose transaction the coordinator has confirmed. */
   readonly append: (append: Append, out: Outbox, now: number) => void
-  /** See {@link Markers.abortLost}. */
+  /** Aborts the producer's previous transaction, whose marker was lost. See {@link Markers.abortLost}. */
   readonly abortLost: (producerId: number, epoch: number, number: number, out: Outbox, now: number) => void
   readonly reject: (append: Append, errorCode: number, out: Outbox) => void
 }
 
-/** The held batches of one producer id and epoch. */
+/** The batches of one producer id and epoch that wait for the coordinator to confirm their transaction. */
 interface Join {
   readonly producerId: number
   readonly epoch: number
   readonly transaction: NonNullable<Append['transaction']>
   readonly untilMs: number
   readonly held: Append[]
-  /** The correlation of the request in flight. */
+  /** The correlation id of the pending request to the coordinator. */
   correlation: number
   /**
    * Whether the request was repeated because the coordinator confirmed a transaction that had already ended. The
@@ -68,7 +68,7 @@ interface Join {
 export class Joins {
   readonly #options: JoinsOptions
   readonly #state: PartitionState
-  /** There are few, and each lives for a moment, so searching a list is cheaper than keeping maps. */
+  /** The pending requests to coordinators. They are few and short-lived, so a list is cheaper than a map. */
   readonly #joins: Join[] = []
   #isFull = false
 
@@ -94,7 +94,7 @@ export class Joins {
     return transaction?.adds === false && this.#state.producers.isOld(producerId, epoch)
   }
 
-  /** @param append  has a valid header and checksum */
+  /** Queues a copy of a batch until the coordinator confirms its transaction. Its header and checksum must be valid. */
   hold (append: Append, out: Outbox, now: number): void {
     const { records, transaction } = append
     const { openCount = 0, abortedCount = 0 } = this.#state.transactions ?? {}
@@ -192,7 +192,7 @@ export class Joins {
     return join.held
   }
 
-  /** Rejects all held batches. Clients retry them at the next leader. */
+  /** Rejects all waiting batches after the loss of leadership. Clients retry them at the next leader. */
   deposed (out: Outbox): void {
     for (const join of [...this.#joins]) this.#reject(join, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }

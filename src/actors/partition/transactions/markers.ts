@@ -16,7 +16,7 @@ import type { PartitionState } from '../partition-state.ts'
 
 /** The maximum number of requests that wait for their commit. Coordinators have at most a few hundred in flight. */
 const waitingMax = 10_000
-/** All markers of a thread are built here, as the log copies each at once. */
+/** A buffer for building markers. A thread's partitions can share it, because the log copies each marker at once. */
 const scratch = new Uint8Array(markerBytes)
 
 /** The transaction events that are reported to operators. */
@@ -70,7 +70,7 @@ export class Markers {
   get waitingCount (): number {
     return this.#waiting.length + this.#aborts.length
   }
-  /** The number of hanging transactions at the last check. */
+  /** The number of transactions that had been open for longer than any timeout allows, at the last check. */
   get hangingCount (): number {
     return this.#hangingCount
   }
@@ -130,7 +130,7 @@ export class Markers {
     if (ended !== undefined && number <= ended.number) return ended.offset + 1
     const { transactions } = this.#state
     const open = transactions?.openNumber(producerId)
-    // The coordinator has begun a later transaction, so this one has already ended in all participants.
+    // The producer has a later transaction open, so the marker's transaction has ended already and needs no write.
     if (open !== undefined && number < open) return 0
     if (open !== undefined || ended !== undefined || transactions?.openEpoch(producerId) === undefined) {
       return this.#append(marker, out, now)

@@ -22,7 +22,7 @@ interface Transaction {
   readonly producerId: number
   readonly epoch: number
   readonly first: number
-  /** The coordinator's number for the transaction. Only a leader that has asked knows it, and snapshots omit it. */
+  /** The coordinator's sequence number for the transaction. Only a leader that asked knows it; snapshots omit it. */
   number: number | undefined
   /** The monotonic time at which the check for hanging transactions first saw this one; undefined until then. */
   seenMs: number | undefined
@@ -31,7 +31,7 @@ interface Transaction {
   isCommit: boolean
 }
 
-/** Settled transactions are pruned when the list has doubled since the last pruning, plus this many entries. */
+/** Finished transactions are pruned when their list reaches twice its last pruned length plus this many entries. */
 const packedMin = 64
 
 export type TransactionsSnapshot = readonly [
@@ -43,22 +43,22 @@ export type TransactionsSnapshot = readonly [
 ]
 
 export class Transactions {
-  /** The transactions in order of their first offset. Those before {@link #front} are settled. */
+  /** The transactions in order of their first offset. Those before {@link #front} have ended for good. */
   #transactions: Transaction[] = []
   #front = 0
-  /** The length of the list after it was last pruned. */
+  /** The length of `#transactions` after finished transactions were last pruned from it. */
   #packedCount = 0
   readonly #open = new NumberMap<Transaction>()
-  /** The transactions whose marker is not settled yet, in marker order. */
+  /** The transactions whose marker is in the log but not yet committed and durable, in marker order. */
   #ended: Transaction[] = []
-  /** The aborted ranges of settled markers, from {@link filedEnd} on. */
+  /** The offset ranges of aborted transactions whose markers are final. Those below {@link filedEnd} are in files. */
   #aborted = new AbortedRanges()
-  /** The base and end offset of each closed segment that has a file of aborted ranges. */
+  /** The base and end offset of each closed segment whose aborted transactions are listed in a file. */
   #filed: number[] = []
   #filedEnd = 0
   #settledEnd = 0
 
-  /** Markers below this offset are final. */
+  /** Transaction markers below this offset are final, because they are committed and durable on this replica. */
   get settledEnd (): number {
     return this.#settledEnd
   }
@@ -140,7 +140,7 @@ export class Transactions {
     this.#ended.push(transaction)
   }
 
-  /** Settles the markers below `end`, up to which the log is committed and durable on this replica. */
+  /** Makes the transaction markers below `end` final. The log must be committed and locally durable up to `end`. */
   settle (end: number): void {
     if (end <= this.#settledEnd) return
     this.#settledEnd = end
@@ -151,7 +151,7 @@ export class Transactions {
     if (this.#transactions.length >= 2 * this.#packedCount + packedMin) this.#pack()
   }
 
-  /** Prunes all settled transactions, including those after a transaction that stays open for long. */
+  /** Prunes all transactions with a final marker from the list, even those behind one that is still open. */
   #pack (): void {
     this.#transactions = this.#transactions.filter(({ marker }) => marker >= this.#settledEnd)
     this.#front = 0
@@ -172,14 +172,14 @@ export class Transactions {
     return Math.min(end, this.#transactions[this.#front]?.first ?? Infinity)
   }
 
-  /** Returns the offsets at which the last stable offset can stop once the log is settled up to `end`. */
+  /** Returns the first offset of each transaction not ended below `end`. The last stable offset may stop at these. */
   firstOffsets (end: number): number[] {
     return this.#transactions.filter(({ marker }) => marker >= end).map(({ first }) => first)
   }
 
   /**
-   * See {@link AbortedRanges.touching}. If `ranges` is null, they are in the file beside the segment that holds
-   * `start`.
+   * Returns the aborted transactions that overlap the offsets from `start` to `end`; see
+   * {@link AbortedRanges.touching}. If `ranges` is null, they are in the file beside the segment that holds `start`.
    * @param end  exclusive, and at most the last stable offset
    */
   abortedIn (
@@ -202,8 +202,8 @@ export class Transactions {
   }
 
   /**
-   * Records that the next closed segment has its aborted ranges durably in a file, or has none.
-   * @param end  at most the last stable offset
+   * Drops a closed segment's aborted ranges from memory, once they are durable in a file or if it has none.
+   * @param end the segment's end offset, which must not exceed the last stable offset
    */
   filed (base: number, end: number, hasFile: boolean): void {
     if (hasFile) this.#filed.push(base, end)

@@ -1,9 +1,9 @@
 /**
- * Counts a leader's appends and reports the sums once per turn, because metrics in shared memory are too slow to update
- * for every request.
+ * Counts a leader's appends and reports the sums once per event loop turn, because metrics in shared memory are too
+ * slow to update for every request.
  */
 export interface AppendMetrics {
-  /** Reports the totals that the leader appended in one turn. */
+  /** Reports the totals that the leader appended in one event loop turn. */
   appended(batches: number, records: number, bytes: number): void
   duplicate(): void
   /** Reports records that deduplication dropped because the partition already has them. */

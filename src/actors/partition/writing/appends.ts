@@ -54,13 +54,13 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> 
   readonly wallMs: (now: number) => number
   /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
   readonly pendingBytesMax: number
-  /** See {@link ReturningProducers}. */
+  /** Producers with a lower id may have written to a deleted topic of the same name; see {@link ReturningProducers}. */
   readonly returningIdEnd?: number
 }
 
 /**
- * So many bytes are written without waiting for the end of the turn, while they are in the processor's cache. A turn's
- * large batches would otherwise outgrow the write cache. Syncs and followers gain more from waiting.
+ * Once this many bytes are unflushed, they are written before the event loop turn ends, while still in the CPU cache
+ * and before they outgrow the write cache. A log that fsyncs or replicates each write gains more from waiting.
  */
 const earlyWriteBytes = 256 * 1024
 
@@ -138,7 +138,7 @@ export class Appends {
     const batch = repeated === undefined ? records : repeated.batch
     if (batch === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
 
-    // A rewritten batch, or one that was held for its transaction, may be in memory that this `receive` reuses.
+    // The log must copy a batch that was rewritten or waited for its coordinator, as its buffer may soon be reused.
     const canLend = batch === records && !inTransaction
     const end = this.#store(batch, baseOffset, delayed, canLend, out)
     this.#counts.add(recordCount - duplicateCount, batch.length)
@@ -162,7 +162,7 @@ export class Appends {
       this.#respondStored(append, check, 0, out)
       return false
     }
-    // Ordered producers are idempotent. The retry of a batch that was stored before the fence has succeeded above.
+    // Reject ordered producers with outdated routing only now, so that retries of stored batches still succeed above.
     const fenced = this.#state.slotFence?.errorFor(records, this.#replica.highWatermark) ?? ErrorCode.NONE
     if (fenced !== ErrorCode.NONE) this.#reject(append, fenced, out)
     else if (check.kind === 'old-epoch') this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
@@ -276,7 +276,7 @@ export class Appends {
       : ErrorCode.NONE
   }
 
-  /** As in Kafka, a `min.insync.replicas` above the number of replicas requires all of them. */
+  /** Whether too few replicas are in sync. As in Kafka, a minimum above the replica count requires all replicas. */
   #lacksReplicas ({ minInsyncReplicas }: PartitionConfig): boolean {
     const { inSyncCount } = this.#options.placed
     return inSyncCount < minInsyncReplicas && inSyncCount < this.#replica.configuration.voters.length
@@ -325,7 +325,7 @@ export class Appends {
   }
 
   /**
-   * Rejects a batch whose predecessor is not in the log.
+   * Rejects a batch that is out of sequence, because the producer's previous batch is not in the log.
    * @param confirmed  leadership is confirmed, so the gap in the sequence is real
    */
   respondRejected ({ replyTo, correlation }: RejectedAppend, confirmed: boolean, out: Outbox): void {

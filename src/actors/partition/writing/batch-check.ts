@@ -205,7 +205,7 @@ export class BatchCheck {
   }
 }
 
-/** Only the broker may write control batches and log-append timestamps. */
+/** Whether the batch is a control batch or has log-append timestamps. Only the broker may write such batches. */
 const hasBrokerAttributes = (batch: Uint8Array): boolean => isControl(batch, 0) || isLogAppendTime(batch, 0)
 
 /** Returns the uncompressed records of a batch, or the reason for rejecting it. */

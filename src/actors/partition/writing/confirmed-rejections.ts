@@ -45,7 +45,7 @@ export class ConfirmedRejections {
   reject (rejected: Rejected, out: Outbox): void {
     const { isAlone, role, established } = this.#replica
     if (isAlone || role !== 'leader' || !established || this.#waiting.isFull()) this.#respond(rejected, isAlone, out)
-    // A single voter confirms itself, and may get no response from its learners.
+    // A sole voter's leadership is confirmed at once. Respond now, as no reply from a learner may come to trigger it.
     else if (this.#waiting.add(rejected, out) <= this.#replica.confirmedRound) this.advanced(out)
   }
 

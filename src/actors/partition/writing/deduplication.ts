@@ -20,7 +20,7 @@
  * - A clock is wrong. A message is a duplicate only if the original is within the TTL by both the broker's clock and
  *   the messages' timestamps. One wrong clock can therefore store a message twice, but cannot lose it.
  * - The table is full. The oldest messages are evicted, and their duplicates are stored again.
- * - An idempotent producer repeats messages in a new batch. A hidden batch consumes the sequence numbers (see
+ * - An idempotent producer repeats messages in a new batch. An internal batch consumes the sequence numbers (see
  *   `repeatedBatch`), so the producer's next batch is in order on every replica.
  * - A transaction is aborted. Transactional batches are neither compared nor remembered, so they suppress nothing.
  * - The batch cannot be parsed, or is too large when decompressed. It is stored unchanged, and its messages are not
@@ -144,7 +144,7 @@ export class Deduplication {
     this.#table.expire(nowMs - this.#config.ttlMs)
   }
 
-  /** @returns undefined if no message is remembered */
+  /** Serializes the remembered messages below the offset `below`. Returns undefined if there are none. */
   snapshot (below: number): DedupSnapshot | undefined {
     const messages = this.#table.toBytes(below)
     return messages.length === 0 ? undefined : [this.#config.by, messages]

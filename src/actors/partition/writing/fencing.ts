@@ -1,6 +1,6 @@
 /**
- * Serves {@link FenceSlots}. The leader keeps no waiting requests: until the fence is committed it responds with a
- * retriable error.
+ * Serves {@link FenceSlots}, which shuts out ordered producers that use an outdated key-to-partition map. The leader
+ * keeps no waiting requests: it responds with a retriable error until the fence entry is committed.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { RowState } from '../../../pending/rows.ts'
@@ -29,7 +29,7 @@ export function fenceSlots (request: FenceSlots, writeProblem: number, parts: Fe
   if (generation > (state.slotFence?.generation ?? 0) && isCommitted()) {
     state.fence(replica.append(slotFenceBatch(generation), out) - 1, generation)
   }
-  // The count of pending messages must include all that were put before the fence.
+  // The reply must count all pending messages written before the fence, so their store must have caught up.
   const isCounted = state.pendingFrom === undefined || (store !== undefined && store.end >= end)
   if (!isCommitted() || !isCounted || !replica.established) {
     return out.tell(replyTo, rejection(request, ErrorCode.OFFSET_NOT_AVAILABLE))

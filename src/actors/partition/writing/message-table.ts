@@ -19,9 +19,9 @@ export class MessageTable {
   readonly #entriesMax: number
   #capacity = 0
   #words = new Uint32Array(0)
-  /** A second view of the memory of `#words`. */
+  /** The memory of `#words` viewed as float64, for the entries' offsets and times. */
   #numbers = new Float64Array(0)
-  /** Entry numbers: the newest entry of each bucket, and for each entry the next older one in its bucket. */
+  /** The hash chains, as entry numbers: the newest entry of each bucket, and for each entry the next older one. */
   #newest = new Uint32Array(0)
   #older = new Uint32Array(0)
   /** The number of the next entry, modulo 2^32. An entry's place in the ring is its number modulo the capacity. */
@@ -40,7 +40,7 @@ export class MessageTable {
     return this.#capacity
   }
 
-  /** Returns the place of the newest entry with this hash, or -1. The place is valid until the next change. */
+  /** Returns the ring index of the newest entry with this hash, or -1. The index is valid until the next change. */
   find (hash: Uint32Array): number {
     const words = this.#words
     const mask = this.#capacity - 1
@@ -48,8 +48,7 @@ export class MessageTable {
     let age = 0
     for (;;) {
       const next = (this.#end - number) >>> 0
-      // The chain ends at an evicted entry, or at one that is no older than its predecessor because its place was
-      // reused.
+      // Stop at an evicted entry. Ages must also rise along a chain; if not, the ring slot has been reused.
       if (next > this.#count || next <= age) return -1
       age = next
       const place = number & mask

@@ -14,23 +14,23 @@ export const producersMaxDefault = 50_000
 
 interface Producer {
   epoch: number
-  /** Oldest first, at most {@link batchesKept}. */
+  /** The producer's most recent batches, oldest first, and at most {@link batchesKept}. */
   batches: Batch[]
   /** The timestamp of the newest batch or marker, in milliseconds since 1970. It decides when the producer expires. */
   lastTimestamp: number
-  /** The last sequence before `batches`, if known. It applies when a truncation removes all of `batches`. */
+  /** The end of the batch before `batches`, if known. The sequence resumes there if all `batches` are truncated. */
   floor: Floor | undefined
-  /** The producer's last marker, or undefined if none is known. */
+  /** The producer's last transaction marker, or undefined if none is known. */
   ended: Ended | undefined
-  /** The offset below which the log could no longer be truncated when this producer's old markers were last pruned. */
+  /** The log's committed and durable end when this producer's old markers were last pruned, to avoid pruning twice. */
   settledEnd: number
 }
 
-/** The producer's last marker. */
+/** The commit or abort marker that ended a producer's last transaction. */
 export interface Ended {
-  /** The transaction's number. */
+  /** The sequence number that the coordinator gave the transaction. */
   readonly number: number
-  /** The marker's epoch. Batches with a lower epoch are late. */
+  /** The producer epoch in the marker. Batches with a lower epoch are rejected as outdated. */
   readonly epoch: number
   /** The term of the coordinator that sent the marker. */
   readonly coordinatorTerm: number
@@ -91,7 +91,7 @@ function isWhole ({ batches, floor }: Producer): boolean {
   return floor === undefined && (batches.length === 0 || batches[0]!.baseSequence === 0)
 }
 
-/** Returns whether truncating the producer's state to `before` leaves its next sequence unknown. */
+/** Whether a log truncation, which reduces the state `producer` to `before`, leaves the next sequence unknown. */
 const isLost = (producer: Producer, before: Producer | undefined): boolean =>
   (before === undefined || lastOf(before) === undefined) && !isWhole(producer)
 
@@ -132,8 +132,8 @@ export class ProducerState {
   readonly #producersMax: number
   readonly #isOpen: (producerId: number) => boolean
   /**
-   * The highest producer id that was ever forgotten. Ids are allocated in ascending blocks, so new producers soon have
-   * higher ones.
+   * The highest producer id that was ever expired or evicted. An unknown producer with a higher id must be new, and so
+   * must start at sequence 0. Ids are allocated in ascending blocks, so new producers soon have higher ones.
    */
   #forgottenMax = -1
   /**
@@ -362,7 +362,7 @@ export class ProducerState {
   restore (bytes: Uint8Array): void {
     this.#producers.clear()
     const rows = decode<Array<number | Row>>(bytes)
-    // Older snapshots do not record the highest forgotten id.
+    // Older snapshots lack the highest forgotten producer id, so assume that any producer may have been forgotten.
     this.#forgottenMax = typeof rows[0] === 'number' ? rows.shift() as number : Infinity
     for (const [id, epoch, lastTimestamp, numbers, last = [], markers = [], times = []] of rows as Row[]) {
       const batches: Batch[] = []

@@ -1,15 +1,15 @@
 /**
- * Keeps producers with an outdated slot table from writing to a partition whose slots may have moved. The fence is a
- * control batch, so every later leader enforces it too.
+ * Stops ordered producers from writing to a partition with an outdated slot table, which maps key hashes (slots) to
+ * partitions. A *fence* is a control batch with the table's minimum generation, so later leaders enforce it too.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isRoutedBefore } from '../../../domain/slot-generation.ts'
 
-/** The last fence in the log, and the generation of the last one that is known to be committed. */
+/** The slot table generation of the last committed fence entry, then the generation and offset of the newest one. */
 export type SlotFenceSnapshot = readonly [committed: number, generation: number, offset: number]
 
-/** The fences in a partition's log. A leader writes one only when the previous one is committed. */
+/** Tracks the log entries (fences) that shut out outdated producers. At most one is uncommitted at a time. */
 export class SlotFence {
   #committed: number
   #generation: number
@@ -37,8 +37,8 @@ export class SlotFence {
   }
 
   /**
-   * Returns the error for a producer's batch, or 0. The error is final only once the fence is committed. Otherwise the
-   * producer would send the batch elsewhere, while a leader without the fence accepts its next one here.
+   * Returns the error for a batch routed with an outdated slot table, or 0. It is retriable until the fence commits:
+   * otherwise the producer would reroute this batch, while a new leader without the fence accepts its next one here.
    */
   errorFor (batch: Uint8Array, highWatermark: Offset): ErrorCode {
     if (!isRoutedBefore(batch, this.#generation)) return ErrorCode.NONE

@@ -1,6 +1,6 @@
 /**
- * The runs of a partition's schedules. Each is a message in the data batch that is joined to the schedules' changes.
- * A schedule's payload is its message as one encoded record.
+ * Writes the messages of a partition's due schedules, in a batch that commits atomically with the schedules' updates. A
+ * schedule's payload is its message as one encoded record.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -12,14 +12,14 @@ import type { PartitionConfig, RunTemplate, SetSchedule } from '../../partition/
 import type { PendingReplica, PendingState } from '../ports.ts'
 import { needsPacking, type Rejection, type Run, type Runs, type StartedRun } from './runs.ts'
 
-/** Each run has the schedule's name, and its tick in decimal milliseconds since 1970. */
+/** The headers added to each message of a schedule: its name, and the scheduled time in decimal ms since 1970. */
 const nameHeader = 'ringmq-schedule'
 const tickHeader = 'ringmq-tick'
-/** Only a client's batch is searched for headers that delay a message, so in a run they would have no effect. */
+/** A schedule's message must not have the headers above, or delay headers, which work only in a client's batch. */
 const refusedHeader = /^ringmq-(delay|deliver|schedule$|tick$)/
-/** The size of the added headers without the name, and of the lengths that they may increase. */
+/** The most bytes that the two schedule headers add to a message, including length fields but not the name itself. */
 const addedBytesMax = 64
-/** A round's batch must fit into a message between brokers, whatever the topic allows. */
+/** Limits a schedule's message whatever the topic allows, as its batch must fit into a message between brokers. */
 const messageBytesMax = 16 << 20
 
 export interface MessageRunsOptions {
@@ -38,8 +38,8 @@ export class MessageRuns implements Runs {
   }
 
   /**
-   * The controller does not know a topic's schedules, so it cannot refuse the change of policy. Compaction would keep
-   * the entries of all ticks for ever.
+   * Pauses the schedules while their topic is compacted, because compaction would keep every run's log entry forever.
+   * The controller does not know a topic's schedules, so it cannot refuse the change of `cleanup.policy`.
    */
   get pauseReason (): string | undefined {
     return this.#options.limits().compaction?.isEnabled === true
@@ -77,7 +77,7 @@ export class MessageRuns implements Runs {
     return { key, value, headers, tube: '', priority: 0, ttrMs: 0, jobKey: '', keepMs: 0 }
   }
 
-  /** A run ends when its message is stored. */
+  /** Always false, because a run of a message schedule is over as soon as its message is stored. */
   isRunning (): boolean {
     return false
   }
@@ -89,7 +89,7 @@ export class MessageRuns implements Runs {
   start ({ name, tickMs, payload }: Run): StartedRun {
     const [record] = readRecords(payload, 1)
     const headers = [...record!.headers, { key: nameHeader, value: name }, { key: tickHeader, value: String(tickMs) }]
-    // The entries take the first offset.
+    // The run's id is its message's offset. The batch that updates the schedules comes first and takes one offset.
     return { id: this.#options.replica.log.logEndOffset + this.#records.push({ ...record, headers }) }
   }
 
@@ -102,7 +102,7 @@ export class MessageRuns implements Runs {
     const batch = buildBatch({ records, timestamp: dateMs })
     if (limits().usesAppendTime === true) setLogAppendTime(batch, dateMs)
     const end = replica.append(batch, out)
-    // Followers remember the batch too. It is never compared, because all runs of a schedule look alike.
+    // Record the batch for deduplication, as followers do. Drop no duplicates: a schedule repeats the same message.
     state.remember(batch, start)
     return end
   }

@@ -1,11 +1,11 @@
 /**
- * Holds each run to the rights and the produce quota of its schedule's owner. Only the owner is stored. A suspension
- * follows from the leader's current ACLs and writes nothing, so the due tick stays due, as in an outage.
+ * Applies the ACLs and produce quota of a schedule's owner to each run. If the leader's current ACLs deny a run, the
+ * schedule is suspended. A suspension is not stored, so the run simply stays due, as in an outage.
  *
- * - A new leader may not know the ACLs yet. Its ticks wait, and it reports no suspension.
+ * - A new leader may not know the ACLs yet. Its runs wait, and it reports no suspension.
  * - A right may be revoked while a body is read, so the rights are checked again just before the write.
- * - The owner's producers and other schedules may keep its quota in debt for ever. A tick therefore pays when it falls
- *   due, and waits only for the debt that was there before it.
+ * - The owner's producers and other schedules may keep its quota in debt forever. A run is therefore charged when it
+ *   falls due, and waits only for the debt that was there before it.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Owner } from '../../../domain/owner.ts'
@@ -14,18 +14,18 @@ import type { OwnerRights, ScheduleParts } from './parts.ts'
 import { flowTubesOf, type Rejection } from './runs.ts'
 
 export interface StoredOwner extends Owner {
-  /** The first other tubes of a flow, so that a list can show a suspension without reading bodies. */
+  /** The first few other tubes that the schedule's jobs go to, so that ACLs can be checked without reading its body. */
   readonly tubes: readonly string[]
 }
 
-/** A schedule's owner, and what this leader has learned since it was set. */
+/** A schedule's owner, with this leader's in-memory results of checking the owner's ACLs and quota. */
 export interface Ownership {
-  /** The column that `owner` was read from. */
+  /** The stored JSON text that `owner` was parsed from. */
   readonly text: string
   readonly owner: StoredOwner
-  /** A tube that was denied when the flow was last read. */
+  /** A tube that the owner may not write to, found when the schedule's full list of jobs was last read. */
   deniedTube?: string | undefined
-  /** The tick that has been charged, the date at which it was, and the date from which it may run. */
+  /** The run that was charged to the owner's quota, when it was charged (`atMs`), and when it may start (`turnMs`). */
   paid?: { readonly dueMs: number, readonly bytes: number, readonly atMs: number, readonly turnMs: number } | undefined
 }
 
@@ -37,7 +37,7 @@ interface Owned {
 }
 
 const storedTubesMax = 8
-/** A trigger accepts this much debt, which a producer that runs at its quota always has. */
+/** A manual run is allowed with up to this much quota debt, because a producer at its quota always has some. */
 const triggerDebtMsMax = 1000
 
 export const ownerColumn = (owner: Owner, template: RunTemplate): string =>
@@ -46,11 +46,11 @@ export const ownerColumn = (owner: Owner, template: RunTemplate): string =>
 export const ownershipOf = (text: string): Ownership | undefined =>
   text === '' ? undefined : { text, owner: JSON.parse(text) }
 
-/** Everything is allowed to a schedule without an owner, and if this broker's security is off. */
+/** Checks the ACLs and quotas of schedules' owners. All is allowed if a schedule has no owner or security is off. */
 export class Owners {
   readonly #parts: ScheduleParts
   readonly #rights: OwnerRights | undefined
-  /** The suspensions that hold up a due tick, as the logs have them. */
+  /** For each schedule that is due but suspended for lack of rights, the reason that was last logged. */
   readonly #reported = new Map<Owned, string>()
 
   constructor (parts: ScheduleParts) {
@@ -62,13 +62,13 @@ export class Owners {
     return this.#reported.size
   }
 
-  /** Forgets what has held up a schedule's tick. Call it when the schedule is set, paused or deleted. */
+  /** Forgets why a schedule was suspended. Call it when the schedule is set, paused or deleted. */
   forget (schedule: Owned): void {
     this.#reported.delete(schedule)
     if (schedule.ownership !== undefined) schedule.ownership.deniedTube = undefined
   }
 
-  /** Returns why a schedule does not run. It names no other tube, because its readers need not know that. */
+  /** Returns why the owner may not run the schedule. It names no tube, as the client may have no right to see it. */
   suspensionOf ({ tube, ownership }: Owned): string | undefined {
     const rights = this.#rights
     if (ownership === undefined || rights?.canDecide(ownership.owner) !== true) return undefined
@@ -105,18 +105,18 @@ export class Owners {
     return suspension === undefined
   }
 
-  /** Returns the date by which the due tick's lateness is judged. A tick is not missed by waiting for the quota. */
+  /** Returns the time that decides whether a due run is too late. Time spent waiting for the quota does not count. */
   judgedAt (schedule: Owned, row: number, dateMs: number): number {
     return Math.min(dateMs, this.#paymentOf(schedule, row)?.atMs ?? dateMs)
   }
 
-  /** Charges the due tick unless it has paid already, and returns how long it must still wait. */
+  /** Charges the due run to the owner's produce quota, only once, and returns how long the run must still wait. */
   payTick (schedule: Owned, row: number, dateMs: number): number {
     const [rights, { ownership }] = [this.#rights, schedule]
     if (rights === undefined || ownership === undefined) return 0
     const debtMs = Math.ceil(rights.charge(ownership.owner, 0))
     const paid = this.#paymentOf(schedule, row)
-    // The debt ends sooner if the quota was raised.
+    // The run was already charged. It waits until its assigned time, or less if the quota has been raised since.
     if (paid !== undefined) return Math.min(debtMs, paid.turnMs - dateMs)
     const bytes = this.#bytesOf(schedule, row)
     rights.charge(ownership.owner, bytes)
@@ -124,7 +124,7 @@ export class Owners {
     return debtMs
   }
 
-  /** Checks and charges a triggered run. Its sender pays too, or another's schedule would take it past its quota. */
+  /** Authorizes and charges a manual run. The caller pays too, or it could evade its quota via others' schedules. */
   admitTrigger (schedule: Owned, row: number, payload: Uint8Array, sender?: Owner): Rejection | undefined {
     const [rights, owner] = [this.#rights, schedule.ownership?.owner]
     if (rights === undefined) return undefined
@@ -148,7 +148,7 @@ export class Owners {
     return isCurrent ? paid : undefined
   }
 
-  /** Each run also carries the name of its schedule. */
+  /** Returns the bytes that one run costs in quota: the body, plus the schedule's name, which each run carries. */
   #bytesOf ({ name }: Owned, row: number): number {
     return this.#parts.store().rows.bodyBytes(row) + Buffer.byteLength(name)
   }

@@ -1,4 +1,4 @@
-/** The state that the components of a leader's schedules share. */
+/** The state that the parts of a partition leader's scheduler share. */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { Owner } from '../../../domain/owner.ts'
@@ -14,21 +14,21 @@ import type { PendingReads } from '../reads.ts'
 import type { TurnShare } from '../turn-share.ts'
 import type { Rejection, Runs } from './runs.ts'
 
-/** Feeds the metrics and the log. */
+/** Receives the scheduler's events, for the broker's metrics and log output. */
 export interface ScheduleEvents {
-  /** Reports committed ticks. */
+  /** Reports, after the commit, how many scheduled runs were started and how many were skipped. */
   ticked(runs: number, droppedTicks: number): void
-  /** Reports those of the dropped ticks that were too late. */
+  /** Reports how many of the skipped runs were skipped because they were too late. */
   missed(ticks: number): void
   warn(schedule: { readonly name: string, readonly tube: string }, problem: string): void
 }
 
-/** The users, ACLs and quotas of the leader's thread. The empty tube stands for the partition's topic. */
+/** Checks a schedule's owner against users, ACLs and quotas. An empty `tube` stands for the partition's topic. */
 export interface OwnerRights {
   canDecide(owner: Owner): boolean
   isDeleted(owner: Owner): boolean
   mayWrite(owner: Owner, tube: string): boolean
-  /** Records it in the audit log if the owner lacks Write, also if the mode `migrate` tolerates that. */
+  /** Writes to the audit log if the owner lacks Write on the tube, even if the `migrate` mode still allows access. */
   audit(owner: Owner, tube: string): void
   /** Charges the produce quota, and returns the time until it is out of debt. */
   charge(owner: Owner, bytes: number): number
@@ -43,20 +43,20 @@ export interface ScheduleParts {
   readonly zones: ZoneTable
   readonly events: ScheduleEvents
   readonly runs: Runs
-  /** Undefined if security is off. */
+  /** Checks the ACLs and quotas of schedules' owners. Undefined if security is off. */
   readonly ownerRights?: OwnerRights | undefined
   readonly featureLevel: () => number
   readonly store: () => PendingStore
-  /** The shared writer. Each component appends its entries before it returns, so the next one finds it empty. */
+  /** The shared writer of log entries. Each component appends what it wrote before returning, leaving it empty. */
   readonly entries: EntryWriter
   /** Calls `applied` once the store has reached `end`, and never while it is applying a batch. */
   readonly whenApplied: (end: Offset, applied: (out: Outbox) => void) => void
 }
 
-/** The cost of computing a cron tick, in the unit of {@link TurnShare}. */
+/** The cost of computing a cron schedule's next run, charged to an event loop turn's budget ({@link TurnShare}). */
 export const cronTickWork = 4096
 
-/** Returns undefined if the cluster has the control of schedules. @param features  a subject in the plural */
+/** Returns an error if the cluster's feature level is too low for `features`, a plural phrase for its message. */
 export function levelRejection ({ featureLevel }: ScheduleParts, features: string): Rejection | undefined {
   if (featureLevel() >= jobControlLevel) return undefined
   return [

@@ -1,7 +1,7 @@
 /**
- * Remembers the calls that have changed schedules, so that a retry after a lost response changes nothing. A receipt is
- * a row in the state of a schedule, but without a rule. It is written in the batch of its change, so every later leader
- * has it, even if the schedule is gone.
+ * Remembers the calls that have changed schedules, so that a retry after a lost response changes nothing. Each call
+ * leaves a *receipt*, which is stored like a schedule without a timing rule. It is written in the same batch as the
+ * change, so every later leader has it, even if the schedule is gone.
  */
 import { PendingStatus } from '../../../domain/pending-status.ts'
 import { isAhead } from '../../../base/timing/timetable.ts'
@@ -12,7 +12,7 @@ import type { ScheduleParts } from './parts.ts'
 import { writeBody } from './runs.ts'
 
 const receiptsMax = 10_000
-/** A request may still be on its way when its client gives up. */
+/** How long a call is remembered beyond its client's timeout, because a retry may still be on its way then. */
 const marginMs = 60_000
 const timeoutMsMax = 24 * 3_600_000
 const noBytes = new Uint8Array(0)
@@ -21,7 +21,7 @@ const keyOf = ({ sender, sequence }: ScheduleRetry): string => `${sender.slice(0
 
 export class Receipts {
   readonly #parts: ScheduleParts
-  /** The ids of the rows, oldest first. */
+  /** For each remembered call, by sender and sequence, the id of the row that records it. The oldest comes first. */
   readonly #ids = new Map<string, number>()
 
   constructor (parts: ScheduleParts) {
@@ -39,7 +39,7 @@ export class Receipts {
     }
   }
 
-  /** Returns the run that an earlier attempt has stored, 0 for any other change, or why there is no such result. */
+  /** Looks up a call. If it has taken effect, returns the id of the run that it triggered, or 0 for other changes. */
   find (retry: ScheduleRetry, dateMs: number): number | 'new' | 'in-flight' | 'forgotten' {
     const { rows } = this.#parts.store()
     const id = this.#ids.get(keyOf(retry))
@@ -49,7 +49,7 @@ export class Receipts {
     return rows.optional.number(oldest, 'sinceMs') < dateMs - retry.ageMs ? 'new' : 'forgotten'
   }
 
-  /** Adds a receipt to the batch in `entries`. */
+  /** Records a call in the batch that `entries` is building, so that its retries are recognized. */
   write (retry: ScheduleRetry, { id, tube, run }: { id: number, tube: string, run: number }, dateMs: number): void {
     const { entries } = this.#parts
     for (const key of this.#ids.keys()) if (this.count < receiptsMax || this.#remove(key)) break
@@ -83,7 +83,7 @@ export class Receipts {
     if (this.count < before) whenApplied(runs.append(entries, dateMs, out), () => {})
   }
 
-  /** Returns false if the row has another entry in flight. */
+  /** Deletes the record of a call. Returns false if that must wait, because another write to it is in flight. */
   #remove (key: string): boolean {
     const { store, busy, entries } = this.#parts
     const id = this.#ids.get(key)!

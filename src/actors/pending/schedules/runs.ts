@@ -1,4 +1,4 @@
-/** The differences between the schedules of messages and those of jobs: the form of a run, and the rights. */
+/** Abstracts what differs between schedules of messages and of jobs: what a run writes, and how ACLs are checked. */
 import type { Operation } from '../../../domain/acl.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { bodyHeadBytes, finishBody } from '../../../pending/body.ts'
@@ -8,9 +8,9 @@ import type { RunTemplate, ScheduleRequest, SetSchedule } from '../../partition/
 
 export type Rejection = readonly [errorCode: number, errorMessage?: string]
 
-/** A tick that is about to run. */
+/** One occurrence of a schedule that is about to run. `tickMs` is the time for which it was scheduled. */
 export interface Run {
-  /** The schedule's row. */
+  /** The schedule's row in the store. */
   readonly row: number
   readonly name: string
   readonly tickMs: number
@@ -24,7 +24,7 @@ export interface StartedRun {
   readonly applied?: (() => void) | undefined
 }
 
-/** The ACLs on tubes. The gateway checks those on topics. */
+/** Checks the ACLs on tubes for job schedules. For message schedules, the gateway checks the topic's ACLs. */
 export interface ScheduleAccess {
   canDecide(request: ScheduleRequest): boolean
   allows(request: ScheduleRequest, api: string, operation: Operation, tube: string): boolean
@@ -35,19 +35,19 @@ export interface Runs {
   readonly access?: ScheduleAccess
   /** Whether the limits allow one more run. */
   readonly hasCapacity: boolean
-  /** Why ticks must wait until an operator has changed a setting. */
+  /** If set, the reason why no schedule may run until an operator has changed a setting. */
   readonly pauseReason?: string | undefined
   /** Returns why this kind of schedule cannot have the request's template or policies, or undefined if it can. */
   check(request: SetSchedule): Rejection | undefined
-  /** Returns the bytes that the schedule stores for its runs. They are not borrowed. */
+  /** Encodes the job or message that the schedule stores for its runs, as a copy that the caller may keep. */
   payloadOf(template: RunTemplate): Uint8Array
-  /** The reverse of {@link payloadOf}. */
+  /** Decodes a schedule's stored payload into the job or message that it sends. The reverse of {@link payloadOf}. */
   templateOf(row: number, payload: Uint8Array): RunTemplate
-  /** Whether the schedule's last run is pending. */
+  /** Whether the job from the schedule's last run is still unfinished. */
   isRunning(row: number): boolean
-  /** Whether the limits allow a run of this schedule, which may be a whole flow. */
+  /** Whether the queue's limits have room for one run of this schedule, which may create a whole tree of jobs. */
   fits(row: number, payload: Uint8Array): boolean
-  /** Says how many rows are only receipts, which must take no capacity from jobs. */
+  /** Reports how many stored rows only serve to detect retried calls, so they do not count toward the job limit. */
   countReceipts?(count: number): void
   /** Adds a run to the batch in `entries`. Returns undefined if its idempotency key is taken. */
   start(run: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined
@@ -55,11 +55,11 @@ export interface Runs {
   append(entries: EntryWriter, dateMs: number, out: Outbox): Offset
 }
 
-/** Whether a schedule's columns cannot describe its jobs. */
+/** Whether a schedule's jobs must be encoded in its payload, as its row has no columns for flows or `keepFailedMs`. */
 export const needsPacking = ({ keepFailedMs = 0, onChildFailure = 0, descendants = [] }: RunTemplate): boolean =>
   keepFailedMs !== 0 || onChildFailure !== 0 || descendants.length > 0
 
-/** Returns the tubes of a flow apart from its root's. */
+/** Returns the tubes that a scheduled job's descendants use, apart from the job's own tube. */
 export const flowTubesOf = ({ tube, descendants = [] }: RunTemplate): string[] =>
   [...new Set(descendants.map(job => job.tube))].filter(other => other !== tube)
 

@@ -1,6 +1,6 @@
 /**
- * Writes the changes that clients ask for. The caller has checked the rights, and that the schedule is free. Each
- * change is one batch with its receipt, and gets its response when the store has applied that.
+ * Writes clients' changes to schedules. The caller has checked the ACLs, and that no other change is in flight. Each
+ * change shares a batch with the record that detects its retries, and is answered once that batch is applied.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { PendingStatus } from '../../../domain/pending-status.ts'
@@ -19,7 +19,7 @@ import type { Schedule, ScheduleTable } from './schedule-table.ts'
 
 export type NamedRequest = SetSchedule | DeleteSchedule | ControlSchedule
 
-/** A request at the moment in which it is served. */
+/** A schedule request that is being served, with the current time and the function that responds to it. */
 export interface Call<Request extends NamedRequest = NamedRequest> {
   readonly request: Request
   readonly dateMs: number
@@ -47,7 +47,7 @@ export class ScheduleChanges {
     if (sender !== undefined) this.#parts.ownerRights?.charge(sender, payload.length)
     const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
     const droppedBefore = previous?.before.droppedTicks ?? 0
-    // An earlier version cannot take over a tick that belongs to another timing.
+    // If the timing changes during an upgrade, drop the old timing's due runs, which older brokers cannot take over.
     if (previous !== undefined && !this.#table.hasControl && !hasSameTicks(previous.table.timing, timing)) {
       previous.before = dropUntil(previous.table, previous.before, dateMs)
     }
@@ -76,7 +76,7 @@ export class ScheduleChanges {
         ...this.#table.columnsOf(schedule, after)
       }
     }
-    // This type of entry creates or overwrites the row with a given id.
+    // Nothing is moved here: a `relocated` entry is used because it creates or overwrites the row with a given id.
     entries.relocated(schedule.id, columns, writeBody(entries, payload, dateMs))
     return this.#commit(call, schedule, 0, () => events.ticked(0, after.droppedTicks - droppedBefore))
   }
@@ -95,7 +95,7 @@ export class ScheduleChanges {
     return this.#commit(call, schedule, 0, () => this.#parts.events.ticked(0, droppedTicks))
   }
 
-  /** The schedule is held already, because its payload had to be read. */
+  /** Runs a schedule now, at a client's request. The caller has already locked the schedule to read its payload. */
   trigger (call: Call, schedule: Schedule, payload: Uint8Array): Rejection | undefined {
     const { runs, space, entries, events } = this.#parts
     const { dateMs } = call
@@ -106,7 +106,7 @@ export class ScheduleChanges {
     const rejection = this.#table.owners.admitTrigger(schedule, row, payload, call.request.sender)
     if (rejection !== undefined) return rejection
     const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
-    // Each further attempt passes the idempotency key of one stored job.
+    // A run's idempotency key includes its time. If a stored job has that key, try a later time until one is free.
     for (let notBeforeMs = 0;;) {
       const plan = planTrigger(schedule.timetable!, before, { nowMs: dateMs, isRunning, notBeforeMs })
       const run = runs.start({ row, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
@@ -128,7 +128,7 @@ export class ScheduleChanges {
 
   #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
     const { space } = this.#parts
-    // Programs set their schedules when they start, and must be able to start in order to process a backlog.
+    // Allow updates on a fuller disk: workers set their schedules at startup, and must start to clear the backlog.
     const isShort = existing === undefined ? space.isShort : space.isShortForClaims
     if (isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a schedule']
     if (existing !== undefined) return undefined

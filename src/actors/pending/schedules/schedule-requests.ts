@@ -1,5 +1,6 @@
 /**
- * Serves the requests for schedules: it checks them and their rights, finds the schedule, and waits until that is free.
+ * Serves the requests for schedules: it validates and authorizes each, finds its schedule, and waits until no other
+ * operation is using that schedule.
  *
  * ```
  *  request -> checked -> ReadIndex -> list                          respond at once
@@ -66,7 +67,7 @@ export class ScheduleRequests {
   readonly #open = new Map<ScheduleRequest, Uint8Array>()
   #openBytes = 0
   readonly #unconfirmed: ReadIndexQueue<ScheduleRequest>
-  /** The confirmed requests that wait for their schedule or for the next turn, oldest first. */
+  /** The requests that passed ReadIndex, and wait for a busy schedule or the next event loop turn, oldest first. */
   #waiting: ScheduleRequest[] = []
 
   constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
@@ -101,8 +102,8 @@ export class ScheduleRequests {
   }
 
   /**
-   * Serves the requests that are ready. Returns whether some wait for the next turn.
-   * @param yields  whether to leave out the schedules whose due tick has its turn
+   * Serves the requests that are ready. Returns whether some must wait for the next event loop turn.
+   * @param yields whether requests for a schedule that is due should let it run first
    */
   advance (dateMs: number, out: Outbox, yields: boolean): boolean {
     const { store, share } = this.#parts
@@ -112,7 +113,7 @@ export class ScheduleRequests {
     return this.#waiting.length > 0 && share.isSpent
   }
 
-  /** Returns false if the read is not one of a request. */
+  /** Continues the request that waited for a schedule's body. Returns false if no request started this read. */
   bodyRead (round: RowBodies, dateMs: number, out: Outbox): boolean {
     const read = this.#reads.get(round)
     if (read === undefined) return false
@@ -120,7 +121,7 @@ export class ScheduleRequests {
     const { request, schedule } = read
     const rejection = this.#useBody(this.#callOf(request, dateMs, out), schedule, round.bodies[0])
     if (rejection !== undefined) this.#reject(request, rejection, out)
-    // A request that is still open has written an entry, which frees the schedule.
+    // An unanswered request has written a log entry, and the schedule is unlocked when that entry is applied.
     if (this.#open.has(request)) return true
     this.#parts.busy.free(round.rows[0]!, out)
     this.#table.release(schedule)
@@ -147,7 +148,7 @@ export class ScheduleRequests {
       (needsPacking(template) ? levelRejection(this.#parts, 'schedules with flows or keepFailed') : undefined)
   }
 
-  /** Returns false if the request has to wait. */
+  /** Serves a request, or returns false if it has to wait. */
   #serve (request: ScheduleRequest, dateMs: number, out: Outbox, yields: boolean): boolean {
     const { busy, share } = this.#parts
     if (request.kind === 'list-schedules') {
@@ -159,7 +160,7 @@ export class ScheduleRequests {
     const [schedule, other] = this.#meant(request)
     if (earlier === 'in-flight' || this.#reads.size === readsMax) return false
     if (schedule !== undefined) {
-      // The entry in flight may advance the schedule, and a new row that overwrote it would repeat that tick.
+      // Wait for any write in flight. It may record a run, and overwriting that record would repeat the run.
       if (schedule.isHeld || busy.has(this.#table.rowOf(schedule))) return false
       if (yields && !schedule.hasTicked && schedule.rank <= dateMs) return false
     }
@@ -176,7 +177,7 @@ export class ScheduleRequests {
     return { request, dateMs, out, respond: (fields, out) => this.#respond(request, fields, out) }
   }
 
-  /** Returns up to two schedules that the request may mean. Those of other teams do not make a name ambiguous. */
+  /** Returns up to two schedules that match the request. Ones hidden from the client do not make a name ambiguous. */
   #meant (request: NamedRequest): Array<Schedule | undefined> {
     const named = this.#table.named(request.name)
     const { tube } = request.kind === 'set-schedule' ? request.template : request
@@ -184,7 +185,7 @@ export class ScheduleRequests {
     const own = named.values().filter(one =>
       this.#shows(request, one) || this.#shows(request, one, operationOf(request)) || this.#deletesOwn(request, one)
     )
-    // A denial reveals that the name is in use, so only a client that may describe the tube gets one, for a change.
+    // A denial reveals that the name exists, so deny only changes by clients with Describe. Others see no schedule.
     const denied = operationOf(request) === Operation.Read
       ? undefined
       : named.values().find(one => this.#shows(request, one, Operation.Describe))
@@ -192,7 +193,7 @@ export class ScheduleRequests {
     return [first, second]
   }
 
-  /** The right that has set a schedule is enough for its owner to delete it. */
+  /** Whether the owner is deleting its own schedule. That needs only Write, the same right as creating it. */
   #deletesOwn (request: NamedRequest, schedule: Schedule): boolean {
     return request.kind === 'delete-schedule' && schedule.ownership?.owner.principal === request.caller?.principal &&
       this.#shows(request, schedule, Operation.Write)
@@ -242,7 +243,7 @@ export class ScheduleRequests {
     return undefined
   }
 
-  /** Responds to a call that has taken effect before. One that has set a schedule gets it even if it is gone. */
+  /** Answers the retry of a call that already took effect. A retried `set` gets its schedule even if it is now gone. */
   #repeat ({ request, dateMs, out, respond }: Call, schedule: Schedule | undefined, run: number): void {
     const schedules: SeenSchedule[] = []
     if (schedule !== undefined && this.#shows(request, schedule, operationOf(request))) {
@@ -287,7 +288,7 @@ export class ScheduleRequests {
     return this.#denial(request, flowTubesOf(template), "each tube of the schedule's flow")
   }
 
-  /** The denial names no tube, because the client need not know it. */
+  /** Returns an error unless the ACLs allow the request on all `tubes`. It names no tube, to avoid revealing one. */
   #denial (request: NamedRequest, tubes: readonly string[], which: string): Rejection | undefined {
     const [{ access }, operation] = [this.#parts.runs, operationOf(request)]
     if (tubes.every(tube => access?.allows(request, apis[request.kind], operation, tube) !== false)) return undefined

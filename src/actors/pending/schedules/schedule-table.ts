@@ -1,6 +1,6 @@
 /**
- * The leader's index of the rows that are schedules, by name and tube, and by next tick. The rows hold all state.
- * The index refers to them by id, so the store may renumber them.
+ * The leader's index of the stored schedules, by name and tube, and by the time of their next run (tick). A schedule's
+ * row in the store holds all its state. The index refers to rows by id, so the store may renumber them.
  *
  * A schedule is *held* while the leader works on it, and is then not in the heap. Only the leader writes these rows, so
  * reading a row again at each release keeps the index current.
@@ -18,7 +18,7 @@ import type { SeenSchedule } from '../../partition/messages.ts'
 import { Owners, type Ownership, ownershipOf } from './owners.ts'
 import type { ScheduleParts } from './parts.ts'
 
-/** The ids of schedules are above all offsets and job ids, and above the ids of pauses and limits. */
+/** Schedules share an id space with messages, jobs, and tubes' pauses and limits, so their ids start above those. */
 const firstId = 2 ** 52 + 2 ** 51
 const warningPauseMs = 600_000
 const noSchedules: ReadonlyMap<string, Schedule> = new Map()
@@ -27,16 +27,16 @@ type Trouble = 'clock' | 'missed' | 'overlap' | 'key' | 'capacity' | 'quota'
 
 export interface Schedule extends HeapItem {
   readonly name: string
-  /** Empty for a schedule of messages. */
+  /** The tube that gets the schedule's jobs. Empty if the schedule writes messages to a topic. */
   readonly tube: string
-  /** The rule that `timetable` was made from. Both are absent until the schedule has a row. */
+  /** The stored timing rule that `timetable` was parsed from. Both are absent until the schedule is committed. */
   rule?: string
   timetable?: Timetable
   ownership?: Ownership | undefined
   isHeld: boolean
-  /** Whether a tick has held it last, rather than a request. */
+  /** Whether the leader last worked on this schedule to run it, rather than to serve a client's request. */
   hasTicked: boolean
-  /** Its backlog, while the cluster's feature level does not let the row store that. */
+  /** The backlog of overdue runs, kept in memory while the cluster's feature level is too low to store it. */
   unstored?: Pick<Progression, 'backlogMs' | 'freshMs'> | undefined
   warnedMs?: Partial<Record<Trouble, number>>
 }
@@ -67,18 +67,18 @@ export class ScheduleTable {
   get hasControl (): boolean {
     return this.#parts.featureLevel() >= jobControlLevel
   }
-  /** The schedule that is due first, among those that are not held. Its `rank` is the due time. */
+  /** The schedule that is due first, except those that the leader is working on. Its `rank` is the due time. */
   get first (): Schedule | undefined {
     return this.#byDue.first
   }
-  /** By name, and then by tube. */
+  /** All schedules, sorted by name and then by tube. */
   get sorted (): readonly Schedule[] {
     this.#sorted ??= [...this.#byName.values()].flatMap(byTube => [...byTube.values()])
       .sort((a, b) => (a.name === b.name ? a.tube < b.tube : a.name < b.name) ? -1 : 1)
     return this.#sorted
   }
 
-  /** Finds the schedules that earlier leaders have stored. Returns the rows of their receipts. */
+  /** Indexes the stored schedules. Returns the rows of the receipts, which serve to recognize retried requests. */
   load (): number[] {
     const { rows } = this.#parts.store()
     const receipts: number[] = []
@@ -99,12 +99,12 @@ export class ScheduleTable {
   named (name: string): ReadonlyMap<string, Schedule> {
     return this.#byName.get(name) ?? noSchedules
   }
-  /** Returns -1 until a new schedule is committed, and after it was deleted. */
+  /** Returns the schedule's row in the store, or -1 if it is not committed yet or was deleted. */
   rowOf ({ id }: Schedule): number {
     return this.#parts.store().rows.find(id)
   }
 
-  /** Adds a schedule that is held. */
+  /** Adds a schedule to the index. It cannot become due until {@link release} is called. */
   add (name: string, tube: string, id = this.takeId()): Schedule {
     const schedule = { id, name, tube, rank: 0, place: 0, isHeld: true, hasTicked: false }
     this.#byName.set(name, (this.#byName.get(name) ?? new Map<string, Schedule>()).set(tube, schedule))
@@ -118,7 +118,7 @@ export class ScheduleTable {
     this.#byDue.remove(schedule)
   }
 
-  /** Orders a held schedule by its row's next tick, or forgets it if the row is gone. */
+  /** Ends the leader's work on a schedule: queues it for its next run, or forgets it if it is not in the store. */
   release (schedule: Schedule, notBeforeMs = 0): void {
     const { rows } = this.#parts.store()
     const row = this.rowOf(schedule)
@@ -147,7 +147,7 @@ export class ScheduleTable {
     return { position: positionOf(rows, row), lastRun, lastTickMs, droppedTicks, isPaused: isPaused === 1, ...backlog }
   }
 
-  /** Returns the columns of the schedule's next entry that differ from `before`, and keeps what cannot be stored. */
+  /** Returns the changed columns for a log entry. The backlog stays in memory if the feature level is too low. */
   columnsOf (schedule: Schedule, after: Progression, before: OptionalColumns = {}): OptionalColumns {
     const { position: { utcOffsetMs, sinceMs }, isPaused, backlogMs, freshMs, ...history } = after
     schedule.unstored = this.hasControl ? undefined : { backlogMs, freshMs }
@@ -163,7 +163,7 @@ export class ScheduleTable {
     )
   }
 
-  /** Adds the change of a held schedule to the batch in `entries`. Returns how many ticks it drops. */
+  /** Adds the schedule's new state to the batch of log entries. Returns how many runs this change skips. */
   change (schedule: Schedule, after: Progression): number {
     const { store, entries } = this.#parts
     const before = store().rows.optional.of(this.rowOf(schedule))!
@@ -189,7 +189,7 @@ export class ScheduleTable {
     this.#parts.events.warn(schedule, problem)
   }
 
-  /** Warns of the schedules that are ahead of the clock, and makes those due that are far ahead. */
+  /** Warns of schedules whose stored times are ahead of this broker's clock. Those far ahead become due now. */
   checkClock (dateMs: number): void {
     const { rows } = this.#parts.store()
     for (const schedule of this.sorted) {

@@ -1,7 +1,7 @@
 /**
- * The schedules of a partition or of the job queue, on the leader. Each is a row whose due time is its next tick, so
- * followers need nothing but the store. A leader has this object only while it has schedules or requests for them, and
- * drops it when it is deposed.
+ * Manages the schedules of a partition or of the job queue, on the leader. Each is a row in the replicated store, whose
+ * due time is that of its next run (tick), so followers need nothing but the store. A leader has this object only while
+ * it has schedules or requests for them, and drops it when it loses leadership.
  *
  * ```
  *  ScheduleRequests --+                         +--> MessageRuns: [ change, joined ] [ messages ]
@@ -24,7 +24,7 @@ import { ScheduleRequests } from './schedule-requests.ts'
 import { ScheduleTable } from './schedule-table.ts'
 import { type ScheduleBodiesRead, Ticks } from './ticks.ts'
 
-/** The longest sleep, because the clock may be changed meanwhile. */
+/** The timer fires at least this often, even if nothing is due, because the wall clock may be changed meanwhile. */
 const sleepMsMax = 5000
 const clockCheckMs = 60_000
 
@@ -35,15 +35,15 @@ export type ScheduleEvent = SchedulesTime | ScheduleBodiesRead
 
 export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' | 'entries' | 'whenApplied'> {
   readonly zones?: ZoneTable | undefined
-  /** The runs of a job queue, or what the runs of a partition need. */
+  /** The object that writes scheduled jobs, or for a partition, the options of the one that writes messages. */
   readonly runs: Runs | MessageRunsOptions
 }
 
 export interface ScheduleStatus {
   readonly count: number
-  /** The schedules whose due tick waits for the rights of their owner. */
+  /** The number of schedules that are due but cannot run, because their owner lacks the permission. */
   readonly suspended: number
-  /** The earliest tick that is not in flight, or Infinity. */
+  /** The time of the earliest scheduled run that is not being written already, or Infinity if there is none. */
   readonly nextTickMs: number
   /** Yields a sentence for each schedule that has no owner or is suspended. */
   readonly ownerWarnings: (topic: string) => Iterable<string>
@@ -80,7 +80,7 @@ export class Schedules {
   get isUnused (): boolean {
     return this.#table.count + this.#requests.count + this.#receipts.count + this.#inFlight.length === 0
   }
-  /** See {@link Ticks.isBehind}. */
+  /** Whether schedules are due, and wait only for the next event loop turn or for memory. */
   get isBehind (): boolean {
     return this.#ticks.isBehind
   }
@@ -93,7 +93,7 @@ export class Schedules {
     }
   }
 
-  /** Queues a request at an established leader, which need not be ready. Returns false if it was rejected. */
+  /** Queues a client's request, even if the leader's store is not up to date yet. Returns false if rejected. */
   request (request: ScheduleRequest, out: Outbox): boolean {
     return this.#requests.add(request, out)
   }
@@ -116,7 +116,7 @@ export class Schedules {
       this.#parts.entries.shrink()
     }
     this.#lastDateMs = dateMs
-    // Ticks and requests take turns at a schedule that is due, or either could keep it from the other for ever.
+    // On a due schedule, runs and clients' requests alternate, so that neither can starve the other.
     this.#requests.advance(dateMs, out, true)
     const waitMs = this.#ticks.advance(dateMs, out)
     const hasRequests = this.#requests.advance(dateMs, out, false)
@@ -131,7 +131,7 @@ export class Schedules {
     if (this.#timer !== undefined) out.cancel(this.#timer.id)
   }
 
-  /** Releases the bytes that ticks have reserved in the thread's limit on writes in flight. */
+  /** Releases the bytes that scheduled runs have reserved in the thread's limit on writes in flight. */
   close (): void {
     this.#ticks.stop()
   }
@@ -148,7 +148,7 @@ export class Schedules {
   }
 
   #wake (waitMs: number, now: number, out: Outbox): void {
-    // Dates are whole milliseconds, so two timers for the same date may differ by a fraction.
+    // Keep the timer unless the new one is at least 1 ms earlier. Smaller differences come from rounding the date.
     if (this.#timer !== undefined && this.#timer.at - (now + waitMs) < 1) return
     if (this.#timer !== undefined) out.cancel(this.#timer.id)
     this.#timer = { id: out.timer<SchedulesTime>(waitMs, { kind: 'schedules-time' }), at: now + waitMs }

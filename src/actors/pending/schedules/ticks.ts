@@ -1,11 +1,11 @@
 /**
- * Runs the ticks that are due. One atomic write advances a schedule and stores its run, so a new leader has both or
- * neither.
+ * Runs the schedules that are due; each due time is called a tick. One atomic write advances a schedule and stores the
+ * resulting message or job (the run), so a new leader has both or neither.
  *
  * ```
  *  due -> picked, step computed -> bodies read -> [ change | run ] appended -> applied: due again, or later
  * ```
- * A schedule is held and its row is busy from the moment it is picked, so it takes one step per commit.
+ * A schedule and its row in the store are locked from the moment it is picked, so it advances once per commit.
  */
 import type { Message } from '../../../base/effect.ts'
 import { afterRun, missedProblem, type Plan, planStep } from '../../../base/timing/progression.ts'
@@ -18,11 +18,11 @@ import type { Schedule, ScheduleTable } from './schedule-table.ts'
 
 /** The retry interval while too many written bytes are not durable yet. */
 const windowMs = 5
-/** The retry interval while the disk or the queue is full or ticks may not run, and after a failed read. */
+/** The retry interval while the disk or the queue is full or schedules may not run, and after a failed read. */
 const retryMs = 1000
-/** How many of the schedules that wait for their last run are looked at in each call. The others are retried. */
+/** How many schedules that wait for their previous job to end are checked at once. The rest are checked later. */
 const turnChecksMax = 4
-/** Counting missed ticks costs about as much as computing this many, however long the outage was. */
+/** Counting the runs missed in an outage costs at most about as much CPU time as computing this many run times. */
 const countingTicksMax = 32
 
 interface Picked {
@@ -42,16 +42,16 @@ export interface ScheduleBodiesRead extends Message {
 }
 
 export class Ticks {
-  /** Whether due ticks wait only for the next turn or for memory. */
+  /** Whether schedules are due, and wait only for the next event loop turn or for memory. */
   isBehind = false
   readonly #parts: ScheduleParts
   readonly #table: ScheduleTable
   readonly #window: WriteWindow
-  /** The schedules whose next tick waits for their last run. */
+  /** The schedules that are due, but must wait until the job of their previous run has ended. */
   readonly #awaitingTurn = new Set<Schedule>()
   #reading: Round | undefined
   #isPaused = false
-  /** The date at which this leader has begun, or was last unable to write a due tick. */
+  /** Since when this leader has been able to run schedules: its start, or the last time it could not write. */
   #ableFromMs = Infinity
 
   constructor (parts: ScheduleParts, table: ScheduleTable) {
@@ -60,7 +60,7 @@ export class Ticks {
     this.#window = new WriteWindow(parts.replica.log, parts.share)
   }
 
-  /** Starts a round if ticks are due. Returns the milliseconds after which it must be called again at the latest. */
+  /** Starts to run the due schedules. Returns the longest time in milliseconds until it must be called again. */
   advance (dateMs: number, out: Outbox): number {
     const { replica, share, space, runs } = this.#parts
     this.#window.advance()
@@ -111,7 +111,7 @@ export class Ticks {
     this.#window.clear()
   }
 
-  /** Returns whether the due ticks are paused, and warns when that begins. */
+  /** Returns whether the running of all schedules is paused, and logs a warning when a pause begins. */
   #checkPaused (): boolean {
     const { runs: { pauseReason }, events } = this.#parts
     if (pauseReason !== undefined && !this.#isPaused) events.warn(this.#table.first!, pauseReason)
@@ -143,7 +143,7 @@ export class Ticks {
       const schedule = table.first
       const row = table.rowOf(schedule)
       table.hold(schedule)
-      // Its body is being relocated.
+      // The row is locked while its body is copied out of an old log segment, so retry when that is done.
       if (busy.has(row)) {
         busy.wait(row, () => table.release(schedule))
         continue
@@ -176,7 +176,7 @@ export class Ticks {
     return picked
   }
 
-  /** Thousands of schedules may wait for one owner, so looking at them counts as work. */
+  /** Retries a schedule later. The attempt counts against the work budget, as thousands may wait for one owner. */
   #postpone (schedule: Schedule, untilMs: number, work = 0): void {
     this.#parts.share.spend(work, false)
     this.#table.release(schedule, untilMs)
@@ -195,7 +195,7 @@ export class Ticks {
     out.effect(read)
   }
 
-  /** Returns the function to call once the step is applied. */
+  /** Adds a schedule's run and new state to the batch. Returns a function to call once the batch is applied. */
   #write ({ schedule, row, plan }: Picked, payload: Uint8Array, dateMs: number): () => void {
     const { runs, entries, events } = this.#parts
     const [table, { tickMs, missedTicks }] = [this.#table, plan]

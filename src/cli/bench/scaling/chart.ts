@@ -2,9 +2,9 @@
 export interface Bar {
   readonly label: string
   readonly value: number
-  /** It follows the bar. */
+  /** The text that is printed to the right of the bar. */
   readonly text: string
-  /** Whether it belongs to the compared broker, whose bars are paler. */
+  /** Whether the bar shows the broker given with --compare. Such bars are drawn paler. */
   readonly isCompared: boolean
 }
 

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { mkdirSync, rmSync } from 'node:fs'
 
 const [folder, ...args] = process.argv.slice(2) as [string, ...string[]]
-// An orderly stop would sync gigabytes that are about to be deleted.
+// The broker is killed, because an orderly stop would sync gigabytes that are about to be deleted.
 const stop = (): boolean => broker.kill('SIGKILL')
 process.on('SIGINT', stop).on('SIGTERM', stop).on('SIGHUP', stop)
 process.stdin.on('close', stop).on('error', stop).resume()

@@ -7,14 +7,14 @@ import { busyShares } from '../broker-facts.ts'
 
 export type Limit = 'broker' | 'cores' | 'client' | 'disk' | 'uneven' | 'load' | 'unknown'
 
-/** Means over the measured time. */
+/** How busy the client, the machine and the broker were, averaged over the measurement. */
 export interface Usage {
   readonly clientCores: number
-  /** On other systems than Linux, only the client counts as using cores. */
+  /** The machine's idle cores. Except on Linux, every core that the client does not use counts as idle. */
   readonly idleCores: number
   /** The cores that were idle while a thread waited for a disk. */
   readonly diskWaitCores: number
-  /** The share of time in which each broker thread had work, even if it was blocked. It is empty if unknown. */
+  /** For each broker thread, the share of time in which it had work, even if blocked. Empty if unknown. */
   readonly busyShares: readonly number[]
 }
 
@@ -26,15 +26,16 @@ export interface Evidence extends Usage {
   readonly isSynced: boolean
 }
 
-/** A thread or a machine counts as saturated from this share of its time. */
+/** A thread or a machine counts as saturated if it is busy for at least this share of the time. */
 const saturated = 0.85
 const diskWaitCoresMin = 0.25
-/** The broker samples its threads at the same interval. */
+/** How often the utilization of the broker's threads is read. The broker updates it at the same interval. */
 const sampleMs = 1000
 
 export function limitOf (evidence: Evidence): Limit {
   const { machineCores, clientThreads, clientCores, brokerThreads, brokerCores, busyShares } = evidence
-  // CPU time includes the threads that do file I/O, and busy time includes waiting for a core, so both must agree.
+  // The broker counts as saturated only if both measures agree, because each can overstate: CPU time includes the
+  // threads that do file I/O, and busy time includes waiting for a core.
   const hadCores = brokerThreads !== null && (brokerCores ?? 0) >= saturated * brokerThreads
   const hadWork = busyShares.length === 0 || mean(busyShares) >= saturated
   if (hadCores && hadWork && brokerThreads < machineCores) return 'broker'
@@ -43,13 +44,13 @@ export function limitOf (evidence: Evidence): Limit {
   if (clientCores >= saturated * clientThreads) return 'client'
   if (!hadWork && Math.max(...busyShares) >= saturated && Math.min(...busyShares) < saturated / 2) return 'uneven'
   if (evidence.isSynced || evidence.diskWaitCores >= diskWaitCoresMin) return 'disk'
-  // Threads that outnumber the cores delay each other even if some time is left over.
+  // With more threads than cores, the threads delay each other even if the machine shows some idle time.
   if (brokerThreads !== null && brokerThreads + clientThreads > machineCores && hadWork) return 'cores'
   return hadWork ? 'unknown' : 'load'
 }
 
 export class UsageWatch {
-  /** It is set by {@link end}. */
+  /** The result of the measurement, which is undefined until {@link end} is called. */
   usage: Usage | undefined
   readonly #broker: HostPort | undefined
   readonly #idleCores = new IdleCores()

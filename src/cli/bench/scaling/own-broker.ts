@@ -1,4 +1,4 @@
-/** Runs `ringmq broker` on the loopback for one measurement, under a keeper process that cleans up after it. */
+/** Runs a local `ringmq broker` for one measurement. Its parent process, keeper.ts, cleans up after it. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
@@ -13,7 +13,7 @@ import type { Plan } from './plan.ts'
 const host = '127.0.0.1'
 const startMsMax = 120_000
 const keptOutputMax = 8192
-/** A broker's connections fail a moment before its keeper reports that it has ended. */
+/** After an error, how long to wait for news that the broker has exited, since its connections fail first. */
 const endNoticeMs = 1000
 
 export async function withOwnBroker<T> (
@@ -26,7 +26,7 @@ export async function withOwnBroker<T> (
   const folder = join(plan.dir, `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 12)}`)
   const entry = join(import.meta.dirname, `./keeper${extname(import.meta.filename)}`)
   const keeper = spawn(process.execPath, [entry, folder, ...brokerArguments(threads, folder, plan)], {
-    // In a process group of its own, the keeper outlives a signal to the command's group.
+    // The keeper gets its own process group, so that it can still clean up if this command's group is killed.
     detached: true,
     windowsHide: true,
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^RINGMQ_/i.test(name)))
@@ -67,7 +67,7 @@ export async function withOwnBroker<T> (
 
 function brokerArguments (threads: number, folder: string, { flush, threadAddresses }: Plan): string[] {
   const main = join(import.meta.dirname, '..', '..', `main${extname(import.meta.filename)}`)
-  // The first line has the flags of Node.js with which an installed broker runs.
+  // Copy the Node.js flags from the shebang line of the entry script, so that the broker runs as if installed.
   const nodeFlags = readFileSync(main, 'utf8').split('\n', 1)[0]!.match(/--\S+/g) ?? []
   const settings = {
     threads,
@@ -87,6 +87,6 @@ function killGroup (leader: number): void {
   try {
     process.kill(-leader, 'SIGKILL')
   } catch {
-    // The broker has ended too.
+    // The process group is gone, so the broker has already exited.
   }
 }

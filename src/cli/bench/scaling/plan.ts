@@ -1,4 +1,4 @@
-/** Turns the flags of `bench scaling` into its steps, and rejects what cannot be measured before a broker starts. */
+/** Turns the flags of `bench scaling` into a list of measurements, and validates them before any broker starts. */
 import { accessSync, constants, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, resolve } from 'node:path'
@@ -18,7 +18,7 @@ export interface ScalingFlags extends BenchFlags {
   readonly svg?: string
 }
 
-/** A number of broker threads, and the load for it. */
+/** One measurement of the series: how many threads the broker has, and which load it gets. */
 export interface Step extends RoundOptions {
   readonly brokerThreads: number
 }
@@ -31,7 +31,7 @@ export interface Plan {
   readonly dir: string
   readonly isDirInMemory: boolean
   readonly diskBytesMax: number
-  /** In ascending order. They differ only in threads, partitions and connections. */
+  /** The measurements, by ascending thread count. They differ only in threads, partitions and connections. */
   readonly steps: readonly Step[]
 }
 
@@ -40,7 +40,7 @@ const clientThreadsMax = 64
 export const defaultWarmUpMs = 3000
 const partitionsPerThread = 2
 const connectionsPerThread = 32
-/** A saturated disk can delay a response for many seconds. */
+/** The request timeout is long, because a saturated disk can delay a response for many seconds. */
 const timeoutMs = 30_000
 /** TMPFS_MAGIC in statfs(2). */
 const tmpfsType = 0x01021994
@@ -63,7 +63,7 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
   const { load } = steps.at(-1)!
   const batchBytes = batchOf(load).length
   const inFlightBytes = load.connections * load.inFlight * batchBytes
-  // The warm-up and the measurement each need room for the requests in flight, and those at the end are written too.
+  // The disk must hold all requests in flight three times: for the warm-up, the measurement and the final writes.
   if (3 * inFlightBytes > diskBytesMax) {
     throw new CliError(
       `this load needs at least ${formatBytes(3 * inFlightBytes)} in ${dir}, but may use ${
@@ -85,7 +85,7 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
   }
 }
 
-/** Shortens a run if free space has shrunk since the plan was made. Kafka, for one, keeps deleted data for a minute. */
+/** Shortens a run if free disk space has shrunk since the start, as when Kafka keeps deleted data for a minute. */
 export const fitToDisk = (step: Step, { dir, diskBytesMax }: Plan): Step => ({
   ...step,
   messagesMax: step.messagesMax! * Math.min(1, usableBytes(dir) / diskBytesMax)
@@ -120,7 +120,7 @@ function stepOf (brokerThreads: number, flags: ScalingFlags, cores: number): Ste
     clientThreads: '1'
   }, timeoutMs)
   const connections = Math.max(options.load.connections, options.partitions)
-  // The client takes the cores that the broker leaves. If those are too few, the two have to compete.
+  // The client uses the cores that the broker leaves free, but at least half as many cores as the broker uses.
   const spare = Math.max(cores - brokerThreads, Math.ceil(Math.min(brokerThreads, cores) / 2))
   const fallback = Math.min(2 * brokerThreads, spare, clientThreadsMax)
   const threads = Math.min(

@@ -34,7 +34,7 @@ const explanations: Readonly<Record<Limit, string>> = {
   unknown: 'The client and this machine had time left, but the broker did not show what it waited for.'
 }
 
-/** Other work on more than this share of the cores deserves a note. */
+/** The report warns if other programs kept more than this share of the cores busy. */
 const otherShareMax = 0.2
 
 const processor = (): string => cpus()[0]?.model.trim() ?? process.arch
@@ -110,7 +110,7 @@ export function panelsOf (results: readonly Result[]): Panel[] {
 export const legendOf = (results: readonly Result[]): string[] =>
   Array.from(new Set(results.map(({ limit }) => limit)), limit => `Limit "${limit}": ${explanations[limit]}`)
 
-/** Returns what a reader must know before trusting the figures. */
+/** Returns the caveats that are printed with the results, such as a shortened run or a busy machine. */
 export function notesOf ({ steps, cores, flush, isDirInMemory }: Plan, results: readonly Result[]): string[] {
   const notes = results.filter(({ measuredMs }) => measuredMs < steps[0]!.durationMs).map(result =>
     `The run with ${labelOf(result)} used up its --disk-space, and was measured for only ${

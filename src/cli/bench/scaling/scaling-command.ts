@@ -1,4 +1,4 @@
-/** `ringmq bench scaling` measures a fresh broker for each number of threads, and another broker beside each. */
+/** `ringmq bench scaling` measures a fresh broker for each thread count, and optionally another one to compare. */
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { formatAddress, type HostPort } from '../../../base/address.ts'
@@ -21,12 +21,12 @@ import { headingOf, jsonOf, legendOf, notesOf, panelsOf, type Result, tableOf } 
 /** A row of the table, with a result for each round so far. */
 interface Row {
   readonly step: Step
-  /** The compared broker, or undefined for one that the command starts. */
+  /** The addresses given with --compare, or undefined if this row measures a broker that the command starts. */
   readonly other: readonly HostPort[] | undefined
   readonly rounds: Result[]
 }
 
-/** A JVM compiles for a long time, so the compared broker first gets unmeasured runs until its rate is steady. */
+/** The --compare broker gets unmeasured runs until its rate is steady, because a JVM takes long to warm up. */
 const warming = { warmUpsPerRun: 5, runsMax: 8, steadyGain: 1.05 }
 const chartColumnsMax = 100
 
@@ -58,11 +58,11 @@ const targetOf = (brokers: readonly HostPort[]): LoadTarget => ({
   targetFlags: brokerFlag(brokers.map(formatAddress))
 })
 
-/** Returns a whole round, so that a row's figures and its limit belong together. */
+/** Returns the round with the median rate. Taking each field's median would mix figures of different rounds. */
 const medianOf = (rounds: readonly Result[]): Result | undefined =>
   rounds.toSorted((a, b) => a.messagesPerSecond - b.messagesPerSecond)[(rounds.length - 1) >> 1]
 
-/** The rows take turns in each round, so that other load on the machine affects them equally. */
+/** Measures every configuration once per round, so that other load on the machine affects them all equally. */
 async function measureAll (rows: readonly Row[], plan: Plan): Promise<void> {
   const first = plan.steps[0]!
   const runs = Array.from({ length: first.rounds }, () => rows).flat()
@@ -121,7 +121,7 @@ async function measureRow (
   const { brokerThreads } = isCompared ? round : step
   const { threads: clientThreads, connections } = step.load
   const usage = observer.usage!
-  // The count of idle cores takes one core as busy in any case.
+  // The idle count always treats one core as busy, so other programs' usage is known only if more are busy.
   const busyCores = plan.cores - usage.idleCores
   const otherCores = busyCores > 1 ? busyCores - usage.clientCores - (measured.cores ?? NaN) : NaN
   return {

@@ -24,7 +24,7 @@ import {
 } from '../schemas/clients.ts'
 import type { Gap } from '../schemas/common.ts'
 
-/** The broker's threads serve these two paths themselves, so only another spelling of them gets here. */
+/** The broker serves login and logout before routing, so only a variant spelling of those paths gets here. */
 const misspelled = async (): Promise<never> => {
   throw notFound('write the path as /api/v1/login or /api/v1/logout')
 }
@@ -86,14 +86,14 @@ export const clientRoutes = [
 const rateOf = ({ bytesInPerSecond, bytesOutPerSecond }: ClientConnection): number =>
   bytesInPerSecond + bytesOutPerSecond
 
-/** Returns the ids of the live brokers, or just `only`. */
+/** Returns the ids of all live brokers, or just `only` if it is given. Throws if that broker is not live. */
 async function brokerIds ({ cluster }: Door, only: number | undefined): Promise<number[]> {
   const ids = (await cluster.brokers()).map(({ id }) => id)
   if (only !== undefined && !ids.includes(only)) throw notFound(`there is no live broker ${only}`)
   return only === undefined ? ids : [only]
 }
 
-/** Collects the items of the brokers. A denial fails the request, and any other failure leaves a gap. */
+/** Collects items from the brokers. Authorization errors fail the request; others are listed in `incomplete`. */
 async function fromBrokers<Item> (
   door: Door,
   only: number | undefined,

@@ -119,7 +119,7 @@ export const clusterRoutes = [
       }; move it first`
       throw conflict('INVALID_REPLICA_ASSIGNMENT', detail)
     }
-    // Leader balancing would undo the election of any but the preferred replica.
+    // Make the broker the preferred replica first, or leader balancing would move the leadership back.
     if (replicas[0] !== broker) await admin.reassign([{ ...params, replicas: [...new Set([broker, ...replicas])] }])
     await admin.electPreferred(params)
   })
@@ -127,7 +127,7 @@ export const clusterRoutes = [
 
 type Member = Omit<schemas.Broker, 'version' | 'startedMs' | 'threads' | 'disk'>
 
-/** Without a controller, the brokers are those that the metadata last named. */
+/** Lists the brokers as the controller sees them or, if it does not respond, from the latest metadata. */
 async function members (survey: Survey): Promise<{ status: ClusterStatus | undefined, brokers: Member[] }> {
   const { door } = survey
   const live = await door.cluster.brokers()
@@ -162,7 +162,7 @@ async function members (survey: Survey): Promise<{ status: ClusterStatus | undef
   return { status, brokers }
 }
 
-/** Adds what only the broker itself knows. */
+/** Asks a broker for the details that only it knows: its version, start time, threads, disk and settings. */
 async function describe (
   survey: Survey,
   member: Member,
@@ -204,7 +204,7 @@ async function describe (
 
 const unknownBroker = (id: number): Error => notFound(`there is no broker ${id}`, 'BROKER_ID_NOT_REGISTERED')
 
-/** @throws Refusal  unless the cluster has all these brokers */
+/** Returns an admin client and the cluster's status. @throws Refusal  if a broker in `ids` does not exist */
 async function about (
   { cluster }: Door,
   ids: readonly number[]
@@ -215,7 +215,7 @@ async function about (
   return { admin, status }
 }
 
-/** For a partition that is moving, these are its replicas afterwards. */
+/** Returns the replicas of a partition, or its target replicas if it is being reassigned. */
 async function replicasOf (
   door: Door,
   admin: ClusterAdmin,

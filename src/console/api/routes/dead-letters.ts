@@ -1,4 +1,4 @@
-/** The routes for the messages that a group has given up on. */
+/** The routes for dead letters, which are the messages that a consumer group has given up on. */
 import { isDenial } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { type Choice, DeadLetterBox } from '../../../client/retries/dead-letter-box.ts'
@@ -15,7 +15,7 @@ import * as schemas from '../schemas/dead-letters.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { largest, Survey } from '../survey/survey.ts'
 
-/** Counting reads every letter. After this time the counts so far are returned, as incomplete. */
+/** The time limit for counting dead letters, which reads them all. Partial counts are marked as incomplete. */
 const countingMs = 5000
 const patternsMax = 100
 const pageBytesMax = 4 * 2 ** 20
@@ -42,7 +42,7 @@ export const deadLetterRoutes = [
   route(schemas.listLetters, async (door, { params, query }) => {
     const isChosen = choice(query)
     const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
-    // The partitions arrive interleaved, so the page is the smallest keys of all letters.
+    // Dead letters from different partitions arrive unsorted, so scan them all and keep those with the lowest keys.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
     let [beyond, pageBytes] = ['z', 0]
     for await (const letter of new DeadLetterBox(door.parts, await find(door, params)).letters(door.signal)) {
@@ -83,7 +83,7 @@ async function find (door: Door, { topic, group }: Pick<RetryNames, 'topic' | 'g
   throw notFound(`group ${shown(group)} has no dead letters of topic ${topic}`)
 }
 
-/** Errors with one cause differ in their ids, times and counts. Short numbers stay, as they are mostly status codes. */
+/** Masks the ids and numbers in an error, except status codes, so that errors with one cause can be grouped. */
 const patternOf = (error: string | null): string =>
   (error ?? '').split('\n', 1)[0]!.slice(0, 200)
     .replace(/\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b(?=[a-f]*\d)[0-9a-f]{8,}\b/gi, '#')
@@ -96,7 +96,7 @@ function choice (
   return letter => isChosen(letter) && (pattern === undefined || patternOf(letter.error) === pattern)
 }
 
-/** Returns no box if the caller may not read it. */
+/** Counts a group's dead letters by kind of error. Returns an empty list if the caller may not read them. */
 async function count (survey: Survey, names: RetryNames, timeout: AbortSignal): Promise<schemas.DeadLetterBox[]> {
   const { topic, group, deadLetters } = names
   const { parts, signal } = survey.door

@@ -1,4 +1,4 @@
-/** The routes for delayed messages and half messages. */
+/** The routes for delayed messages, and for half messages, which wait for an external transaction to commit. */
 import { systemClock } from '../../../base/clock.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { splitContent } from '../../../client/delayed/delayed-content.ts'
@@ -84,7 +84,7 @@ export const halfRoutes = [
   })
 ]
 
-/** An id alone would reach a message of any topic, so the path's topic is checked. */
+/** Identifies the message in a URL. An id could point into any topic, so it is checked against the URL's topic. */
 async function nameIn (
   door: Door,
   { topic, id }: { readonly topic: string, readonly id: string },
@@ -138,7 +138,7 @@ async function halves (door: Door, topics: readonly TopicInfo[], query: InputOf<
   const survey = new Survey(door)
   const keyOf = (topic: string, partition: number): string => `${topic} ${padded(partition)}`
   const [, afterKey = '', afterOffset] = query.cursor === undefined ? [] : keyIn(query.cursor, /^(.*) (\d{1,15})$/)
-  // Half messages count towards the pending bytes, so few partitions need a closer look.
+  // Half messages count towards `pendingBytes`, so partitions where that is 0 need not be searched.
   const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
     .map(({ topic, partition }) => ({ topic, partition, key: keyOf(topic, partition) }))
     .filter(({ key }) => key >= afterKey).sort((a, b) => a.key < b.key ? -1 : 1)

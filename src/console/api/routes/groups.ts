@@ -121,7 +121,7 @@ function summaryOf (group: ListedGroup, lags: readonly Lag[], sample: Samples): 
   }
 }
 
-/** Unlike a lookup of the coordinator, the list does not create the topic of groups. */
+/** Finds a group by listing all groups, because looking up its coordinator would create the internal group topic. */
 async function findGroup (survey: Survey, name: string): Promise<ListedGroup> {
   const group = (await allGroups(survey)).find(group => group.name === name)
   if (group !== undefined) return group
@@ -146,7 +146,7 @@ async function describe (door: Door, name: string): Promise<schemas.GroupDetails
     )
   )
   const positions = positionsOf({ members }, offsets).map(position => ({ ...position, group: name }))
-  // Members may read topics that the caller may not describe.
+  // Filter the visible topics instead of asking by name: members may read topics that the caller may not describe.
   const topics = (await door.cluster.topics(null)).filter(topic => positions.some(one => one.topic === topic.name))
   const stableEnds = await offsetsAt(survey, topics, logEnd, 'read-committed')
   const logs = await logsOf(survey, topics)

@@ -1,4 +1,4 @@
-/** The routes for the flows, statuses, results and progress of jobs. */
+/** The routes for flows (trees of dependent jobs), and for the statuses, results and progress of jobs. */
 import * as v from 'valibot'
 import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
 import type { NewJob } from '../../../client/jobs/job-client.ts'

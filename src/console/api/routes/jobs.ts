@@ -31,7 +31,7 @@ const actions = {
   delete: { to: 'deleted', needsToken: false }
 } as const
 
-/** The states that are listed unless one is asked for. The jobs that need attention come first. */
+/** The job states that are listed if the request names none. Those that need attention come first. */
 const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked'] as const
 
 const searchPage = { count: 100, stepsMax: 100 }
@@ -80,7 +80,7 @@ export const jobRoutes = [
   route(schemas.reserveJobs, async ({ jobs, signal }, { params, query }) => {
     const token = uint53(cryptoRandom) || 1
     const claimed = await jobs.reserve([params.tube], { token, limit: query.limit, waitMs: query.wait, signal })
-    // The client has left. Its jobs go back at once, and without an attempt that would count against them.
+    // If the HTTP client has disconnected, release the reserved jobs at once, without counting an attempt.
     if (signal.aborted && claimed.length > 0) {
       await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true })))
     }
@@ -89,7 +89,7 @@ export const jobRoutes = [
 
   route(schemas.kickJobs, async (door, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
     await explainDenial(door, 'Alter', 'tube', tube)
-    // Without buried jobs an older broker would kick delayed ones, as beanstalkd does, and they would run too early.
+    // Send no kick if no job is buried. Like beanstalkd, an older broker would then make delayed jobs run early.
     const count = Math.min(limit, (await requireTube(door, tube)).buried)
     return { executed: !dryRun, count: dryRun || count === 0 ? count : await door.jobs.kick(tube, count) }
   }),
@@ -119,7 +119,7 @@ export const jobRoutes = [
     const { token = 0, delay, priority, error } = query
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
-    // As a stream, the decoder leaves out a character that the limit has cut.
+    // With `stream: true`, the decoder drops a last character that the size limit has cut in half.
     const stack = error && new TextDecoder().decode(body.subarray(0, jobBounds.stackBytesMax), { stream: true })
     await changeJob(door, { id, token, to, delayMs: delay, priority, error, stack })
   }),

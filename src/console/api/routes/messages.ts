@@ -57,7 +57,7 @@ export const messageRoutes = [
 
 type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers'>
 
-/** Checks a message, and returns the function that sends it. A batch sends nothing unless all its messages pass. */
+/** Validates a message and returns a function that sends it, so that a batch can be validated before any send. */
 function prepare ({ client }: Door, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
   const { partition, timestamp, delay: givenDelay, at, messageGroup, ...conditions } = sending
   const { ownId, hold, cancel, release } = conditions

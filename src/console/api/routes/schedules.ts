@@ -123,7 +123,7 @@ export const scheduleRoutes = [
 const notInTopic = ({ topic, name }: { topic: string, name: string }): Error =>
   notFound(`topic ${topic} has no schedule ${shown(name)}`)
 
-/** @param call  returns false or undefined if there is no such schedule */
+/** Runs `call` on a tube's schedule. Throws a 404 if it returns false or undefined, meaning no such schedule. */
 async function inTube<T> (
   door: Door,
   { tube, name }: { tube: string, name: string },
@@ -142,7 +142,7 @@ function showChild ({ tube, body, priority, delayMs, ttrMs, key, keepMs, keepFai
   return { tube, body: text ?? { base64 }, priority, delay, ttr, key, keep, keepFailed }
 }
 
-/** Schedules count towards the pending bytes, so few partitions need a request of their own. */
+/** Lists the topics' schedules. They count towards `pendingBytes`, so partitions where that is 0 are skipped. */
 async function topicSchedules (survey: Survey, topics: readonly TopicInfo[]): Promise<Schedule[]> {
   const { schedules } = survey.door.parts.delayed
   const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)

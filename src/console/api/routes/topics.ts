@@ -30,7 +30,7 @@ export const topicRoutes = [
   route(schemas.getTopic, async (door, { params }) => {
     const survey = new Survey(door)
     const topic = await topicOf(door, params.topic)
-    // This comes before the ends are read, so that a stable end is never above its end.
+    // Read the last stable offsets before the end offsets, so that a stable offset is never shown above the end.
     const stableEnds = await offsetsAt(survey, [topic], logEnd, 'read-committed')
     const [{ summaries, logs, sizes }, settings, ordered] = await Promise.all([
       describe(survey, [topic], ageLimits.details),
@@ -130,7 +130,10 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
   return { summaries, logs, sizes }
 }
 
-/** Returns null for fewer than two partitions or no messages. Empty others count as one message each. */
+/**
+ * Returns the fullest partition's message count divided by the mean of the others, taken as at least 1. Returns null if
+ * there are fewer than two partitions or no messages.
+ */
 function skewOf (counts: readonly number[]): number | null {
   const most = largest(counts) ?? 0
   return counts.length < 2 || most === 0 ? null : most / Math.max(1, (total(counts)! - most) / (counts.length - 1))

@@ -1,4 +1,4 @@
-/** The values that many endpoints share. Times in responses are milliseconds since 1970. */
+/** The schemas that many endpoints share. Times in responses are milliseconds since 1970. */
 import * as v from 'valibot'
 import { parseIsoMoment } from '../../../base/text/moment.ts'
 import { parseDuration, timeMsMin } from '../../../base/text/units.ts'
@@ -11,7 +11,7 @@ export const whole = (min = 0, max = Number.MAX_SAFE_INTEGER) =>
 
 export const int32 = (min = 0) => whole(min, 2 ** 31 - 1)
 
-/** The default limit suits text that must also fit into a URL. */
+/** A schema for a string of bounded length. The default maximum suits text that must also fit into a URL. */
 export const text = (lengthMin = 0, lengthMax = 1000) =>
   v.pipe(v.string(), v.minLength(lengthMin), v.maxLength(lengthMax))
 
@@ -42,7 +42,7 @@ const parsed = (allowed: string, parse: (value: string | number) => number | und
     v.check(value => Number.isSafeInteger(value), `expected ${allowed}`)
   )
 
-/** A text without a unit is rejected because it is ambiguous, except for 0. */
+/** A schema for a duration such as `30s`. A string without a unit is rejected as ambiguous, except for 0. */
 export const duration = (limit = '3650d', limitText = limit) =>
   parsed(
     `a duration with a unit, such as 30s, 30m or 1h (in a body also milliseconds); at most ${limitText}`,
@@ -52,12 +52,12 @@ export const duration = (limit = '3650d', limitText = limit) =>
     }
   )
 
-/** The partition's leader enforces the topic's limit. */
+/** A schema for a message's delay. The topic's maximum delay is enforced by the partition leader, not here. */
 export const messageDelay = duration(undefined, "the topic's ringmq.delay.max, by default 40d")
 
 const momentMsMax = 8.64e15
 
-/** A time without a zone is rejected, because the caller may mean local time. */
+/** Parses an ISO time. A time without a zone is rejected, because the caller may mean local time. */
 function parseZonedMoment (text: string): number | undefined {
   const ms = parseIsoMoment(text)
   return ms !== undefined && /:.*[ZUG+-]/i.test(text) ? ms : undefined
@@ -66,7 +66,7 @@ function parseZonedMoment (text: string): number | undefined {
 export const moment = parsed(
   'a time with Z or an offset, such as 2026-12-31T18:00:00Z, or milliseconds since 1970',
   value => {
-    // In a query, an unescaped + before the zone arrives as a space.
+    // Restore the + of a time zone offset, which arrives as a space if it was not escaped in the URL's query.
     const ms = /^\d+$/.test(String(value))
       ? Number(value)
       : parseZonedMoment(String(value).replace(/(T[\d:.]+) (?=\d\d:?\d\d$)/, '$1+'))

@@ -1,4 +1,4 @@
-/** The endpoints for the messages that a group has given up on. */
+/** The endpoints for dead letters, which are the messages that a consumer group has given up on. */
 import * as v from 'valibot'
 import { doc, dryRun, incomplete, known, page, paging, showing, text, topicName } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'

@@ -1,7 +1,7 @@
 /**
- * The declaration of an endpoint of /api/v1. One declaration gives the validation of requests, the types of the handler
- * and of the page, the OpenAPI document and the reference. The files of this folder use nothing of Node.js, so that the
- * page can import their types.
+ * Declares an endpoint of /api/v1. Request validation, the types of the handler and of the web UI, the OpenAPI document
+ * and the API reference are all derived from this declaration. The files in this folder use no Node.js APIs, so that
+ * the web UI can import their types.
  */
 import type * as v from 'valibot'
 
@@ -19,9 +19,9 @@ export interface Endpoint {
   /** The parameters in the path and in the query. Numbers, booleans and lists are converted from their text. */
   readonly params?: Fields
   readonly query?: Fields
-  /** A JSON body, whatever its Content-Type says; an empty body counts as `{}`. `bytes` passes the body as it is. */
+  /** The schema of the body, parsed as JSON whatever its Content-Type (empty means `{}`), or `bytes` for raw data. */
   readonly body?: v.GenericSchema | 'bytes'
-  /** A JSON response, or the media types of one that the handler builds itself. Without it the status is 204. */
+  /** The JSON response's schema, or the media types of a response that the handler builds. If unset, 204 is sent. */
   readonly response?: v.GenericSchema | readonly string[]
 }
 
@@ -30,12 +30,12 @@ export const endpoint = <const E extends Endpoint>(declared: E): E => declared
 type Sent<F> = F extends Fields ? v.InferInput<v.ObjectSchema<F, undefined>> : Record<never, never>
 type Checked<F> = F extends Fields ? v.InferOutput<v.ObjectSchema<F, undefined>> : Record<never, never>
 
-/** What a client sends. */
+/** The types of the path parameters, query and body that a client sends to an endpoint. */
 export type ParamsOf<E extends Endpoint> = Sent<E['params']>
 export type QueryOf<E extends Endpoint> = Sent<E['query']>
 export type BodyOf<E extends Endpoint> = E['body'] extends v.GenericSchema ? v.InferInput<E['body']> : never
 
-/** What a client receives. */
+/** The type of the JSON response that a client receives from an endpoint. */
 export type ResultOf<E extends Endpoint> = E['response'] extends v.GenericSchema ? Shape<E['response']> : undefined
 
 /** What a handler receives, after validation. */
@@ -52,8 +52,8 @@ export type Shape<S extends v.GenericSchema> = Frozen<v.InferOutput<S>>
 type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T
 
 /**
- * URL parsers remove the segments `.` and `..` even if they are percent-encoded, and an empty segment matches no route.
- * These names therefore get a `~` in front, as do the names that would then be mistaken for them.
+ * Matches names that need a `~` prefix in a URL path: `.` and `..`, which parsers remove even if percent-encoded, and
+ * the empty name, which matches no route. Names such as `~.` get another `~` to stay distinct.
  */
 const needsTilde = /^~*\.{0,2}$/
 

@@ -117,7 +117,7 @@ export const commitOffsets = endpoint({
   summary: 'Commit offsets for a group that has no members',
   right: 'Read on the group and the topics',
   params: ofGroup,
-  // Other fields are ignored, so that the response of a read can be sent as it is.
+  // Unknown fields are ignored, so that a client can send back the response of /groups/:group/read unchanged.
   body: v.object({ offsets })
 })
 

@@ -1,9 +1,9 @@
-/** Waits for the new batches of a topic, for tails and long polls. */
+/** Waits for new record batches in a topic, for HTTP requests that follow the topic live or long-poll it. */
 import type { Cluster } from '../../../client/cluster/cluster.ts'
 import { type FetchedBatches, readBatches, type ReadOptions } from '../../../client/reader/topic-reader.ts'
 import type { Positions } from './cursor.ts'
 
-/** The fetches have their own connections, because they wait at the broker and would hold up the caller's requests. */
+/** Yields batches as they arrive. It opens its own connections, as a waiting fetch would block other requests. */
 export async function* arrivals (
   shared: Cluster,
   topic: string,

@@ -15,7 +15,7 @@ export interface FilterQuery {
 }
 
 export interface Filter {
-  /** False if no message of a batch can match. One search over a batch's bytes is far cheaper than decoding it. */
+  /** Returns false if no message in a batch can match. Scanning its raw bytes is far cheaper than decoding them. */
   mayMatch(records: Buffer): boolean
   matches(message: ReceivedMessage): boolean
 }
@@ -68,13 +68,13 @@ function withHeader (text: string): Filter {
   }
 }
 
-/** A step is `.name`, `[0]`, `[*]` or `["any name"]`. */
+/** Matches one step of a JSON path: `.name`, `[0]`, `[*]` or `["any name"]`. */
 const step = /\.?([^.[\]=!<>~\s]+)|\[(\d+|\*)\]|\["([^"]*)"\]/gy
 const anyElement = Symbol('any element')
 type Step = string | typeof anyElement
 
 const numeric = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/
-/** Whole numbers compare as bigints, which keeps 64-bit ids apart. Text that is not a number compares as false. */
+/** Parses integers as bigints, so that 64-bit ids stay exact. A non-number gives NaN, which fails comparisons. */
 const numberOf = (text: string): number | bigint =>
   /^-?\d{1,100}$/.test(text) ? BigInt(text) : numeric.test(text) ? Number(text) : NaN
 
@@ -105,9 +105,9 @@ function withJson (condition: string): Filter {
   const path = steps.map(([, name, index, quoted]): Step => index === '*' ? anyElement : name ?? index ?? quoted!)
   const compare = comparisons[operator.replace('==', '=')]!
   const literal = /^"(.*)"$/s.exec(operand!)?.[1] ?? operand!
-  // A number is written in its shortest form on both sides, so that 20.0 equals 20, unless the quotes ask for text.
+  // Normalize an unquoted number like the numbers in messages, so that 20.0 equals 20. A quoted one stays text.
   const wanted = [literal, ...numeric.test(operand!) ? valuesAt(jsonIn(literal)?.json, []) : []]
-  // An escape can hide text, and an exponent can hide the digits of a number.
+  // Skip messages whose raw bytes lack the wanted text, unless a JSON escape or exponent may spell it differently.
   const needle = /^(=|==|~)$/.test(operator) ? Buffer.from(wanted.at(-1)!) : undefined
   const mayMatch = (bytes: Buffer): boolean =>
     needle === undefined || bytes.includes(needle) || bytes.includes('\\') ||

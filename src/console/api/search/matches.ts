@@ -22,7 +22,7 @@ export interface Found extends ReceivedMessage {
 }
 
 export interface SearchedBatch {
-  /** Decodes as it is iterated. The messages are views, which keep the whole batch in memory. */
+  /** The matching messages, decoded during iteration. They point into the batch, and so keep all of it in memory. */
   readonly matches: Iterable<ReceivedMessage>
   /** The size of the decompressed records. It is known once the iteration has begun. */
   bytes: number
@@ -30,7 +30,7 @@ export interface SearchedBatch {
   readonly timestamp: number
 }
 
-/** A search lets other requests run after this time. */
+/** After running for this long, a search yields to the event loop so that other requests can run. */
 const sliceMs = 10
 
 export async function* searchBatches (

@@ -1,20 +1,20 @@
 /**
- * Limits how fast all searches, tails and exports of this process read together. The console has the lowest priority,
- * but the brokers serve its fetches like any others, at the expense of their producers.
+ * Limits the total read rate of all message searches, live tails and exports. The console's process has a low CPU
+ * priority, but brokers serve its fetches like any others, so unlimited reads would slow down producers.
  */
 import { systemClock } from '../../../base/clock.ts'
 import { sleep } from '../../../client/timers.ts'
 import type { Door } from '../../door.ts'
 
 const bytesPerMs = 24 * 2 ** 20 / 1000
-/** An ordinary page of messages fits into this time's worth of bytes, and does not wait. */
+/** A reader may use this much time's worth of the rate in one burst, so an ordinary page of messages never waits. */
 const burstMs = 200
-/** A fetch costs a broker about as much as sending this many bytes, even if it returns none. */
+/** The extra bytes charged for each fetch. Even an empty fetch costs a broker about as much as sending these. */
 const fetchBytes = 64 * 1024
 
-/** Divides the rate equally among the principals that wait for it, however many requests each has open. */
+/** Divides the read rate equally among the principals that are reading, however many requests each has open. */
 export class ReadBudget {
-  /** When the bytes that each principal has read so far will have been paid for. */
+  /** For each principal, the time at which its share of the rate will have covered the bytes it has read so far. */
   readonly #paidMs = new Map<string, number>()
 
   /** Accounts for one fetch, and returns the time until the next may follow. */
@@ -32,7 +32,7 @@ export class ReadBudget {
 
 const budget = new ReadBudget()
 
-/** Waits after a fetch until the caller's next may follow. */
+/** Charges a fetch to the caller's share of the read rate, and waits until the caller may fetch again. */
 export async function pace ({ caller, signal }: Door, bytes: number): Promise<void> {
   const waitMs = budget.charge(caller.principal, bytes, systemClock.monotonicMs())
   if (waitMs > 0) await sleep(waitMs, signal)

@@ -4,7 +4,7 @@ import { sizeOf } from '../bytes.ts'
 import type { Filter } from './filter.ts'
 import { type Found, kept, searchBatches } from './matches.ts'
 
-/** What the scans of one search share. */
+/** The state that is shared by the scans of all partitions in one search. */
 export interface ScanContext {
   readonly filter: Filter
   readonly isBackwards: boolean
@@ -16,20 +16,20 @@ export interface ScanContext {
 }
 
 const [fetchBytesMin, fetchBytesMax] = [16 * 1024, 2 ** 20]
-/** One step ends after this many decompressed bytes, and keeps matches of at most this size, or a single one. */
+/** A search step ends after this many decompressed bytes. It also caps the matches kept, but one always fits. */
 const stepBytes = 4 * 2 ** 20
 const growth = 4
 
 export class PartitionScan {
   readonly partition: number
-  /** The matches that have not been taken yet, the next one last. */
+  /** The matches that `take` has not returned yet, in reverse order so that it can pop the next one. */
   #matches: Found[] = []
   /** The offsets that have not been searched; the end is exclusive. */
   #start: number
   #end: number
   /** The time of the batch that was searched last. */
   #timestamp: number | undefined
-  /** Steps begin small, because a page needs little of each partition, and grow for a search that finds little. */
+  /** The fetch size. It starts small, as a page needs little from each partition, and grows while the search runs. */
   #fetchBytes = fetchBytesMin
   #span = 16
   hasFailed = false
@@ -38,12 +38,12 @@ export class PartitionScan {
   constructor (context: ScanContext, partition: number, start: number, end: number) {
     this.#context = context
     this.partition = partition
-    // An empty range stays where the search begins, which is what a cursor records.
+    // If `start` is beyond `end`, make the range empty at the offset where the scan begins, which the cursor records.
     this.#start = context.isBackwards ? Math.min(start, end) : start
     this.#end = context.isBackwards ? end : Math.max(start, end)
   }
 
-  /** The boundary between the offsets that are dealt with and the rest, which includes the matches not yet taken. */
+  /** The offset at which a later search must resume, so that it also finds the matches that are not taken yet. */
   get position (): number {
     const next = this.#matches.at(-1)?.offset
     return this.#context.isBackwards ? (next === undefined ? this.#end : next + 1) : next ?? this.#start
@@ -61,7 +61,7 @@ export class PartitionScan {
     return this.#matches.reduce((sum, match) => sum + sizeOf(match), 0)
   }
 
-  /** The scan with the lowest rank goes next, which merges the partitions by time. */
+  /** A sort key from the scan's current timestamp. Taking the lowest-ranked scan next merges partitions by time. */
   get rank (): number {
     const timestamp = this.#matches.at(-1)?.timestamp ?? this.#timestamp
     return timestamp === undefined ? -Infinity : this.#context.isBackwards ? -timestamp : timestamp
@@ -99,7 +99,7 @@ export class PartitionScan {
     this.#matches = matches.reverse()
   }
 
-  /** A log can only be read forwards, so this reads a window that ends where the previous one began. */
+  /** Searches backwards. A log only reads forwards, so this reads a window that ends where the previous one began. */
   async #stepBack (limit: number): Promise<void> {
     const from = Math.max(this.#start, this.#end - this.#span)
     const matches: Found[] = []
@@ -119,7 +119,7 @@ export class PartitionScan {
         timestamp ??= batch.timestamp
         searchedBytes += batch.bytes
         this.#context.bytes += batch.bytes
-        // The messages are much larger than those that set the size of the window.
+        // The window holds far more bytes than expected, so give up this step and retry with a smaller window.
         if (offset < this.#end && searchedBytes > 2 * stepBytes) {
           this.#span = Math.ceil((this.#end - offset) / growth)
           return

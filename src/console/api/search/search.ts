@@ -1,4 +1,4 @@
-/** Searches the partitions of a topic within a budget, and merges their matches by time. */
+/** Searches the partitions of a topic within time and size limits, and merges their matches by timestamp. */
 import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
@@ -27,7 +27,7 @@ export interface SearchQuery extends FilterQuery {
   readonly until?: number | undefined
   readonly order?: 'oldest' | 'newest'
   readonly isolation: Isolation
-  /** Where to go on. It replaces `from`. */
+  /** The position in each partition at which to continue an earlier search. It overrides `from`. */
   readonly cursor?: string | Positions | undefined
 }
 
@@ -41,17 +41,17 @@ export class Search {
   readonly #isolation: Isolation
   readonly #context: ScanContext
   readonly #scans: PartitionScan[] = []
-  /** The positions that the query's cursor has for partitions that cannot be read now. */
+  /** The given cursor's positions in partitions that are unreachable now. They carry over to the next cursor. */
   readonly #unread = new Map<number, number>()
   #hasUnread = false
 
-  /** Fixes the range of each partition. Messages that arrive later belong to a later search. */
+  /** Starts a search and fixes the offset range of each partition. Messages that arrive later are not searched. */
   static async open (door: Door, name: string, query: SearchQuery): Promise<Search> {
     const topic = await topicOf(door, name).catch((error: unknown) => {
       throw lookupFailure(error, name, 'Read', undefined)
     })
     if (topic.internal) throw invalid(`topic ${name} is internal, and has no messages that clients can read`)
-    // An empty topic takes no fetch, and would hide that the caller may not read it.
+    // Check the Read right now. An empty topic is never fetched, so the caller would otherwise get no denial.
     await explainDenial(door, 'Read', 'topic', name)
     const search = new Search(new Survey(door), topic, query)
     await search.#findRanges(query)
@@ -79,7 +79,7 @@ export class Search {
     const part = [{ ...topic, partitions: indexes.map(index => topic.partitions[index]!) }]
     const at = async (timestamp: number | undefined) =>
       timestamp === undefined ? undefined : await offsetsAt(this.#survey, part, timestamp, this.#isolation)
-    // The ends come first, so that a message that arrives meanwhile is not taken for one before `since`.
+    // Read the end offsets first. Otherwise a message that arrives after the lookup of `since` could be skipped.
     const ends = await at(logEnd)
     const [starts, sinces, untils] = await Promise.all([at(logStart), at(since), at(until)])
     for (const index of indexes) {
@@ -107,12 +107,12 @@ export class Search {
     }
   }
 
-  /** Where each partition goes on. */
+  /** The offset at which the search continues in each partition. */
   get positions (): Positions {
     return new Map([...this.#unread, ...this.#scans.map(({ partition, position }) => [partition, position] as const)])
   }
 
-  /** Returns the next matches. Each call has its own budget. */
+  /** Returns the next page of matches. The limits on time and bytes apply to each call separately. */
   async page (limit: number): Promise<Page> {
     const [startedMs, before] = [systemClock.monotonicMs(), this.positions]
     const items: Found[] = []
@@ -121,7 +121,7 @@ export class Search {
     let spent: 'time' | 'bytes' | undefined
     this.#context.bytes = 0
     while (items.length < limit && pageBytes < budget.pageBytes) {
-      // Once the budget is spent, the matches in hand are returned, although an unsearched message may be earlier.
+      // At the time or byte limit, return the matches already found, even if an unsearched message may be earlier.
       const scan = this.#next(spent !== undefined)
       if (scan === undefined) break
       if (scan.hasMatch) {
@@ -193,7 +193,7 @@ export class Search {
   }
 }
 
-/** Returns a page. If the search reaches the end without a match, it waits up to `waitMs` for new messages. */
+/** Returns a page of matches. If the search reaches the end without any, it waits up to `waitMs` for messages. */
 export async function searchOrWait (
   door: Door,
   name: string,

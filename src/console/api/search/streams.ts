@@ -1,4 +1,4 @@
-/** The responses that go on while the client reads them: tails and exports. */
+/** The streaming HTTP responses: live tails of a topic, and exports of its messages. */
 import { writeJson } from '../../../base/text/json-text.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -17,12 +17,12 @@ import { damageText, searchBatches, showMessage } from './matches.ts'
 import { pace } from './pace.ts'
 import { type Page, Search, type SearchQuery } from './search.ts'
 
-/** Proxies close a response that stays silent for a minute or so. */
+/** How often an idle stream sends a keep-alive, as proxies close a response that is silent for about a minute. */
 const heartbeatMs = 15_000
 const growthMs = 5000
 const chunkLength = 64 * 1024
 
-/** The stream asks for the next text only when the client has read the previous one. */
+/** Turns a generator into a response body. It pulls the next text only when the client has read the previous one. */
 function streamOf (texts: AsyncGenerator<string, void>, heartbeat?: string): ReadableStream<Uint8Array> {
   let next: Promise<IteratorResult<string, void>> | undefined
   return new ReadableStream(
@@ -53,19 +53,19 @@ export async function tail (door: Door, topic: string, query: TailQuery): Promis
   const from = query.from ?? (query.since === undefined ? 'latest' : undefined)
   const search = await Search.open(door, topic, { ...query, from })
   const { positions } = search
-  // A stream that began without a partition would never show its messages.
+  // Fail now if a partition is unreachable, because the stream would never show that partition's messages.
   const missing = requirePartitions(search.topic, query.partition).find(partition => !positions.has(partition))
   if (missing !== undefined) {
     const detail = `partition ${missing} of ${topic} has no reachable leader; retry, or choose other partitions`
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, detail)
   }
   return new Response(streamOf(tailEvents(door, search, query), ': still open\n\n'), {
-    // The last header keeps nginx from collecting the events.
+    // `x-accel-buffering: no` keeps nginx from buffering the events.
     headers: { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
   })
 }
 
-/** JSON has no line breaks, so no message can end an event or forge one. */
+/** Formats a server-sent event. The JSON has no line breaks, so a message cannot end an event or forge one. */
 const event = (name: string, data: object): string => `event: ${name}\ndata: ${writeJson(data)}\n\n`
 
 async function* tailEvents (
@@ -81,7 +81,7 @@ async function* tailEvents (
   const options = { isolation, growthMs: query.partition === undefined ? growthMs : undefined }
   let [secondEndMs, count] = [0, 0]
 
-  /** Ends when the rate is exceeded. */
+  /** Yields events for new messages, and returns when more than `rate` of them match within one second. */
   async function* follow (): AsyncGenerator<string, void> {
     for await (const fetched of arrivals(cluster, topic.name, positions, signal, options)) {
       const { partition } = fetched
@@ -134,7 +134,7 @@ export async function download (door: Door, topic: string, query: ExportQuery): 
     if (gap !== undefined) throw new Refusal(503, gap.code, `the export would be incomplete: ${gap.detail}`)
     return page
   }
-  // A failure of the first page can still become the status of the response.
+  // Read the first page before responding, so that its failure can still be reported as an HTTP error status.
   const firstPage = await nextPage(limit)
   async function* lines (): AsyncGenerator<string, void> {
     if (format === 'csv') yield csvHead
@@ -149,7 +149,7 @@ export async function download (door: Door, topic: string, query: ExportQuery): 
   return attachment(streamOf(lines()), type, `${topic}.${format}`)
 }
 
-/** Without the byte order mark, Excel does not read the file as UTF-8. */
+/** The CSV header row. It starts with a byte order mark, without which Excel does not read the file as UTF-8. */
 const csvHead = '\uFEFFpartition,offset,timestamp,key,keyEncoding,value,valueEncoding,headers\r\n'
 
 function csvLine ({ partition, offset, timestamp, key, value, headers }: Message): string {
@@ -165,8 +165,8 @@ function csvLine ({ partition, offset, timestamp, key, value, headers }: Message
 }
 
 /**
- * Spreadsheets take a cell for a formula if it begins with one of these signs, also in their full-width forms or after
- * white space. A leading apostrophe is doubled, so that a reader can undo the change.
+ * Matches cells that need an apostrophe in front, or spreadsheets would run them as formulas, even with full-width
+ * signs or leading white space. A cell's own leading apostrophe is doubled, so that a reader can undo the change.
  */
 const needsApostrophe = /^(?:[\t\r\n']|[\s\p{Cc}]*[=+\-@＝＋－＠])/u
 const csvCell = (text: string): string => `"${needsApostrophe.test(text) ? "'" : ''}${text.replaceAll('"', '""')}"`

@@ -24,7 +24,7 @@ export async function allGroups (survey: Survey): Promise<ListedGroup[]> {
     if (errorCode !== 0) survey.note(errorName(errorCode), `broker ${id} did not report all its groups`)
     return groups.map(({ groupId, groupState }) => ({ name: groupId, state: groupState, coordinator: id }))
   })
-  // Two brokers may both report a group whose coordinator is changing.
+  // Remove duplicates, because two brokers may both report a group whose coordinator is changing.
   return [...new Map(groups.map(group => [group.name, group])).values()]
 }
 

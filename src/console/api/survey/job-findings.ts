@@ -31,7 +31,7 @@ export function jobFindings (job: SeenJob): Finding[] {
       'A descendant of the job is buried. Kick it to resume the flow, or cancel the flow.'
     )
   }
-  // Unlike the counters of releases and burials, these two survive a change of the leader.
+  // Derive failures from `attempts` and `crashes`, as the release and bury counters reset when the leader changes.
   const failures = attempts - crashes - (state === 'reserved' ? 1 : 0)
   if (state === 'buried') {
     const cause = attempts === 0 ? 'before any worker reserved it' : `after it was tried ${times(attempts)}`
@@ -57,7 +57,7 @@ export function jobFindings (job: SeenJob): Finding[] {
   return findings
 }
 
-/** A worker that is between two jobs holds none and waits for none, so a short wait proves nothing. */
+/** Ready jobs must wait this long before a cause is reported, since a worker between two jobs looks absent. */
 const waitingMs = 5000
 
 export function tubeFindings (tube: TubeCounts): Finding[] {
@@ -70,7 +70,7 @@ export function tubeFindings (tube: TubeCounts): Finding[] {
   else if (hold !== undefined) {
     if (oldestReadyMs >= waitingMs) add('limited', `Ready jobs wait because ${hold}. More workers would not help.`)
   } else if (ready > 0 && oldestReadyMs >= waitingMs && waiting === 0) {
-    // A new leader counts from its election.
+    // The text says "at least", because a new leader measures the wait only from its own election.
     const waited = `A job has been ready for at least ${spanAsText(oldestReadyMs)}`
     if (reserved === 0) add('no-workers', `${waited}, and no worker asks for one. Start a worker for this tube.`)
     else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)

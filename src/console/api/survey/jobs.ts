@@ -1,4 +1,4 @@
-/** Finds and changes a job on behalf of a route, and explains why that has failed. */
+/** Helpers with which the HTTP routes find, change and cancel a job, and explain any failure to do so. */
 import { jobsTopic } from '../../../domain/internal-topics.ts'
 import type { JobToFinish, SeenJob } from '../../../client/jobs/job-client.ts'
 import { whyUnchanged } from '../../../client/jobs/unchanged-job.ts'
@@ -7,7 +7,7 @@ import { conflict, notFound } from '../problem.ts'
 import { explainDenial } from './rights.ts'
 import { Survey } from './survey.ts'
 
-/** The first job request would create the queue's topic. */
+/** Whether the job queue's internal topic may exist. Routes check first, because a job request would create it. */
 export async function hasQueue (door: Door): Promise<boolean> {
   const survey = new Survey(door)
   const exists = await survey.mayHave('jobs', jobsTopic)

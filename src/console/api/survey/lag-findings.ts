@@ -8,12 +8,12 @@ import type { GroupDetails } from '../schemas/groups.ts'
 type Group = Omit<GroupDetails, 'findings' | 'incomplete'>
 type Partition = Group['partitions'][number]
 
-/** Consumers commit every 5 s by default, so a younger message may well have been processed. */
+/** The lag at which a partition counts as behind. Less may just be uncommitted: the default interval is 5 s. */
 const behindSeconds = 15
 
 export const isBehind = ({ lagSeconds }: Pick<Partition, 'lagSeconds'>): boolean => (lagSeconds ?? 0) >= behindSeconds
 
-/** Whether the group has read all that an open transaction lets it. */
+/** Whether the group has reached the last stable offset, and an open transaction keeps it from reading further. */
 export const isHeld = ({ committed, start, stableEnd, end }: Omit<Partition, 'isStuck'>): boolean =>
   stableEnd !== null && end !== null && stableEnd < end && stableEnd <= (committed ?? start ?? 0)
 

@@ -12,7 +12,7 @@ export interface Logs {
   readonly ends: PartitionValues
 }
 
-/** Read these after the committed offsets, which could otherwise lie beyond the ends. */
+/** Reads the start and end offsets. Call it after reading committed offsets, or those may lie beyond the ends. */
 export async function logsOf (survey: Survey, topics: readonly TopicInfo[]): Promise<Logs> {
   const [starts, ends] = await Promise.all([offsetsAt(survey, topics, logStart), offsetsAt(survey, topics, logEnd)])
   return { topics: new Map(topics.map(topic => [topic.name, topic])), starts, ends }
@@ -20,11 +20,11 @@ export async function logsOf (survey: Survey, topics: readonly TopicInfo[]): Pro
 
 export type Lag = { -readonly [Name in keyof PartitionLag]: PartitionLag[Name] } & { readonly group: string }
 
-/** The age of a message takes a fetch, which returns a whole batch. These limits keep that cheap for the brokers. */
+/** Limits the fetches and the time spent on finding the ages of unread messages, as each fetches a whole batch. */
 export const ageLimits = { list: { reads: 40, ms: 300 }, details: { reads: 200, ms: 1500 } } as const
 const readsAtOnce = 10
 
-/** Positions in topics that `logs` lacks are left out. */
+/** Computes the lag at each group position. Positions in topics that are not in `topics` are left out. */
 export async function lagsOf (
   survey: Survey,
   { topics, starts, ends }: Logs,
@@ -34,7 +34,7 @@ export async function lagsOf (
   const lags = positions.filter(({ topic, partition }) => topics.get(topic)?.partitions[partition] !== undefined)
     .map(({ group, topic, partition, committed }): Lag => {
       const [start, end] = [starts.get(topic, partition), ends.get(topic, partition)]
-      // Without a committed offset the consumer's settings decide where it starts.
+      // Without a committed offset the lag is unknown, because the consumer's own settings decide where it starts.
       const isKnown = start !== null && end !== null && (committed !== null || start === end)
       const lag = isKnown ? Math.max(0, end - Math.max(committed ?? 0, start)) : null
       return { group, topic, partition, committed, start, end, lag, lagSeconds: lag === 0 ? 0 : null }
@@ -63,7 +63,7 @@ async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<
     age: await ageOfNext(survey.door.cluster, topic, partition, end! - lag.lag!, end!, systemClock.wallMs())
   }), topic.partitions[partition]!.leader)
   if (found === undefined) return
-  // Markers and messages that are not due take up offsets, but leave nothing to read.
+  // There is no lag if only transaction markers and delayed messages that are not due occupy the remaining offsets.
   if (found.age === undefined) lag.lag = 0
   lag.lagSeconds = found.age === undefined ? 0 : found.age
 }

@@ -9,7 +9,7 @@ import { listOffsets } from '../../../protocol/apis/list-offsets.ts'
 import { chunksOf } from '../paging.ts'
 import type { Survey } from './survey.ts'
 
-/** A number for each partition, as far as it is known. */
+/** Holds one number, such as an offset or a size, for each partition. `get` returns null if it is unknown. */
 export class PartitionValues {
   readonly #topics = new Map<string, number[]>()
 
@@ -26,10 +26,10 @@ export class PartitionValues {
 /** The special timestamps of ListOffsets. */
 export const [logStart, logEnd] = [-2, -1]
 
-/** The limit lets a broker's threads serve their clients between two requests. */
+/** The maximum number of partitions per request, so that a broker can serve other clients between the requests. */
 const partitionsAtOnce = 1000
 
-/** Calls `ask` for each leader and each thousand of the partitions that it leads. */
+/** Groups the partitions by leader, and calls `ask` for each leader with up to 1,000 partitions at a time. */
 export async function askLeaders (
   survey: Survey,
   what: string,
@@ -53,7 +53,7 @@ export async function askLeaders (
   }))
 }
 
-/** @param timestamp  a time, {@link logStart} or {@link logEnd}; a time after the last message gives -1 */
+/** Returns each partition's offset at a time (-1 if after its last message), {@link logStart} or {@link logEnd}. */
 export async function offsetsAt (
   survey: Survey,
   topics: readonly TopicInfo[],

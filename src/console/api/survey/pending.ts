@@ -17,7 +17,7 @@ export async function userTopic (door: Door, name: string): Promise<TopicInfo> {
   return topic
 }
 
-/** Unlike the SDK's totals, which take a request for each partition, these take one for each thousand. */
+/** Returns each partition's counts of delayed messages. Unlike the SDK, it asks for 1,000 partitions per request. */
 export async function allTotals (
   survey: Survey,
   topics: readonly TopicInfo[]

@@ -1,4 +1,4 @@
-/** Asks the brokers about the caller's rights, where a response alone does not tell a denial from an absence. */
+/** Asks the brokers about the caller's rights, for cases where "not allowed" would look like "does not exist". */
 import { Operation, ResourceType, tubeResource } from '../../../domain/acl.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { brokerError } from '../../../client/errors/broker-error.ts'
@@ -12,7 +12,7 @@ const kinds = {
   transactionalId: [ResourceType.TransactionalId, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]
 } as const
 
-/** This only chooses the error. The brokers enforce rights with each request. @throws BrokerError  the denial */
+/** Throws a BrokerError if the caller lacks a right. This only gives a clearer error: brokers enforce the rights. */
 export async function explainDenial (
   door: Door,
   operation: keyof typeof Operation,

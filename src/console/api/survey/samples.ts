@@ -1,26 +1,26 @@
-/** The current rates and estimates in the brokers' history. */
+/** Reads the latest values, such as message rates and lag estimates, from the brokers' metrics history. */
 import type { SeriesName } from '../../../base/metrics/series.ts'
 import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import type { Survey } from './survey.ts'
 
-/** Returns null if the value is unknown, for example because the brokers keep no history. */
+/** Looks up the latest value of a metric. Returns null if it is unknown, as when the brokers keep no history. */
 export type Samples = (name: SeriesName, key: string) => number | null
 
-/** @param broker  the only broker to ask */
+/** Fetches the latest values of the named metrics from all brokers, or only from `broker` if it is given. */
 export async function currentSamples (survey: Survey, names: readonly SeriesName[], broker?: number): Promise<Samples> {
   const history = await survey.attempt(
     'the rates',
     async () =>
       await new MonitorAdmin(survey.door.cluster).history({ names, range: 'now', broker }).catch((error: unknown) => {
-        // A broker whose history is turned off rejects the request, which is no outage.
+        // Ignore a permanent error: a broker with its metrics history turned off rejects the request, but is not down.
         if (!(error instanceof BrokerError) || error.canRetry) throw error
       }),
     broker
   )
   if (history === undefined) return () => null
   const values = new Map(history.series.map(({ name, key, values }) => [`${name} ${key}`, values.at(-1)]))
-  // A series begins with its first value above 0.
+  // A series is recorded only from its first value above 0, so a missing one means 0 if all brokers responded.
   const absent = history.incomplete.length === 0 ? 0 : null
   return (name, key) => values.get(`${name} ${key}`) ?? absent
 }

@@ -10,7 +10,7 @@ import type { Survey } from './survey.ts'
 const topicResource = 2
 const sources = { topic: 1, default: 5 }
 
-/** A topic whose settings the caller may not read counts as plain. */
+/** Classifies topics by their settings, such as compacted. Those whose settings are unreadable count as `plain`. */
 export async function kindsOf (
   survey: Survey,
   topics: readonly TopicInfo[]

@@ -1,6 +1,6 @@
 /**
- * Collects the facts for one response from several brokers. The SDK waits out an outage, but an operator wants to see
- * one: here a source that fails or is slow leaves a gap, which the response names.
+ * Collects the data for one HTTP response from several brokers. The SDK would wait out an outage, but an operator wants
+ * to see it. So a broker that fails or is slow is skipped, and the response lists what is missing (`gaps`).
  */
 import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -31,8 +31,8 @@ export class Survey {
   }
 
   /**
-   * Returns the result of `work`, or undefined after noting that `what` is missing. What the caller has no right to see
-   * is left out without a note, as brokers do it in their own lists.
+   * Returns the result of `work`. If it fails or is too slow, records that `what` is missing and returns undefined. An
+   * authorization error is not recorded, just as brokers silently omit from lists what the caller may not see.
    */
   async attempt<T> (what: string, work: () => Promise<T>, broker?: number): Promise<T | undefined> {
     this.door.signal.throwIfAborted()
@@ -57,8 +57,8 @@ export class Survey {
   }
 
   /**
-   * Returns whether an internal topic may exist, and notes if some of the `things` in it are unreachable. Many requests
-   * create their internal topic, so a GET must ask this first.
+   * Returns whether an internal topic may exist, and records that some `things` are missing if a partition of it has no
+   * leader. Many broker requests create their internal topic, so a read-only route must check this first.
    */
   async mayHave (things: string, { name }: { readonly name: string }): Promise<boolean> {
     const topics = await this.door.cluster.existingTopics([name]).catch((error: unknown) => {
@@ -70,13 +70,13 @@ export class Survey {
     return topics?.length !== 0
   }
 
-  /** Absence proves nothing while there are gaps. @throws BrokerError  a retriable one, if there are any */
+  /** Throws a retriable BrokerError if any data is missing, because a "not found" response could then be wrong. */
   requireComplete (): void {
     if (this.gaps.length > 0) throw new BrokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, this.gaps[0]!.detail)
   }
 }
 
-/** @throws BrokerError  if the topic does not exist. It is not created. */
+/** Returns a topic's metadata, without auto-creating the topic. @throws BrokerError  if it does not exist */
 export const topicOf = async ({ cluster }: Door, name: string): Promise<TopicInfo> => (await cluster.topics([name]))[0]!
 
 /** Returns the chosen partitions, or all. @throws Refusal  if the topic lacks one */
@@ -87,7 +87,7 @@ export function requirePartitions ({ name, partitions }: TopicInfo, chosen?: rea
   throw notFound(detail, 'UNKNOWN_TOPIC_OR_PARTITION')
 }
 
-/** The sum, or null if no part is known. */
+/** Returns the sum of the known values, or null if all are null or undefined. */
 export const total = (parts: ReadonlyArray<number | null | undefined>): number | null =>
   parts.reduce<number | null>((sum, part) => part == null ? sum : (sum ?? 0) + part, null)
 

@@ -1,4 +1,4 @@
-/** Keeps other web sites from using the console through a visitor's browser. Programs send none of these headers. */
+/** Stops other web sites from using the console through a visitor's browser, by checking headers that browsers add. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import type { Problem } from '../problem.ts'
@@ -34,12 +34,12 @@ export function originProblem (
 }
 
 /**
- * Rejects a host name that a stranger could control. Its DNS record could point to this broker after a page has loaded,
- * and the browser would then take the broker for the page's own origin.
+ * Prevents DNS rebinding by rejecting a host name that a stranger could control. Its DNS record could point to this
+ * broker after a page has loaded, and the browser would then take the broker for the page's own origin.
  * @param known  the broker's advertised names, and the setting `http.hosts`
  */
 export function hostProblem ({ host }: IncomingHttpHeaders, known: readonly string[]): Problem | undefined {
-  // Only HTTP/1.0 allows a request without a host, and browsers never send one.
+  // Only HTTP/1.0 allows a request without a Host header. Browsers always send it, so such a request is harmless.
   if (host === undefined) return undefined
   const name = nameOf(host)
   if (name === undefined) return { status: 400, detail: 'the header Host is not a host name or an IP address' }
@@ -55,8 +55,8 @@ export function hostProblem ({ host }: IncomingHttpHeaders, known: readonly stri
 const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip']
 
 /**
- * Rejects a request that has come through a proxy, unless the operator has named one. A proxy that was set up for
- * `/metrics` reaches a broker on loopback, and must not begin to let its clients delete topics after an upgrade.
+ * Rejects a request that came through a proxy, unless `http.hosts` is set. Otherwise a proxy that was set up only for
+ * `/metrics` of a broker on loopback would, after an upgrade, expose the console and let its clients delete topics.
  * @param listed  the setting `http.hosts`
  */
 export function proxyProblem (headers: IncomingHttpHeaders, listed: readonly string[]): Problem | undefined {
@@ -69,8 +69,8 @@ export function proxyProblem (headers: IncomingHttpHeaders, listed: readonly str
 }
 
 /**
- * Returns whether the browser's address is `https`, which behind a proxy the connection does not tell. A client can lie
- * in these headers, but no other site can make a browser do so.
+ * Returns whether the browser uses an `https` URL. Behind a proxy the connection does not show that, so headers are
+ * checked first. A client can lie in these headers, but no other site can make a browser do so.
  */
 export function usesHttps (headers: IncomingHttpHeaders, isTls: boolean, publicUrl: string): boolean {
   const { origin, host, referer = '', 'x-forwarded-proto': forwarded, 'sec-fetch-site': site = 'same-origin' } = headers
@@ -78,8 +78,8 @@ export function usesHttps (headers: IncomingHttpHeaders, isTls: boolean, publicU
   if (origin !== undefined) return origin.startsWith('https:')
   if (referer.startsWith('https:')) return true
   if (forwarded !== undefined) return /^https/i.test(String(forwarded))
-  // A proxy may serve plain HTTP in front of a TLS listener. Browsers send Sec-Fetch-Site to every https address, so a
-  // link from a plain page to such an address does not pass for that.
+  // An http: referer on a TLS listener suggests a proxy that serves plain HTTP. The exception is a link from an http
+  // page to our https URL, which browsers mark with a Sec-Fetch-Site other than same-origin.
   return isTls && !(referer.startsWith('http:') && site === 'same-origin')
 }
 

@@ -1,6 +1,6 @@
 /**
- * Decides on a thread which requests reach the console's process, and as whom. No body is read before that, except the
- * login form's. This module is loaded with the first request for `/ui` or `/api`.
+ * Decides which of a thread's HTTP requests are forwarded to the web console's process, and as which user. No body is
+ * read before that, except the login form's. This module is loaded with the first request for `/ui` or `/api`.
  */
 import { formatAddress } from '../../../base/address.ts'
 import { callbackPath, pathPrefixOf, signInPath } from '../../../base/public-url.ts'
@@ -16,9 +16,9 @@ import type { ConsoleLogins, Login } from './console-logins.ts'
 import { bodyBytesMax, Forwarder, tooLarge } from './forwarder.ts'
 import type { SignIn } from './sign-in.ts'
 
-/** Large enough for a token with many groups. */
+/** The maximum size of the login form's body. It fits an OAuth token that lists many groups. */
 const formBytesMax = 64 * 1024
-/** The connections of a thread that stay open between requests. Principals share them. */
+/** The most keep-alive connections to the console that one thread allows, divided among all principals. */
 const keptConnectionsMax = 512
 const loginPath = '/api/v1/login'
 const logoutPath = '/api/v1/logout'
@@ -83,7 +83,7 @@ export class ConsoleGate {
       return { status: 400, detail: 'the only supported Transfer-Encoding is chunked' }
     }
     if (Number(headers['content-length']) > bodyBytesMax) return tooLarge(bodyBytesMax)
-    // Some browsers name the provider as the origin of its redirect. The callback checks its state instead.
+    // The sign-in callback is exempt, as its origin may be the identity provider. It checks the OAuth state instead.
     return path === callbackPath ? undefined : originProblem(headers, isTls, this.#hosts)
   }
 
@@ -93,7 +93,7 @@ export class ConsoleGate {
     return await (path === loginPath || path === logoutPath ? this.#serveForm(exchange) : this.#serveApi(exchange))
   }
 
-  /** The files are public, because they contain the login form. */
+  /** Serves the console's static files. They need no login, because they contain the login form. */
   async #serveFile (exchange: HttpExchange): Promise<Problem | undefined> {
     const { request: { method, headers }, response, path, stream: { client } } = exchange
     if (method !== 'GET' && method !== 'HEAD') return notAllowed('GET, HEAD')
@@ -144,7 +144,7 @@ export class ConsoleGate {
     return undefined
   }
 
-  /** Without a share, one user's idle connections could fill the broker. */
+  /** Whether the connection may stay open. Each user has a limit, or their idle connections could fill the broker. */
   #mayKeep ({ stream }: HttpExchange, principal: string): boolean {
     if (this.#kept.has(stream)) return true
     if (!this.#keptShares.take(principal, 1)) return false

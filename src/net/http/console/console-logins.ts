@@ -90,7 +90,7 @@ export class ConsoleLogins {
       : this.#failureOf(exchange, result)
   }
 
-  /** Returns the values of `Set-Cookie`. */
+  /** Returns the `Set-Cookie` header values that remove the login cookies. */
   logOut (exchange: HttpExchange): string[] {
     return this.#cookies.removals(this.#isSecure(exchange))
   }
@@ -131,7 +131,7 @@ export class ConsoleLogins {
       ? '; use a client certificate'
       : '; passwords need https, or "plain" in the auth of a listener behind a proxy that ends TLS'
     const signIn = this.#parts.hasSignIn ? this.#parts.publicUrl + signInPath : undefined
-    // A challenge would make the browser open its own dialog over the page's form.
+    // The console's own page gets no WWW-Authenticate header, or the browser would open its login dialog over the form.
     const isPage = request.headers['x-requested-with'] !== undefined
     return {
       status: 401,

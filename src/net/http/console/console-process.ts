@@ -21,7 +21,7 @@ export const consoleLimits = {
   waitingMax: 512
 }
 
-/** The process shares a container's memory with the broker, so it must run out of heap before the kernel kills both. */
+/** Caps the console's heap. It shares the broker's container, so it must fail before the kernel OOM-kills both. */
 function nodeFlags (memoryBytes: number): string[] {
   const heapMib = Math.min(384, Math.max(96, Math.floor(memoryBytes / 4 / 2 ** 20)))
   return [`--max-old-space-size=${heapMib}`, '--max-semi-space-size=8', '--v8-pool-size=1']
@@ -43,7 +43,7 @@ interface Run {
   /** The connections that the process has not taken yet. */
   readonly waiting: Set<net.Socket>
   isReady: boolean
-  /** The number of connections so far. */
+  /** How many connections were accepted for this process. Its report of being idle counts only if it has seen all. */
   connections: number
 }
 
@@ -57,7 +57,7 @@ export class ConsoleProcess {
     this.#options = { limits: consoleLimits, ...options }
   }
 
-  /** A failure is only logged, because the broker is of use without its console. */
+  /** Opens the console's local socket. A failure is only logged, because the broker works without its console. */
   async listen (): Promise<void> {
     try {
       this.#server = await listenLocally(this.#options.socket, socket => this.#accept(socket))
@@ -122,7 +122,7 @@ export class ConsoleProcess {
     return run
   }
 
-  /** The process stores nothing, so it needs no time to stop. */
+  /** Kills the console's process. It stores nothing, so it needs no graceful shutdown. */
   #end (): void {
     this.#run?.child.kill('SIGKILL')
     this.#run = undefined

@@ -6,7 +6,7 @@
 import { hash, hmac, isSameKey } from '../../../sasl/scram-keys.ts'
 import { type Caller, callerOf, type LoginMechanism, type Origin } from '../../../security/caller.ts'
 
-/** The time that a user has at the identity provider. */
+/** How long a user has to complete the sign-in at the identity provider. */
 const attemptMs = 15 * 60_000
 /** The most that the cookies of unfinished sign-ins add to a request. Proxies often allow 8 KiB for all cookies. */
 const attemptsLengthMax = 5000
@@ -17,7 +17,7 @@ export interface CookieParts {
   readonly clusterId: string
   /** The setting `http.login_time`. */
   readonly loginMs: number
-  /** Cookies are signed with the first, and accepted with any. */
+  /** Returns the cluster secrets. New cookies are signed with the first; a cookie signed with any of them is valid. */
   secrets(): readonly Uint8Array[]
   /** Returns a text that changes with the caller's credentials. */
   stampOf(caller: Caller): string
@@ -33,7 +33,7 @@ type Claims = [principal: string, mechanism: LoginMechanism, expiresAtMs: number
 
 export class Cookies {
   readonly #parts: CookieParts
-  /** Browsers share cookies among the ports of a host, so each cluster has its own name. */
+  /** The cookie's name. It differs for each cluster, because browsers share cookies among all ports of a host. */
   readonly #name: string
 
   constructor (parts: CookieParts) {
@@ -41,7 +41,7 @@ export class Cookies {
     this.#name = `ringmq-${Buffer.from(hash('SCRAM-SHA-256', Buffer.from(parts.clusterId))).toString('hex', 0, 4)}`
   }
 
-  /** Returns the value of `Set-Cookie`. @param isSecure  whether the browser's origin is `https` */
+  /** Returns the `Set-Cookie` value for a new login. `isSecure` says whether the browser uses `https`. */
   issue ({ caller, expiresAtMs }: CookieLogin, isSecure: boolean): string {
     const nowMs = this.#parts.wallMs()
     const lifetimeMs = Math.min(this.#parts.loginMs, expiresAtMs - nowMs)
@@ -56,7 +56,8 @@ export class Cookies {
 
   /**
    * Returns the login of the first valid cookie in the header `Cookie`.
-   * @param isSecure  if so, only the prefixed name counts, because a sibling host can set a cookie under the other
+   * @param isSecure whether the browser uses `https`. Then only the `__Host-` cookie counts, as no other host can set
+   *   it.
    */
   read (header: string | undefined, origin: Origin, isSecure: boolean): CookieLogin | undefined {
     const values = valuesOf(header)
@@ -73,14 +74,14 @@ export class Cookies {
     return header?.includes(`${this.#name}=`) === true
   }
 
-  /** Returns the values of `Set-Cookie` that store an attempt to sign in, and delete the oldest if there are many. */
+  /** Returns the `Set-Cookie` values that store a pending sign-in, and delete the oldest ones if there are too many. */
   keepAttempt (header: string | undefined, attempt: { readonly state: string }, isSecure: boolean): string[] {
     const stem = `${this.#nameFor(isSecure)}-`
     const value = this.#seal([attempt, this.#parts.wallMs() + attemptMs])
-    // A strict cookie would not come back with the provider's redirect.
+    // Use SameSite=Lax: the browser would not send a Strict cookie when the identity provider redirects it back.
     const headers = [setCookie(stem + attempt.state, value, attemptMs, 'Lax')]
     let length = headers[0]!.length
-    // Browsers list older cookies first.
+    // Browsers list older cookies first, so going backwards keeps the newest sign-ins and deletes the oldest.
     for (const [name, earlier] of [...valuesOf(header)].reverse()) {
       if (!name.startsWith(stem)) continue
       length += name.length + earlier.length
@@ -89,7 +90,7 @@ export class Cookies {
     return headers
   }
 
-  /** Returns the browser's attempt with this state, and the value of `Set-Cookie` that deletes it. */
+  /** Returns the pending sign-in with this OAuth `state`, and the `Set-Cookie` value that deletes its cookie. */
   takeAttempt<Attempt> (
     header: string | undefined,
     state: string,
@@ -123,8 +124,8 @@ export class Cookies {
   }
 
   /**
-   * Listeners differ in the logins that they accept, so a login is valid only on the one that issued it.
-   * @param caller  undefined for an attempt to sign in, which therefore never passes for a login
+   * Signs a cookie and its listener's name. Listeners accept different logins, so it must not be valid on another.
+   * @param caller undefined for a pending sign-in, whose signature can therefore never be valid for a login cookie
    */
   #sign (secret: Uint8Array, text: string, caller: Caller | undefined): string {
     const key = hmac('SCRAM-SHA-256', secret, 'ringmq cookie key')
@@ -149,7 +150,7 @@ function setCookie (name: string, value: string, lifetimeMs: number, sameSite = 
 
 const removalOf = (name: string): string => setCookie(name, '', 0)
 
-/** Only plain spaces are skipped. A browser does not protect a name that has other white space before its prefix. */
+/** Parses `Cookie`. It trims only plain spaces, as other white space before `__Host-` evades the browser's checks. */
 const valuesOf = (header = ''): Map<string, string> =>
   new Map(Array.from(header.matchAll(/(?:^|;) *([\w-]+)=([\w.-]*)/g), ([, name, value]) => [name!, value!]))
 

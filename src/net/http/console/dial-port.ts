@@ -1,4 +1,4 @@
-/** The local socket on which a thread takes the console's Kafka connections, or tells it the way to another broker. */
+/** A local socket on which the web console opens Kafka connections to this broker, or learns how to reach another. */
 import type net from 'node:net'
 import type { HostPort } from '../../../base/address.ts'
 import { isSameKey } from '../../../sasl/scram-keys.ts'
@@ -40,7 +40,7 @@ export class DialPort {
   }
 
   #accept (accepted: net.Socket): void {
-    // The oldest gives way, because the console sends its request at once.
+    // At the limit, drop the oldest silent connection. The real console sends its request right after connecting.
     if (this.#opening.size >= openingMax) this.#opening.values().next().value!.destroy()
     const bytes = Buffer.allocUnsafeSlow(requestBytesMax)
     let filled = 0
@@ -80,7 +80,7 @@ export class DialPort {
     else this.#targets.accept(handover.handleOf(socket, { isTls: false, delegated: request.caller }))
   }
 
-  /** Returns undefined unless the request has the key. */
+  /** Parses a request. Returns undefined if it is malformed or lacks the secret key of this socket. */
   #read (text: string): DialRequest | undefined {
     try {
       const request = JSON.parse(text) as DialRequest

@@ -11,18 +11,18 @@ import type { HttpExchange } from '../connection-stream.ts'
 import { type Problem, respondWithProblem } from '../problem.ts'
 
 export const bodyBytesMax = 4 * 1024 * 1024
-/** The time for sending a body, which includes the start of the console's process. */
+/** The time limit for receiving a request's body. It allows for the time that the console's process needs to start. */
 const bodyMsMax = 120_000
-/** An unused connection to the process is kept for this long. */
+/** An idle keep-alive connection to the console's process is closed after this long. */
 const spareMs = 5000
 
 const hopByHop = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'transfer-encoding', 'upgrade']
-/** The process has no use for credentials, and must not take a client's word for its identity. */
+/** Headers that are not forwarded. The console needs no credentials, and clients must not forge identity headers. */
 const withheld = new Set(
   [...hopByHop, 'authorization', 'proxy-authorization', 'cookie', 'expect', keyHeader, delegationHeader]
 )
 
-/** Producers control the content of responses, so a browser must neither guess their type nor run them. */
+/** API responses can contain any data that a producer wrote, so these headers stop browsers sniffing or running it. */
 const apiHeaders = {
   'cache-control': 'no-store',
   'content-security-policy': "default-src 'none'; frame-ancestors 'none'; sandbox",
@@ -43,7 +43,7 @@ const unreachable: Problem = {
 
 export class Forwarder {
   readonly #socket: LocalSocket
-  /** Only this side closes unused connections, so a request never races with a close. */
+  /** Pools connections to the console. Only this side closes idle ones, so a request never races with a close. */
   readonly #agent = new http.Agent({ keepAlive: true, maxFreeSockets: 16, timeout: spareMs })
 
   constructor (socket: LocalSocket) {
@@ -51,7 +51,7 @@ export class Forwarder {
   }
 
   /**
-   * @param delegation  undefined for the files of the page
+   * @param delegation the user for whom the console is to act; undefined for its static files
    * @returns a function that ends the exchange early
    */
   forward (exchange: HttpExchange, delegation: Delegation | undefined): (problem: Problem) => void {
@@ -73,7 +73,7 @@ export class Forwarder {
     upstream.on('error', () => fail(unreachable)).on('response', reply => {
       const own = Object.entries(reply.headers).filter(([name]) => !hopByHop.includes(name))
       response.writeHead(reply.statusCode!, { ...delegation && apiHeaders, ...Object.fromEntries(own) })
-      // The first event of a stream may be far off.
+      // Send the headers of a streamed response at once, because its first event may take a long time.
       if (reply.headers['content-length'] === undefined) response.flushHeaders()
       reply.on('error', () => fail(unreachable)).pipe(response)
     })
@@ -88,7 +88,7 @@ export class Forwarder {
       bodyBytes += chunk.length
       if (bodyBytes > bodyBytesMax) fail(tooLarge(bodyBytesMax))
     }).on('end', () => {
-      // Long polls and streams have their own limits.
+      // The body has arrived, so lift the timeout. The API's long polls and streams enforce their own time limits.
       if (delegation !== undefined && !hasFailed) stream.limit(Infinity)
     }).pipe(upstream)
     return fail
@@ -101,7 +101,7 @@ export class Forwarder {
   #headersOf ({ headers }: http.IncomingMessage, delegation: Delegation | undefined): http.OutgoingHttpHeaders {
     return {
       ...Object.fromEntries(Object.entries(headers).filter(([name]) => !withheld.has(name))),
-      // Node would send the body of a GET or DELETE without framing, and the process would read it as a request.
+      // Force chunking, or Node sends a GET or DELETE body unframed and the console reads it as another request.
       ...headers['transfer-encoding'] === undefined ? {} : { 'transfer-encoding': 'chunked' },
       host: 'localhost',
       [keyHeader]: this.#socket.key,

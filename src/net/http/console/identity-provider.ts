@@ -34,7 +34,7 @@ export class IdentityProvider {
     this.#client = client
   }
 
-  /** Loads the provider's description of itself. {@link failureOf} explains the errors of all methods. */
+  /** Loads the provider's OpenID discovery document. {@link failureOf} explains the errors of all methods. */
   static async discover (
     settings: ProviderSettings,
     { ca, secret, usesBasic }: ProviderAccess
@@ -85,7 +85,7 @@ export class IdentityProvider {
     return { ...await oidc.fetchUserInfo(this.#client, tokens.access_token, claims.sub), ...claims }
   }
 
-  /** Redeems a code that nobody has issued. The error tells a wrong client from a wrong code (RFC 6749, 5.2). */
+  /** Tests our client credentials with a made-up code: the error says if client or code is wrong (RFC 6749, 5.2). */
   async acceptsClient (): Promise<boolean> {
     const { state: code, verifier } = newChallenge()
     const form = { code, code_verifier: verifier, redirect_uri: this.redirectUri }
@@ -101,7 +101,7 @@ export class IdentityProvider {
     )
   }
 
-  /** A provider must not redirect to an unknown address (RFC 6749, 4.1.2.1), and most respond with 400. */
+  /** Tests whether the provider knows our redirect URI. Most respond with 400 if not (RFC 6749, 4.1.2.1). */
   async acceptsRedirect (): Promise<boolean> {
     const url = `${await this.authorizationUrl(newChallenge())}&prompt=none`
     return (await providerFetch(url, { signal: AbortSignal.timeout(requestSecondsMax * 1000) }, this.#ca)).status !==
@@ -112,7 +112,7 @@ export class IdentityProvider {
 /** Returns the cause of an error in words that contain no token or secret, and whether the provider is down. */
 export function failureOf (error: unknown): { readonly failure: string, readonly isTemporary: boolean } {
   const causes = causesOf(error)
-  // The messages of JSON's parser quote the response.
+  // Skip JSON syntax errors, because their messages quote the response, which may contain a token.
   const inner = causes.findLast(cause => cause instanceof Error && !(cause instanceof SyntaxError)) as Error
   const response = causes.find(cause => cause instanceof Response)
   const failure = error instanceof oidc.ResponseBodyError || error instanceof oidc.AuthorizationResponseError

@@ -6,8 +6,8 @@ import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
 import type { LocalSocket } from '../../../security/delegation.ts'
 
 /**
- * Linux has sockets without a file, which work on a read-only file system and leave nothing behind after a kill. The
- * data folder is no place for the file, because the path of a socket has at most 100 bytes.
+ * Picks a socket path and key. Linux's abstract sockets have no file, so they work on a read-only file system and leave
+ * nothing after a kill. Other systems use the temporary folder, as a socket's path has at most 100 bytes.
  */
 export function newLocalSocket (): LocalSocket {
   const name = `ringmq-${uuidHex(cryptoRandom)}`
@@ -17,11 +17,11 @@ export function newLocalSocket (): LocalSocket {
   }
 }
 
-/** @param accept  gets sockets from which nothing has been read */
+/** Listens on a Unix socket. `accept` gets each connection paused, before anything has been read from it. */
 export async function listenLocally ({ path }: LocalSocket, accept: (socket: net.Socket) => void): Promise<net.Server> {
   const server = net.createServer({ pauseOnConnect: true }, accept).unref()
   return await new Promise((resolve, reject) => {
-    // The handler stays, because an accept that fails for lack of descriptors must not end the thread.
+    // Keep the error handler after listening, so that an accept that runs out of descriptors cannot crash the thread.
     server.on('error', reject).listen({ path, exclusive: true }, () => resolve(server))
   })
 }

@@ -8,15 +8,15 @@ const responseBytesMax = 1024 * 1024
 interface Sending {
   readonly method?: string
   readonly headers?: Record<string, string>
-  /** A form. */
+  /** The request's form fields, which are sent URL-encoded. */
   readonly body?: unknown
   readonly signal?: AbortSignal
 }
 
-/** The provider gave no response, or one that says that it is in trouble. */
+/** The identity provider gave no usable response, or responded with status 429 or 5xx. */
 export class ProviderDown extends Error {}
 
-/** Redirects are not followed. @throws ProviderDown */
+/** Sends an HTTPS request to the identity provider, without following redirects. @throws ProviderDown */
 export async function providerFetch (url: string, { body, ...sending }: Sending, ca?: string): Promise<Response> {
   const request = https.request(url, {
     ...sending,
@@ -25,7 +25,7 @@ export async function providerFetch (url: string, { body, ...sending }: Sending,
     rejectUnauthorized: true,
     agent: false
   })
-  // An error during the body also ends the response, where it is handled.
+  // This listener only prevents a crash. An error in mid-body also fails the response stream, which is read below.
   request.on('error', () => {}).end(body?.toString())
   try {
     const [response] = await once(request, 'response') as [IncomingMessage]

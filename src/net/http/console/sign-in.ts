@@ -29,12 +29,12 @@ import {
 } from './identity-provider.ts'
 import { ProviderDown } from './provider-fetch.ts'
 
-/** Enough for the four requests to the provider that a callback can take. */
+/** The time limit of a sign-in request. It covers the four requests to the provider that a callback can need. */
 const requestMsMax = 40_000
-/** A discovery is reused for this long, so that strangers cannot flood the provider with them. */
+/** The provider's discovery document is cached this long, so that anonymous clients cannot flood the provider. */
 const discoveryMs = 1000
 const openMax = 64
-/** The address to return to is part of a cookie, and nginx takes 4 KiB of response headers by default. */
+/** The longest path to return to after sign-in. It goes in a cookie, and nginx allows 4 KiB of headers by default. */
 const nextLengthMax = 1500
 
 export interface SignInParts {
@@ -45,7 +45,7 @@ export interface SignInParts {
 }
 
 interface Attempt extends Challenge {
-  /** The screen to return to, from `/ui` on. */
+  /** The path of the console page to return to after the sign-in. It begins with `/ui`. */
   readonly next: string
 }
 
@@ -54,7 +54,7 @@ interface Redirect {
   readonly cookies: readonly string[]
 }
 
-/** The page has a text for each. A text in the address would let any link put words on the login page. */
+/** Why a sign-in failed. The URL carries only this code, as free text would let any link put words on the page. */
 type Outcome = 'expired' | 'denied' | 'rejected' | 'unavailable'
 
 export class SignIn {
@@ -114,7 +114,7 @@ export class SignIn {
     if (result.kind !== 'accepted') {
       return this.#back(attempt.next, [removal], query.get('error') === 'access_denied' ? 'denied' : result.kind)
     }
-    // The ID token has proven who the user is. Its short life does not limit the login.
+    // The ID token only proves who the user is, so the login cookie does not inherit the token's short expiry.
     return this.#back(attempt.next, [removal, cookies.issue({ ...result, expiresAtMs: Infinity }, this.#isSecure)])
   }
 
@@ -128,7 +128,7 @@ export class SignIn {
     return { location: this.#parts.settings.httpPublicUrl + next + fragment, cookies }
   }
 
-  /** Each sign-in asks anew, so no browser is sent to a provider that is down, and rotated keys work at once. */
+  /** Refetches the provider's metadata, so no browser is sent to a provider that is down, and new keys work at once. */
   async #discover (): Promise<IdentityProvider> {
     const { settings, files: { current: { providerAccess } } } = this.#parts
     if (providerAccess === undefined) throw new ProviderDown('the provider has not accepted this broker as its client')
@@ -138,7 +138,7 @@ export class SignIn {
   }
 }
 
-/** Returns the path and query of a screen of the console, or those of the overview. */
+/** Returns the path and query of `next` if it is a page of the console, or else the start page `/ui`. */
 function screenOf (next: string): string {
   const url = next.startsWith('/ui') ? URL.parse(next, 'http://localhost') : null
   if (url === null || !/^\/ui(\/|$)/.test(url.pathname) || url.pathname.startsWith(signInPath)) return '/ui'

@@ -29,18 +29,18 @@ export class KafkaLogins {
     return session
   }
 
-  /** As {@link open}, for a connection above a limit, on which only the administrator can log in. */
+  /** Opens a session for a connection that exceeds a connection limit. Only the administrator can log in on it. */
   openSurplus (create: (memory: FrameMemory) => Session): Session {
     const memory = new ConnectionMemory(this.#parts.memory.strangers)
     const session = create(memory)
-    // These connections have their own bound, and closing one would not make room for another client.
+    // Do not count it as a pending login: excess connections have their own limit, and closing one frees no place.
     const strangers = { add: () => () => {} }
     session.login = new SaslLogin(session, memory, { ...this.#parts, strangers, isSurplus: true })
     session.connection.limitFrames(messageBytesMax)
     return session
   }
 
-  /** Closes a connection that has not logged in, if there is one, so that strangers cannot fill a thread. */
+  /** Closes one connection that has not logged in, if there is any, so that such clients cannot fill a thread. */
   makeRoom (): boolean {
     return this.#parts.strangers.evict()
   }

@@ -1,6 +1,6 @@
 /**
- * The login of one Kafka connection. It sees every frame first, and lets none but ApiVersions pass until the session
- * has its caller.
+ * The login of one Kafka connection. It sees every frame first, and lets none but ApiVersions pass until the client's
+ * identity is established.
  *
  * ```
  *  new --SaslHandshake--> conversing --SaslAuthenticate, or bare messages--> logged in --SaslHandshake--> again
@@ -28,11 +28,11 @@ import { surplusReason } from '../../login/verdict.ts'
 import { Exchange, type SavedLogin, type Session, type SessionLogin } from '../session.ts'
 import type { Strangers } from './strangers.ts'
 
-/** Large enough for a token with many groups. */
+/** The maximum size of a SASL message. It fits an OAuth token that lists many groups. */
 export const messageBytesMax = 64 * 1024
-/** A login takes at most five requests. The limit bounds the responses that a stranger can leave unread. */
+/** The most requests before a login, which needs up to five. It bounds the responses that a client can leave unread. */
 const strangerRequestsMax = 8
-/** A longer lifetime would overflow the timers of clients, which would then log in again at once. */
+/** The longest lifetime of a login that expires. More would overflow clients' timers, so they would renew at once. */
 const lifetimeMsMax = 2 ** 31 - 1
 /** Every rejection has this text, so that it does not tell which users exist. */
 const rejectionText = 'Authentication failed: the credentials are invalid'
@@ -49,7 +49,7 @@ export interface SaslParts {
   readonly strangers: Pick<Strangers, 'add'>
   /** Whether the connection is above the limit of the thread, or above a quota of its address. */
   readonly isSurplus?: boolean
-  /** Whether others have taken all places of the broker while this connection was logging in. */
+  /** Whether other clients have used up the broker's connection limit while this one was logging in. */
   readonly isFull?: () => boolean
   readonly memory: RequestMemory
   readonly clock: Clock
@@ -59,8 +59,8 @@ export interface SaslParts {
 }
 
 /**
- * Only the login shows whether a surplus connection is the administrator's. KafkaJS takes a close at that point for a
- * wrong password and gives up, so the clients that cannot be told from it are closed before.
+ * Whether the client retries if it is disconnected in mid-login, as all but the administrator are when over the
+ * connection limit. KafkaJS assumes a wrong password and gives up, so any client that may be it is closed earlier.
  */
 const retriesCutLogin = ({ takesHints, clientId }: Session): boolean =>
   takesHints || clientId?.startsWith('ringmq') === true
@@ -69,7 +69,7 @@ export class SaslLogin implements SessionLogin {
   readonly #session: Session
   readonly #memory: ConnectionMemory
   readonly #parts: SaslParts
-  /** The caller of a client that does not use SASL; undefined if it must. */
+  /** The client's identity if it skips SASL, such as from its certificate. Undefined if it must log in with SASL. */
   readonly #implied: Caller | undefined
   /** Everything that the connection must undo when it closes. */
   readonly #cleanups = new DisposableStack()
@@ -78,17 +78,17 @@ export class SaslLogin implements SessionLogin {
   #strangerRequests = 0
   /** Takes the client's next message; undefined outside of a SASL exchange. */
   #conversation: Conversation | undefined
-  /** Whether the messages come without a request header, as after version 0 of SaslHandshake. */
+  /** Whether SASL messages come without a Kafka request header, as they do after version 0 of SaslHandshake. */
   #isBare = false
   /** Whether a message is being checked. Later frames wait for the result. */
   #isChecking = false
-  /** Whether the last challenge reported a rejected token. Some clients take that for a success. */
+  /** Whether the last SASL challenge rejected the client's token. Some clients take it for success and carry on. */
   #isRejected = false
-  /** The monotonic time from which only a new login is accepted. */
+  /** The monotonic time at which the login expires. After that, the client must log in again before any request. */
   #expiresAt = Infinity
 
   /**
-   * @param memory  the connection's memory, which begins with the strangers' pool
+   * @param memory the connection's request memory, at first from the pool for clients that have not logged in
    * @param saved   the login of a session that comes from another thread, and already has its caller
    */
   constructor (session: Session, memory: ConnectionMemory, parts: SaslParts, saved?: SavedLogin) {
@@ -102,7 +102,7 @@ export class SaslLogin implements SessionLogin {
     }
     const caller = parts.logins.identify(connection, listener)
     if (caller.mechanism !== 'none' || listener.login !== 'required') {
-      // The first request may be a large one, so the memory cannot wait for it.
+      // No SASL is needed, so the very first request may be large. Give the connection its user's memory pool now.
       this.#implied = caller
       this.#lendAs(caller)
     } else {
@@ -155,7 +155,7 @@ export class SaslLogin implements SessionLogin {
   }
 
   get #remainingMs (): number {
-    // The gateway's time can be seconds old on an idle thread.
+    // Read the clock, because the cached `gateway.now` can be seconds old on an idle thread.
     return this.#expiresAt === Infinity ? Infinity : Math.floor(this.#expiresAt - this.#parts.clock.monotonicMs())
   }
 
@@ -186,7 +186,7 @@ export class SaslLogin implements SessionLogin {
       respond(ErrorCode.UNSUPPORTED_SASL_MECHANISM)
       return this.#close(`the client's SASL mechanism is not offered; this listener has [${mechanisms.join(', ')}]`)
     }
-    // Bare messages could not be told from the other requests of a connection that is in use.
+    // Renewing a login needs version 1. Version 0's SASL messages have no header to tell them from other requests.
     const isRenewal = mechanism === caller.mechanism && exchange.version > 0
     if (this.#conversation !== undefined || (this.#isLoggedIn && !isRenewal)) {
       respond(ErrorCode.ILLEGAL_SASL_STATE)
@@ -219,7 +219,7 @@ export class SaslLogin implements SessionLogin {
       this.#conversation = step.kind === 'challenge' ? step.next : undefined
       this.#isBare &&= step.kind === 'challenge'
       this.#isChecking = false
-      // Requests that have waited run in the actor's turn, where the runtime supervises them.
+      // Resume from inside the gateway actor, not in this promise, so that the runtime supervises the waiting requests.
       this.#parts.gateway.flushAtTurnEnd({ flush: () => connection.resume() })
     }).catch((error: Error) => connection.destroy(`the login could not be completed: ${error.name}`))
     return true
@@ -237,7 +237,7 @@ export class SaslLogin implements SessionLogin {
     exchange.respond(response)
   }
 
-  /** A bare message has no field for an error, so the closed connection is the only sign of a rejection. */
+  /** Sends a SASL message without a header. It has no error field, so a rejected client only sees the disconnect. */
   #sendBare (step: Answer): void {
     if (step.kind === 'rejected') return
     const frame = Buffer.alloc(lengthBytes + step.message.length)
@@ -250,7 +250,7 @@ export class SaslLogin implements SessionLogin {
 
   // ---- results
 
-  /** A revocation closes only the connections that a thread watches, so it misses those in transit. */
+  /** Restores a login from another thread. It rechecks the user, since a revocation misses connections in transit. */
   #restore ({ expiresAt, epoch }: SavedLogin): void {
     const { caller, connection } = this.#session
     if (epoch !== this.#parts.logins.epochOf(caller)) return connection.destroy('the user was deleted or disconnected')
@@ -275,14 +275,17 @@ export class SaslLogin implements SessionLogin {
     return this.#parts.isSurplus ?? (this.#leaveStrangers !== undefined && this.#parts.isFull!())
   }
 
-  /** Anonymous clients under `migrate` may be all clients, so they have the whole memory as before. */
+  /**
+   * Switches the connection to its user's share of the request memory. Anonymous clients may use all of the memory,
+   * because in the security mode `migrate` every client may still be anonymous.
+   */
   #lendAs ({ principal, mechanism }: Caller): void {
     const { memory } = this.#parts
     this.#memory.pool = mechanism === 'none' ? memory.whole : memory.join(principal)
     if (mechanism !== 'none') this.#cleanups.defer(() => memory.leave(principal))
   }
 
-  /** Returns false if a quota has closed the connection. */
+  /** Marks the connection as logged in. Returns false if it was closed instead, for exceeding a connection limit. */
   #admit (caller: Caller, isSurplus = this.#isSurplus): boolean {
     const { connection, listener, throttle } = this.#session
     const { logins, gateway: { audit } } = this.#parts

@@ -1,4 +1,4 @@
-/** The connections of a thread that still have to log in. Their number and their time are limited. */
+/** Tracks a thread's connections that have not logged in yet, and limits their number and their time to log in. */
 import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
 import type { Connection } from '../../connection.ts'
 import type { Gateway } from '../../gateway/gateway.ts'

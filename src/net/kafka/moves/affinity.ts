@@ -5,9 +5,9 @@ import { apis } from '../../../protocol/apis.ts'
 import type { RequestTally } from '../../gateway/gateway.ts'
 
 /**
- * The requests that a client repeats for as long as it works. The others set it up, keep it alive or inspect the
- * broker. They often come in a burst, one for each partition, and all go to the controller or to one coordinator.
- * Counting them would gather all clients on that thread, and their partitions would follow.
+ * The APIs that count when choosing a connection's thread: those that a working client sends over and over. Requests
+ * for setup, keep-alive and inspection often come in bursts that all go to the controller or one coordinator. Counting
+ * those would draw all clients to that actor's thread, and their partitions would follow.
  */
 const workApis: ReadonlySet<AnyApi> = new Set<AnyApi>([
   apis.produce,
@@ -30,29 +30,29 @@ const workApis: ReadonlySet<AnyApi> = new Set<AnyApi>([
 /** Whether a request says anything about the thread on which its connection belongs. */
 export const isWork = (api: AnyApi): boolean => workApis.has(api)
 
-/** The number of client requests after which the tally is evaluated. */
+/** The size of a window: after this many client requests, the broker decides whether to move the connection. */
 const windowRequests = 32
-/** A connection that takes longer to fill a window, such as an idle consumer's, costs too little to move. */
+/** A connection that takes longer to send `windowRequests` requests, like an idle consumer's, is not worth moving. */
 const windowMsMax = 10_000
-/** The lead that one thread needs over all others together, as a share of the window. 90% of the requests give it. */
+/** One thread must lead all others together by this share of the requests. 0.8 means that it gets 90% of them. */
 const leadMin = 0.8
-/** The time after a first attempt to move in which there is no other. It doubles with each attempt. */
+/** The wait after a connection's first attempt to move before it may try again. It doubles with each attempt. */
 const firstStayMs = 1000
 const stayMsMax = 64_000
-/** A longer time between two windows is a pause, and the threads' loads during it say nothing. */
+/** A longer gap between two load checks means that the client paused, so the gap does not count as low load. */
 const pauseMsMin = 2000
 
-/** Stands for the thread of a connection whose work goes to several threads. */
+/** Returned in place of a thread index if no single thread gets nearly all of a connection's requests. */
 export const scattered = -1
 
-/** The part of an affinity that moves with its connection. */
+/** A connection's history of moves between threads. It travels with the connection. */
 export interface Itinerary {
   /** The thread that accepted the connection. */
   readonly home: number
   /** The monotonic time before which the connection does not move. */
   readonly stayUntil: number
   readonly nextStayMs: number
-  /** The overloaded thread that last sent the connection home. */
+  /** The overloaded thread that last sent the connection back to the thread that accepted it. */
   readonly returnedBy?: number
 }
 
@@ -64,7 +64,7 @@ export class Affinity implements RequestTally {
   #windowStart: number
   #clientRequests = 0
   #actorRequests = 0
-  /** The state of Boyer and Moore's majority vote, which needs no counter for each thread. */
+  /** The thread that gets most requests, found by the Boyer-Moore majority vote, which needs no per-thread counters. */
   #candidate = -1
   #lead = 0
   #calmSince = 0
@@ -84,8 +84,8 @@ export class Affinity implements RequestTally {
   }
 
   /**
-   * Counts a client request. At the end of a window in which the connection may move, returns the thread that got
-   * nearly all of its work, which may be its own, or else {@link scattered}.
+   * Counts a client request. After every `windowRequests` of them, if the connection may move, it returns the thread
+   * that got nearly all of its work (possibly the current one), or {@link scattered} if no thread did.
    */
   choose (now: number): number | undefined {
     if (++this.#clientRequests < windowRequests) return undefined
@@ -97,14 +97,14 @@ export class Affinity implements RequestTally {
     return isClear ? this.#candidate : scattered
   }
 
-  /** Notes whether the threads were calm in this window, and returns for how long they have been without a pause. */
+  /** Records whether the current and the wanted thread have low load, and returns how long that has been true. */
   calmMs (isCalm: boolean, now: number): number {
     if (!isCalm || now - this.#calmAt > pauseMsMin) this.#calmSince = now
     this.#calmAt = now
     return now - this.#calmSince
   }
 
-  /** Called for each attempt to move, whatever its outcome. */
+  /** Postpones the next move, with exponential backoff. Called for each attempt to move, whatever its outcome. */
   extendStay (now: number): void {
     const { nextStayMs } = this.itinerary
     this.itinerary = { ...this.itinerary, stayUntil: now + nextStayMs, nextStayMs: Math.min(2 * nextStayMs, stayMsMax) }

@@ -8,11 +8,11 @@
  *  requests in flight complete
  *  closes its descriptor       -- parcel --->  begins to read, checks the login, handles the unread bytes
  * ```
- * Each move has its own port, and closing the port ends the move at any step. A thread that dies closes its ports and
+ * Each move has its own MessagePort, and closing it ends the move at any step. A thread that dies closes its ports and
  * its descriptors. Only one thread uses the socket at a time, so no request is served twice.
  *
- * Only the source has time limits. After a stall, a timer of the target would fire before the parcel that is waiting in
- * the port is read, and so drop a connection.
+ * Only the source thread has timeouts. If the target had one and stalled, its timer would fire before it read the
+ * session state (the parcel) that is waiting in the port, and the connection would be lost.
  */
 import type { ListenerConfig } from '../../../config/listeners.ts'
 import type { ActorId } from '../../../base/ids.ts'
@@ -25,9 +25,9 @@ import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
 import { type MovedSession, saveSession } from './moved-session.ts'
 import type { OtherThreads, ThreadLoad } from './thread-load.ts'
 
-/** The time that the source waits for a reservation. It serves the connection meanwhile. */
+/** How long the source thread waits for the target thread to agree to a move. It keeps serving the client meanwhile. */
 const reserveMsMax = 1000
-/** The time that the requests in flight have to complete. Later requests wait, so this bounds their delay. */
+/** How long a move waits for the requests in flight to complete. New requests are held, so this bounds their delay. */
 const settleMsMax = 250
 const departuresMax = 32
 
@@ -46,7 +46,7 @@ export interface MoveOptions extends OtherThreads {
   openPort(thread: number): MovePort
   /** Returns a message by which another thread finds the socket; undefined if it is closed. */
   nameSocket(fd: number): object | undefined
-  /** Returns a new descriptor of that socket; undefined if there can be none. */
+  /** Duplicates the descriptor of the socket that {@link nameSocket} described. Returns undefined if that fails. */
   copySocket(name: object): number | undefined
 }
 
@@ -67,10 +67,9 @@ export interface MoveParts {
 export class ConnectionMoves {
   readonly #options: MoveOptions
   readonly #parts: MoveParts
-  /** The functions that end the moves from this thread. */
+  /** The sessions that are moving away from this thread, each with a function that ends its move. */
   readonly #departures = new Map<Session, () => void>()
   readonly #reservations = new Set<MovePort>()
-  /** The number of connections here that another thread has accepted. */
   #guests = 0
   #isStopped = false
 
@@ -79,12 +78,12 @@ export class ConnectionMoves {
     this.#parts = parts
   }
 
-  /** The number of connections here that other threads have accepted. */
+  /** The number of connections that were accepted by another thread and have moved to this one. */
   get guests (): number {
     return this.#guests
   }
 
-  /** Lets a session move from now on. @param itinerary  set if the session comes from another thread */
+  /** Starts tracking where a session's requests go, so that it can move. Pass `itinerary` if it has just moved here. */
   watch (session: Session, itinerary: Itinerary = itineraryFrom(this.#options.thread)): void {
     session.affinity = new Affinity(itinerary, this.#options.threadOf, this.#parts.gateway.now)
     if (itinerary.home !== this.#options.thread) this.#guests++
@@ -104,7 +103,7 @@ export class ConnectionMoves {
 
   // ---- the source
 
-  /** Called with each result of {@link Affinity.choose}. */
+  /** Moves the session if the threads' loads favour it. `wanted` is the thread that {@link Affinity.choose} picked. */
   consider (session: Session, wanted: number): void {
     if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
     const to = this.#options.load.destinationOf(session.affinity!, wanted, this.#options, this.#parts.gateway.now)
@@ -138,7 +137,7 @@ export class ConnectionMoves {
       if (!isOn()) return
       cancelDeadline()
       cancelDeadline = sockets.later(settleMsMax, end)
-      // A session may report progress from within a read of its socket, where the socket cannot be taken away.
+      // Defer the move: this callback can run during a read of the socket, when the socket cannot be handed over.
       session.settle(() => sockets.afterTurn(sendIfSettled))
       sendIfSettled()
     })

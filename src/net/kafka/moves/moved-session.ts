@@ -16,7 +16,7 @@ export interface MovedSession {
   readonly login: SavedLogin | undefined
   /** The time until the connection's throttle ends. */
   readonly throttleMs: number
-  /** Transaction coordinators tell late requests by this time, so it must not change. */
+  /** When the connection was opened. Transaction coordinators detect stale requests by it, so a move must keep it. */
   readonly openedAt: number
   readonly clientId: string | null
   readonly takesHints: boolean
@@ -28,7 +28,7 @@ export interface MovedSession {
   readonly securityVersion: number | undefined
 }
 
-/** Returns undefined while the client is logging in. */
+/** Captures a session's state for a move to another thread. Returns undefined while the client is logging in. */
 export function saveSession (session: Session, { security }: Gateway): MovedSession | undefined {
   const login = session.login?.save()
   if (session.login !== undefined && login === undefined) return undefined
@@ -50,7 +50,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
   }
 }
 
-/** Restores all but the login and the itinerary. */
+/** Applies the saved state to a session that has moved here. The caller restores `login` and `itinerary`. */
 export function restoreSession (session: Session, moved: MovedSession, { security, quotas }: Gateway): void {
   const { caller, fetchSession } = moved
   session.caller = caller
@@ -61,7 +61,7 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.isJava = moved.isJava
   session.hasFetchedInternal = moved.hasFetchedInternal
   session.redirectedFetches = new RedirectedFetches(moved.redirects)
-  // A revocation misses a connection in transit. Without its fetch session, the client names its partitions again.
+  // If ACLs may have changed during the move, drop the fetch session, so that its partitions are authorized anew.
   if (fetchSession !== undefined && moved.securityVersion === security?.tables.version) {
     session.fetchSession = FetchSession.restore(fetchSession)
   }

@@ -1,27 +1,27 @@
 /**
- * Decides whether a thread takes the connections whose requests it gets, or gives work away. Serving a connection
- * elsewhere always costs more CPU, so it pays only if requests queue up here and the machine has a core to spare.
+ * Decides from a thread's load whether connections may move to it, or should move away. Serving a connection away from
+ * its partitions' thread costs more CPU, so it pays only if requests queue up there and the machine has a spare core.
  */
 import { type Affinity, scattered } from './affinity.ts'
 
 /** A thread that is busier than this may be overloaded. */
 const busyMin = 0.8
 /**
- * A request waits for about one turn. With shorter turns, such as those of a few clients that each wait for their
- * response, a busy thread still responds sooner than a request gets to another thread and back.
+ * Requests count as queueing only if event loop turns take longer than this, since a request waits about one turn. With
+ * shorter turns, even a busy thread responds sooner than a request could get to another thread and back.
  */
 const queuedTurnMsMin = 0.25
-/** With fewer idle cores than this, the machine limits the throughput, and not the thread. */
+/** A thread counts as overloaded only if this many cores are idle. Otherwise the whole machine is the bottleneck. */
 const overloadedIdleCoresMin = 0.1
-/** With this many idle cores, one counts as free. */
+/** The machine counts as having a free core if at least this many cores are idle on average. */
 const freeCoreMin = 0.5
-/** An overloaded thread returns guests if it is busier than this, and a core is free. */
+/** Above this utilization, an overloaded thread sends back connections that moved to it, if a core is free. */
 const saturatedMin = 0.95
-/** A guest returns only to a thread that is less busy than this. */
+/** A connection is sent back to the thread that accepted it only if that thread's utilization is below this. */
 const homeUtilizationMax = 0.5
-/** The share of its guests that a saturated thread returns at a time. */
+/** Of the connections that have moved to a saturated thread, the share that it sends back at a time. */
 const returnShare = 1 / 4
-/** What a thread has given away comes back only after both threads together have had at most this load for so long. */
+/** Work that a thread shed returns only once both threads' summed load has stayed this low for `calmSecondsMin`. */
 export const calmLoadMax = 0.5
 export const calmSecondsMin = 5
 
@@ -42,7 +42,7 @@ export interface OtherThreads {
 }
 
 export class ThreadLoad {
-  /** Whether the thread takes no connections. */
+  /** Whether this thread is overloaded, so that other threads should not move connections to it. */
   isOverloaded = false
   /** Whether it is overloaded and a core is free, so that it should give work away. */
   shouldShed = false
@@ -56,29 +56,29 @@ export class ThreadLoad {
     this.#idleCores = idleCores
   }
 
-  /** Call it once a second. @param guests  the number of connections that other threads have accepted */
+  /** Updates the load state; call it once a second. `guests` counts the connections that moved here from elsewhere. */
   measure ({ utilization, turnMs }: LoadSample, guests: number): void {
     this.#queuedSamples = utilization > busyMin && turnMs > queuedTurnMsMin ? this.#queuedSamples + 1 : 0
-    // The first reading of a busy period only begins the measurement.
+    // Idle cores are averaged since the previous call, so the first reading of a busy period is not used.
     const idleCores = this.#queuedSamples > 0 ? this.#idleCores() : 0
     this.isOverloaded = this.#queuedSamples > 1 && idleCores >= overloadedIdleCoresMin
     this.shouldShed = this.isOverloaded && idleCores >= freeCoreMin
     const isSaturated = this.shouldShed && utilization > saturatedMin
-    // Only every second sample shows the effect of the last returns. A few guests always stay, so that their partitions
-    // have no reason to follow those that left.
+    // Send connections back only at every second sample, so that the effect of the last round is visible first.
+    // Rounding down keeps a few here, so that their partitions have no reason to follow the connections that left.
     this.#returns = isSaturated && this.#queuedSamples % 2 === 0 ? Math.floor(guests * returnShare) : 0
   }
 
   /**
-   * Returns the thread to which a busy connection should move, if any, and counts it if it is a return.
-   * @param wanted  the result of `Affinity.choose`
+   * Returns the thread to which a busy connection should move, if any. It also limits how many are sent back.
+   * @param wanted the thread that gets nearly all of the connection's requests, or `scattered` if none does
    */
   destinationOf (affinity: Affinity, wanted: number, others: OtherThreads, now: number): number | undefined {
     const { home, returnedBy } = affinity.itinerary
     const { thread, utilizationOf } = others
     if (wanted === scattered || wanted === thread) {
       if (!this.shouldShed || home === thread || utilizationOf(home) >= homeUtilizationMax) return undefined
-      // A guest whose partitions were given to several threads has lost its reason to be here, so all such may leave.
+      // Only a few connections whose work is on this thread may leave at a time. Those with scattered work all may.
       if (wanted === thread && this.#returns-- <= 0) return undefined
       affinity.itinerary = { ...affinity.itinerary, returnedBy: thread }
       return home

@@ -10,7 +10,7 @@ import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { callForClient } from './ask-one.ts'
 
 const timeoutMsMax = 120_000
-/** The controller replies by the client's deadline. After this additional time it is considered gone. */
+/** Extra time to wait for the controller after the client's timeout, before treating it as unreachable. */
 const graceMs = 5000
 
 /** Clamps a client's timeout to the supported range. */
@@ -19,7 +19,7 @@ export const clientTimeoutMs = (timeoutMs: number): number => Math.min(Math.max(
 export const controllerDeadlineMs = (timeoutMs: number): number => clientTimeoutMs(timeoutMs) + graceMs
 
 /**
- * Sends a request to the controller and completes the exchange from the reply.
+ * Sends a request to the controller, and responds to the client when the reply arrives.
  *
  * @param failed     builds the response from a retriable error and its message, if no reply came
  * @param succeeded  builds the response from the reply

@@ -7,7 +7,7 @@ import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
 /**
- * Sends a request to `target` and completes the exchange from the reply.
+ * Sends a request to the actor `target`, and responds to the client when the reply arrives.
  *
  * @param failed     builds the response from a Kafka error code, if no reply came
  * @param succeeded  builds the response from the reply

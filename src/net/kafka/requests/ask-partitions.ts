@@ -22,11 +22,11 @@ export interface PartitionRequests<
     { readonly name: string, readonly topicId?: string, readonly partitions: readonly Requested[] }
   >
   request(requested: Requested): ActorRequest
-  /** Returns an error code that can be determined without the partition; 0 by default. */
+  /** Validates a partition's entry before anything is sent. Returns an error code, or 0 if the entry is valid. */
   problem?(requested: Requested): number
   /** Returns a partition's initial result. Its `errorCode` is set if the partition gives no reply. */
   emptyResult(requested: Requested): PartitionResult
-  /** Fills in the result for an internal partition, which looks empty. If absent, such partitions get an error. */
+  /** Fills in the result for an internal topic's partition, shown to clients as empty. If absent, it gets an error. */
   ofEmpty?(requested: Requested, result: PartitionResult): void
   /** Fills in the result from a reply, and calls `done` now or later. */
   onReply(reply: Reply, result: PartitionResult, done: () => void): void

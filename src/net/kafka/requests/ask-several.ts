@@ -21,7 +21,7 @@ export function askSeveral (
   collectReplies(exchange, context, requests, deadlineMs, replies => exchange.respond(respond(replies)))
 }
 
-/** As {@link askSeveral}, for a handler that responds by itself. */
+/** Sends each request to its actor, and calls `collected` with all replies. The caller responds to the client. */
 export function collectReplies (
   exchange: Exchange,
   context: RequestContext,
@@ -30,7 +30,7 @@ export function collectReplies (
   collected: (replies: readonly Reply[]) => void
 ): void {
   const replies: Reply[] = []
-  // The extra count is held until all requests are sent, because a reply may come synchronously.
+  // Count one extra until all requests are sent, so that synchronous replies cannot complete the response early.
   let open = requests.length + 1
   const settle = (): void => {
     if (--open > 0) return

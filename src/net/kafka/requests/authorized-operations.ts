@@ -1,6 +1,6 @@
 /**
- * The operations on each type of resource, as bits. Handlers offer all of them, and with security the API's rule
- * removes those that the client may not perform. Some clients hide the operations that they believe are forbidden.
+ * Bit masks for the authorized operations in responses, by which some clients hide forbidden actions. Handlers report
+ * all operations; with security on, the API's authorization rule then removes those that the client may not perform.
  */
 import { Operation } from '../../../domain/acl.ts'
 

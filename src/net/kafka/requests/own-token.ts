@@ -1,19 +1,19 @@
 /**
- * Keeps the retry tokens of principals apart. Clients choose their tokens, so a user could otherwise read the receipt
- * of another user's call, or make that call look like a repetition.
+ * Scopes retry tokens, by which the broker recognises a repeated request, to each principal. Clients choose the tokens,
+ * so a user could otherwise read the stored outcome of another user's call, or make that call look like a retry.
  */
 import type { RetryToken } from '../../../actors/jobs/messages.ts'
 import { anonymousPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Exchange } from '../session.ts'
 
-/** A digest of each caller's principal. It is short, because every receipt stores it. */
+/** Caches a hash of each caller's principal. It is short, as it is stored with the outcome of every retriable call. */
 const scopes = new WeakMap<Caller, string>()
 
-/** Adds 13 characters to the sender of a client that has logged in. */
+/** Prefixes the token's sender with a hash of the principal (13 characters in all), unless it is anonymous. */
 export function ownToken (retry: RetryToken, { session: { caller } }: Exchange): RetryToken {
   if (caller.principal === anonymousPrincipal) return retry
   if (!scopes.has(caller)) {
-    // An import would cost each thread memory even with security off.
+    // Load node:crypto only here, because a static import would cost every thread memory even with security off.
     const { hash } = process.getBuiltinModule('node:crypto')
     scopes.set(caller, hash('sha256', caller.principal, 'base64url').slice(0, 12))
   }

@@ -1,4 +1,4 @@
-/** Narrows the authorized-operations fields, in which handlers offer all operations, to those that the ACLs allow. */
+/** Narrows a response's authorized-operations bit mask from all operations to those that the ACLs allow. */
 import { Operation } from '../../../domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import { operationsNotRequested } from '../requests/authorized-operations.ts'
@@ -16,7 +16,7 @@ export function allowedOperations<Subject> (
   return offered & rightsOf(context).operations(session.caller, type, nameOf(subject, context) ?? '')
 }
 
-/** A client that may not describe the cluster is told of none of its operations on it. */
+/** Narrows `clusterAuthorizedOperations` to what the ACLs allow, or to none without Describe on the cluster. */
 export function withClusterOperations<Response extends { readonly clusterAuthorizedOperations?: number | undefined }> (
   response: Response,
   exchange: Exchange,

@@ -1,4 +1,4 @@
-/** Records administrative changes in the audit log, each with its outcome. Denied entries never get this far. */
+/** Records administrative changes and their outcomes in the audit log. ACL checks have removed the denied ones. */
 import { resourceText } from '../../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
@@ -8,14 +8,14 @@ import { type NamedTopic, type Resource, topic } from './needs.ts'
 import type { Request, Response, Rule } from './rule.ts'
 
 export interface Change {
-  /** The name of the response's row that has the outcome. */
+  /** The name by which the outcome of this change is looked up among the entries of the response. */
   readonly name: string
   readonly resource: string
   readonly detail?: string | undefined
   readonly isRoutine?: boolean
 }
 
-/** A row of a response. */
+/** An entry of a response, such as a topic's, whose error codes tell whether a change succeeded. */
 interface Outcome {
   readonly errorCode?: number | undefined
   readonly partitions?: readonly Outcome[] | undefined
@@ -26,19 +26,19 @@ export function changeOf ({ type }: Resource<never>, name: string, detail?: stri
   return { name, resource: resourceText(type, name), detail }
 }
 
-/** Marks a change that applications too make, at any rate. */
+/** Marks a change that applications may make at a high rate, so that the audit log mostly just counts it. */
 export const routine = (change: Change): Change => ({ ...change, isRoutine: true })
 
 export const nameOrId = (subject: NamedTopic, context: RequestContext): string =>
   topic.nameOf(subject, context) ?? subject.topicId!
 
-/** Returns the rows of a response that may identify its topics by their ids. */
+/** Returns the topic entries of a response with their names filled in, since it may contain only topic ids. */
 export const topicRows = (
   { topics }: { readonly topics: ReadonlyArray<NamedTopic & Outcome> },
   context: RequestContext
 ): Array<Outcome & { name: string }> => topics.map(row => ({ ...row, name: nameOrId(row, context) }))
 
-/** @param rowsOf  returns the rows of the response, unless it has only one error for all changes */
+/** Audits a request's changes. `rowsOf` returns the result of each; omit it if the response has only one error. */
 export function audited<Name extends ApiName> (
   changesOf: (request: Request<Name>, context: RequestContext) => readonly Change[],
   rowsOf?: (
@@ -69,7 +69,7 @@ export function audited<Name extends ApiName> (
   }
 }
 
-/** Otherwise one request that repeats a resource could fill the buffer for changes, and rotate old files away. */
+/** Merges changes to the same resource, so that a request cannot flood the audit log and rotate old files away. */
 function oneForEachName (changes: readonly Change[]): readonly Change[] {
   return mergedBy(changes, ({ name }) => name, same => ({
     ...same[0]!,

@@ -1,4 +1,7 @@
-/** Checks the claims among the settings of topics, and records their owners. See net/gateway/claims.ts. */
+/**
+ * Authorizes claims and records who made them. A claim is the topic setting `ringmq.retry.of`, which says that the
+ * topic holds a consumer group's failed messages. See net/gateway/claims.ts.
+ */
 import { claimOwnerKey, readTopicSetting } from '../../../config/topic-config.ts'
 import { Operation } from '../../../domain/acl.ts'
 import {
@@ -44,7 +47,7 @@ const denial: Denial = {
     `ACLs must allow Read on the topic and on the group that ${claimSetting} names`
 }
 
-/** Returns the claims as they would be stored. A request may repeat the setting. */
+/** Parses each claim on a group's failed messages in a topic's settings. A request may repeat that setting. */
 const claimsIn = (configs: readonly Setting[]): Array<Claim & { value: string }> =>
   configs.flatMap(({ name, value, configOperation = setOperation }) => {
     if (name !== claimSetting || configOperation !== setOperation) return []
@@ -55,8 +58,8 @@ const claimsIn = (configs: readonly Setting[]): Array<Claim & { value: string }>
   })
 
 /**
- * Whether the client sets up one of a group's own topics: as a member, or as a tool that manages its retry topic.
- * Such a tool must not gain a way to feed the group.
+ * Whether the client sets up one of a group's own topics for failed messages, as a member or as a tool that manages the
+ * retry topic. A tool qualifies only if it does not thereby gain a way to send messages to the group.
  */
 function setsUp (exchange: Exchange, name: string, claim: Claim, context: RequestContext): boolean {
   if (!isDerivedName(name, claim)) return false
@@ -66,8 +69,9 @@ function setsUp (exchange: Exchange, name: string, claim: Claim, context: Reques
 }
 
 /**
- * A claim that must not count is refused only while its owner cannot be stored. One that stays as it is needs no right,
- * because some tools send all settings in order to change one.
+ * Checks a topic's claim on a group's failed messages. An unauthorized claim is denied only at feature levels that
+ * cannot store its owner; at later ones it is stored but ignored. An unchanged claim needs no right, because some tools
+ * send all settings in order to change one.
  */
 export const mayClaim: Need<ConfiguredTopic> = (exchange, { name, configs }, context) => {
   if (context.metadata.cluster.featureLevel >= claimOwnersLevel) return undefined
@@ -78,7 +82,7 @@ export const mayClaim: Need<ConfiguredTopic> = (exchange, { name, configs }, con
   return isDenied ? denial : undefined
 }
 
-/** Returns the settings with the owner of their claim, and without any owner that the client has sent. */
+/** Adds a setting that says who owns the topic's claim on failed messages. An owner sent by the client is dropped. */
 export function withClaimOwner<Given extends Setting> (
   exchange: Exchange,
   name: string,

@@ -38,7 +38,7 @@ export const clusterRules: Rules<ClusterApi> = {
   describeCluster: amended(withClusterOperations),
   describeQuorum: whole(describes, denial => ({ ...denial, topics: [] })),
   describeLogDirs: whole(describes, denial => ({ ...denial, results: [] })),
-  // It never changes anything, so there is nothing to audit.
+  // RingMQ's handler of this API never changes anything, so there is nothing to audit.
   alterReplicaLogDirs: whole(
     alters,
     (denial, { dirs }) => deniedTopics(denial, { topics: dirs.flatMap(dir => dir.topics) })
@@ -103,7 +103,7 @@ export const clusterRules: Rules<ClusterApi> = {
     )
   ),
 
-  // The handlers of these APIs record their changes themselves.
+  // The handlers of the following APIs write their changes to the audit log themselves.
   closeConnection: whole(altersSecurity, denial => denial),
   describeAcls: whole(describes, denial => denial),
   createAcls: whole(altersSecurity, (denial, { creations }) => ({ results: creations.map(() => denial) })),

@@ -18,7 +18,7 @@ interface Altered extends Configured {
   readonly configs: ReadonlyArray<{ readonly name: string, readonly value: string | null }>
 }
 
-/** Everything but topics and groups belongs to the cluster. */
+/** Requires the operation on the topic or group being configured, or on the cluster for any other resource type. */
 function configures (operation: Operation): Need<Configured> {
   const nameOf = ({ resourceName }: Configured): string => resourceName
   const byType = new Map<number, Need<Configured>>([
@@ -54,7 +54,7 @@ const typeNames = new Map<number, string>([
 const textOf = ({ resourceType, resourceName }: Configured): string =>
   `${typeNames.get(resourceType) ?? resourceType}:${resourceName}`
 
-/** Only the values of topic settings are recorded: a tool may try to set one of Kafka's passwords on a broker. */
+/** Lists the changes to audit. Only topic settings are logged with their values, as others could be passwords. */
 function changesOf ({ resources }: { readonly resources: readonly Altered[] }): Change[] {
   return resources.map(resource => ({
     name: textOf(resource),

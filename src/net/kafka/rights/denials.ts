@@ -1,6 +1,6 @@
 /**
- * Bounds the cost of denials. Each denied element of a request costs a decision, an audit event and a row with a
- * message, so a client without any right could otherwise stall the thread with one request.
+ * Bounds the cost of denials. Each denied element of a request costs an ACL check, an audit event and an error entry in
+ * the response, so a client without any right could otherwise stall the thread with one request.
  */
 import { ProtocolError } from '../../../protocol/protocol-error.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -8,12 +8,12 @@ import type { Handler } from '../routes.ts'
 import type { Exchange } from '../session.ts'
 import type { Denial } from './needs.ts'
 
-/** The most denied topics, partitions and other array elements in a request. It is twice the largest batch of ACLs. */
+/** A request with more denied array elements than this closes the connection. It is twice the largest ACL batch. */
 export const deniedElementsMax = 20_000
 /** After a request with more denied elements than this, the client's next one waits until the response is sent. */
 const largeDenial = 100
 
-/** Keeps pipelined requests from adding up to the same stall, and their responses from piling up in memory. */
+/** Pauses a client after a request with many denials, so that pipelining cannot stall the thread or fill memory. */
 export function pausingAfterDenials (next: Handler<any>): Handler<any> {
   return (exchange, request, context) => {
     const isTaken = next(exchange, request, context)
@@ -34,7 +34,7 @@ export function countDenial (exchange: Exchange, subject: unknown, denial: Denia
   }
 }
 
-/** Counts the elements of all nested arrays, but only until they exceed the limit. */
+/** Counts the elements of all nested arrays, but stops once the count exceeds `deniedElementsMax`. */
 function elementsIn (value: unknown): number {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return 0
   let count = Array.isArray(value) ? value.length : 0

@@ -32,7 +32,7 @@ const showsTopic = shows(Describe, topic)
 const showsGroup = shows(Describe, group)
 const showsAllGroups = shows(Describe, cluster)
 
-/** The need for one coordinator key, by the key's type. Other types belong to brokers. */
+/** The right that FindCoordinator needs, by key type (0 group, 1 transaction). Other types are for brokers only. */
 const findsByType: ReadonlyArray<Need<string>> = [group, transaction].map(type => needs(Describe, named(type, itself)))
 const findsOther = needs(ClusterAction, cluster)
 const noCoordinator = { nodeId: -1, host: '', port: -1 }
@@ -47,7 +47,7 @@ const deniedOffsets = (entry: RequestedTopic, denial: Denial): FetchedTopic => d
 
 type FetchedTopic = NonNullable<Response<'offsetFetch'>['topics']>[number]
 
-/** The topics that one group is asked about, and the way to complete the handler's rows for them. */
+/** One group's allowed topics in OffsetFetch. `complete` adds denials to the results, or hides forbidden topics. */
 interface CheckedTopics<Topic> {
   readonly topics: Topic[] | null
   complete(rows: readonly FetchedTopic[]): readonly FetchedTopic[]
@@ -64,7 +64,7 @@ function checkTopics<Topic extends RequestedTopic> (
   return { topics: sifted?.allowed ?? topics, complete: rows => sifted?.merge(rows, deniedOffsets) ?? rows }
 }
 
-/** Up to version 7. Version 1 has no error for the group, so each partition carries it. */
+/** The rule for OffsetFetch up to version 7. Version 1 has no error field for the group, so each partition gets it. */
 const fetchesOneGroup: Rule<'offsetFetch'> = chain(
   whole(describesGroup, (denial, { topics }, { version }) => ({
     ...denial,
@@ -100,7 +100,7 @@ const fetchesGroups: Rule<'offsetFetch'> = chain(
   }
 )
 
-/** Tools reset offsets by a commit without a generation. So do consumers that assign their partitions themselves. */
+/** Audits commits without a generation, which come from offset reset tools and from manually assigned consumers. */
 const auditedReset: Rule<'offsetCommit'> = branch(
   request => request.generationIdOrMemberEpoch >= 0,
   next => next,
@@ -115,7 +115,7 @@ const auditedReset: Rule<'offsetCommit'> = branch(
   )
 )
 
-/** A member that leaves by itself names its member id, and no other member. */
+/** Audits the removal of members by a tool. A request with just one member id is an ordinary leave, and is skipped. */
 const auditedRemoval = audited<'leaveGroup'>(({ groupId, members }) =>
   members.length > 1 || members[0]?.memberId === ''
     ? [

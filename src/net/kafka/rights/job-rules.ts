@@ -1,6 +1,6 @@
 /**
- * The rules for the job APIs, and for the APIs that report on security. Only the leader knows the tube of a job, so it
- * decides about the requests that name an id or a token, and it filters the list of tubes.
+ * The rules for the job APIs, and for the APIs that report on security. Only the job queue's leader knows the tube of a
+ * job, so it authorizes the requests that name a job by id or token, and it filters the list of tubes.
  */
 import { type JobRequestKind, jobRequests } from '../../../actors/jobs/messages.ts'
 import { assert } from '../../../base/assert.ts'
@@ -18,7 +18,7 @@ interface NamedTube {
 
 const tube: Resource<NamedTube> = named(topic, subject => tubeResource(subject.tube))
 
-/** A denial names the tube, because a request can have several. The client has sent the name itself. */
+/** Requires a right on a tube. A request can have several tubes, so the error repeats the name the client sent. */
 function needsTube (operation: Operation): Need<NamedTube> {
   const need = needs(operation, tube)
   return (exchange, subject, context) => {
@@ -27,7 +27,7 @@ function needsTube (operation: Operation): Need<NamedTube> {
   }
 }
 
-/** A put is atomic, and a worker must not wait for ever on a tube that it cannot read, so one denial fails all. */
+/** Denies a request if any tube is denied: a put is atomic, and a worker must not wait on a tube it cannot read. */
 function every<Subject> (tubesOf: (subject: Subject) => readonly NamedTube[], need: Need<NamedTube>): Need<Subject> {
   return (exchange, subject, context) => {
     for (const one of tubesOf(subject)) {
@@ -49,13 +49,13 @@ const describe = needsTube(Operation.Describe)
 const describeCluster = needs(Operation.Describe, cluster)
 const byLeader: Need<unknown> = () => undefined
 
-/** Describes the change that a request makes, if it does not only list tubes. */
+/** Describes a JobTubes request for the audit log. Returns undefined if the request only lists tubes. */
 function changeIn ({ kick, pauseMs, isEndless }: Request<'jobTubes'>): string | undefined {
   if (kick > 0) return `kick up to ${kick} jobs`
   return pauseMs < 0 ? undefined : isEndless && pauseMs > 0 ? 'pause without end' : `pause for ${pauseMs} ms`
 }
 
-/** Only the response names the tube. The leader has recorded a denial itself. */
+/** Audits a cancellation from its response, as the request lacks the tube. The job queue's leader audits denials. */
 const auditedCancel: Rule<'jobCancel'> = next => (exchange, request, context) => {
   exchange.outlivesClient = true
   exchange.amend((response: Response<'jobCancel'>) => {
@@ -74,7 +74,7 @@ function ruleOf (kind: JobRequestKind, { change }: JobRoute<any>): Rule<any> {
   return chain(check, audited((request: any) => [changeOf(tube, tubeResource(request.tube), change(request))]))
 }
 
-/** The rules of the APIs whose routes have `rightOf`. The compiler demands a rule of its own for each other API. */
+/** Rules generated for the job APIs whose route declares the right it needs (`rightOf`). The rest are listed below. */
 const derivedRules = Object.fromEntries(
   Object.entries<JobRoute<any>>(jobRoutes).flatMap(([name, route]) =>
     route.rightOf === undefined ? [] : [[name, ruleOf(route.rightOf, route)]]

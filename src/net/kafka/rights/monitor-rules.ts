@@ -1,4 +1,4 @@
-/** The rules for the APIs of history and alerts. */
+/** The authorization rules for the APIs of metric history and alerts. */
 import { clusterResource, Operation, tubeResource } from '../../../domain/acl.ts'
 import { isSeriesName, scopeOf, type SeriesName, type SeriesScope } from '../../../base/metrics/series.ts'
 import { audited, changeOf } from './changes.ts'
@@ -7,7 +7,7 @@ import { chain, listing, type Request, type Rules, whole } from './rule.ts'
 
 const { Alter, Describe } = Operation
 
-/** The resource of a series, which its key names. */
+/** The ACL resource that protects a metric series, by scope. The series' key names the topic, group or tube. */
 const resources: Readonly<Record<SeriesScope, Resource<string>>> = {
   broker: cluster,
   thread: cluster,
@@ -16,7 +16,7 @@ const resources: Readonly<Record<SeriesScope, Resource<string>>> = {
   tube: named(topic, tubeResource)
 }
 
-/** A request without a key lists topics, groups or tubes, and so needs no right on them. */
+/** Requires Describe on each series' resource, except to list topics, groups or tubes (no key), which is filtered. */
 const describesSeries: Need<Request<'describeHistory'>> = (exchange, { names, key }, context) => {
   for (const scope of new Set(names.filter(isSeriesName).map(scopeOf))) {
     if (key === null && resources[scope] !== cluster) continue

@@ -4,7 +4,7 @@
  * ```
  *  unless(holds(Create, cluster), needs(Create, topic))
  * ```
- * Needs are built once, when the rules are loaded, and checking one that is met allocates nothing.
+ * Such a check is called a need. Needs are built once, when the rules load, and one that passes allocates nothing.
  */
 import { clusterResource, nameIn, Operation, ResourceType } from '../../../domain/acl.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -13,13 +13,13 @@ import type { Rights } from '../../gateway/rights.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 
-/** The error fields of a response or of one of its rows. */
+/** The error fields that a denial sets in a response, or in one of its entries. */
 export interface Denial {
   readonly errorCode: number
   readonly errorMessage: string | null
 }
 
-/** Returns undefined if the request may go on. */
+/** An authorization check of a request or of one of its entries. It returns the error, or undefined if allowed. */
 export type Need<Subject> = (exchange: Exchange, subject: Subject, context: RequestContext) => Denial | undefined
 export type Condition<Subject> = (exchange: Exchange, subject: Subject, context: RequestContext) => boolean
 
@@ -67,22 +67,22 @@ export function named<Subject> (resource: Resource<never>, nameOf: (subject: Sub
   return { ...resource, nameOf }
 }
 
-/** Rules are applied only if security is not off, and then the gateway has rights. */
+/** Returns the gateway's ACL checker. It is always defined here, because rules run only if security is not off. */
 export const rightsOf = ({ gateway }: RequestContext): Rights => gateway.rights!
 
 /**
- * The rights on an unknown id cannot be checked, and the topic may appear before the handler is done. This error is
- * retriable, whereas an authorization error from a broker that lags would end the application.
+ * The error for an unknown topic id. Its ACLs cannot be checked, yet the topic may appear while the handler runs. This
+ * error is retriable, whereas an authorization error from a broker with stale metadata would end the application.
  */
 const unknownId: Denial = { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'no topic has this id' }
 
-/** The message names no resource, because a client that sent a topic's id must not learn its name. */
+/** Builds a denial. Its message names no resource, as a client that sent a topic's id must not learn the name. */
 export function denialOf (operation: Operation, { type, errorCode }: Resource<never>): Denial {
   const right = `${nameIn(Operation, operation)} on this ${nameIn(ResourceType, type)}`
   return { errorCode, errorMessage: `denied: an ACL must allow ${right}` }
 }
 
-/** @param check  `allowsStrictly` for a right that the mode `migrate` enforces too */
+/** Builds a check that requires a right. With `allowsStrictly`, it is enforced even in security mode `migrate`. */
 export function needs<Subject> (
   operation: Operation,
   resource: Resource<Subject>,
@@ -98,7 +98,7 @@ export function needs<Subject> (
   }
 }
 
-/** For a right that makes another one unnecessary. Its absence is no denial, so the audit log does not record it. */
+/** Tests for a right that makes another one unnecessary. Lacking it is not a denial, so nothing is audited. */
 export function holds<Subject> (operation: Operation, { type, nameOf }: Resource<Subject>): Condition<Subject> {
   return ({ session }, subject, context) => {
     const name = nameOf(subject, context)
@@ -106,7 +106,7 @@ export function holds<Subject> (operation: Operation, { type, nameOf }: Resource
   }
 }
 
-/** For the rows and fields of a response that only some clients may see. */
+/** Tests whether the client may see an entry or a field of a response. Nothing is audited. */
 export function shows<Subject> (operation: Operation, { type, nameOf }: Resource<Subject>): Condition<Subject> {
   return ({ session: { caller } }, subject, context) => {
     const rights = rightsOf(context)
@@ -120,12 +120,12 @@ export function unless<Subject> (isExempt: Condition<Subject>, need: Need<Subjec
     isExempt(exchange, subject, context) ? undefined : need(exchange, subject, context)
 }
 
-/** If both are missing, the client gets the error of the first. */
+/** Requires both checks to pass. If both would fail, the client gets the error of the first. */
 export function both<First, Second> (first: Need<First>, second: Need<Second>): Need<First & Second> {
   return (exchange, subject, context) => first(exchange, subject, context) ?? second(exchange, subject, context)
 }
 
-/** For subjects whose other fields decide which right they need. */
+/** Chooses the check at run time, for requests or entries whose fields decide which right they need. */
 export function depending<Subject> (needOf: (subject: Subject) => Need<Subject>): Need<Subject> {
   return (exchange, subject, context) => needOf(subject)(exchange, subject, context)
 }

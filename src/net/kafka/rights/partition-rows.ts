@@ -20,7 +20,7 @@ interface DeniedTopic<Fields> {
 type PartitionRow<Name extends ApiName> = Response<Name> extends
   { readonly topics: ReadonlyArray<{ readonly partitions: ReadonlyArray<infer Row> }> } ? Row : never
 
-/** Returns a topic's row in which every partition has the error. @param fields  the other fields of a partition */
+/** Returns a topic's response entry in which every partition has the error, plus the given `fields`. */
 export function deniedTopic<Fields extends object = object> (
   topic: RequestedTopic,
   denial: Denial,
@@ -43,7 +43,7 @@ export function deniedTopics<Fields extends object = object> (
   return { topics: topics?.map(topic => deniedTopic(topic, denial, fields)) ?? [] }
 }
 
-/** {@link each} for the list `topics`. @param fields  the fields of a denied partition, besides index and error */
+/** Checks each of a request's `topics`. The partitions of a denied topic get the error, plus the given `fields`. */
 export function eachTopic<Name extends ApiName> (
   need: Need<NamedTopic>,
   fields: Omit<PartitionRow<NoInfer<Name>>, 'index' | keyof Denial>

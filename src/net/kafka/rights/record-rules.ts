@@ -40,9 +40,9 @@ const closesIfUnacknowledged: Rule<'produce'> = next => (exchange, request, cont
 }
 
 /**
- * An incremental fetch names only the partitions that changed, so a session must hold nothing but allowed partitions,
- * and the client must not believe that it holds more. A full fetch with a denied partition therefore gets no session.
- * An incremental one finds none, which makes the client send a full fetch.
+ * Keeps denied partitions out of fetch sessions, as incremental fetches do not name them again to be checked. Nor may
+ * the client believe that its session has them. A full fetch with a denied partition therefore gets no session, and an
+ * incremental one loses its session, which makes the client send a full fetch.
  */
 const guardsSession: Rule<'fetch'> = next => {
   const checked = eachTopic<'fetch'>(reads, notFetched)((exchange, request, context) => {
@@ -52,7 +52,7 @@ const guardsSession: Rule<'fetch'> = next => {
   })
   return (exchange, request, context) => {
     const isTaken = checked(exchange, request, context)
-    // If all partitions were denied, the function above was not called.
+    // Drop the fetch session here too, because the callback of `checked` does not run if all partitions are denied.
     if (exchange.isDenied) exchange.session.fetchSession = undefined
     return isTaken
   }
@@ -77,10 +77,10 @@ const guardsContent: Rule<'delayedQuery'> = next => (exchange, request, context)
 }
 
 const isTotalsOnly = ({ limit }: { readonly limit: number }): boolean => limit <= 0
-/** A check-back returns the bodies of a producer group's messages, so the group is protected like a transaction. */
+/** HalfCheck returns a producer group's undecided messages, so the group is protected like a transactional id. */
 const producerGroup = named<Request<'halfCheck'>>(transaction, ({ groupId }) => groupId)
 
-/** Applications change pending messages all the time, so the audit log counts the requests for each topic. */
+/** Applications change delayed and half messages all the time, so the audit log counts such requests per topic. */
 const pendingChanges = ({ topics }: { readonly topics: readonly NamedTopic[] }, context: RequestContext): Change[] =>
   topics.map(entry => routine(changeOf(topic, nameOrId(entry, context))))
 
@@ -141,9 +141,9 @@ export const recordRules: Rules<RecordApi> = {
     writes,
     ({ name, topicId, groups }, denial) => deniedTopic({ name, topicId, partitions: groups.map(() => -1) }, denial)
   ),
-  // A request for the whole table assigns no slots.
+  // A request without slots only reads the slot-to-partition table. Naming slots may assign them, so it needs Write.
   orderedSlots: whole(depending(({ slots }) => slots.length === 0 ? describes : writes), denial => denial),
-  // The client must check every consumer group, and only Describe on the cluster lists them all.
+  // Before it releases slots, the client must check every consumer group. Listing all needs Describe on the cluster.
   orderedRelease: chain(
     whole(both(needs(Alter, topic), reads), denial => denial),
     whole(needs(Describe, cluster), denial => denial),

@@ -1,6 +1,6 @@
 /**
- * Applies a change of the ACLs to what open connections were allowed before it. It ends the fetch sessions and long
- * polls that have lost a right, and leaves the others alone.
+ * Rechecks open connections after the ACLs have changed. It ends the fetch sessions and long polls whose client has
+ * lost a right that they need, and leaves the others alone.
  */
 import { Operation, ResourceType } from '../../../domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -12,21 +12,21 @@ import { notFetched } from './record-rules.ts'
 const reads = needs(Operation.Read, topic)
 const writesAsGroup = needs(Operation.Write, transaction)
 
-/** The APIs that wait, with what each of their topics needs and the fields of a denied partition. */
+/** The long-polling APIs, with the right that their topics need and the response fields of a denied partition. */
 const longPolls: Readonly<Record<string, { readonly need: Need<NamedTopic>, readonly fields?: object }>> = {
   fetch: { need: reads, fields: notFetched },
   halfCheck: { need: needs(Operation.Write, topic), fields: {} },
-  // The job queue's leader checks the jobs of the response itself.
+  // No `fields` are needed, because the job queue's leader itself checks the rights on the jobs that it returns.
   jobReserve: { need: reads }
 }
 
-/** A burst of changes must not amend one response again and again. */
+/** The long polls that were already ended, so that a burst of ACL changes does not rewrite a response repeatedly. */
 const interrupted = new WeakSet<Exchange>()
 
 export function reviewSessions (sessions: Iterable<Session>, context: RequestContext): void {
   for (const session of sessions) {
     if (rightsOf(context).isSuperUser(session.caller)) continue
-    // The client's next fetch finds no session, so it names all its partitions again.
+    // Without its session, the client must name all its partitions in the next fetch, where they are checked again.
     if (!mayKeepFetchSession(session, context)) session.fetchSession = undefined
     for (const exchange of session.exchanges()) review(exchange, context)
   }
@@ -39,7 +39,7 @@ function mayKeepFetchSession ({ fetchSession, caller }: Session, context: Reques
   )
 }
 
-/** Ends a long poll that has lost a right, and checks the topics of its response. */
+/** Ends a long poll whose client has lost a right, and replaces the denied topics in its response with errors. */
 function review (exchange: Exchange, context: RequestContext): void {
   const { work, api, done } = exchange
   if (work?.polled === undefined || done || interrupted.has(exchange)) return

@@ -30,7 +30,7 @@ export function chain<Name extends ApiName> (...rules: ReadonlyArray<Rule<NoInfe
   return handler => rules.reduceRight((next, rule) => rule(next), handler)
 }
 
-/** Denies the whole request if the need is not met. */
+/** Builds a rule that denies the whole request if the authorization check `need` fails. */
 export function whole<Name extends ApiName> (
   need: Need<Request<NoInfer<Name>>>,
   responseOf: (denial: Denial, request: Request<Name>, exchange: Exchange) => Response<NoInfer<Name>>
@@ -45,8 +45,8 @@ export function whole<Name extends ApiName> (
 }
 
 /**
- * Removes the entries of the request's list `from` that do not meet the need, and adds a row for each to the response's
- * list `to`. The handler is not called if no entry is left, because an empty list can mean all resources.
+ * Removes the entries that fail the check `need` from the request's list `from`, and adds an error for each to the
+ * response's list `to`. The handler is not called if no entry is left, because an empty list can mean all resources.
  */
 export function each<Name extends ApiName, From extends keyof Request<Name>, To extends keyof Response<Name>> (
   from: From,
@@ -80,7 +80,7 @@ export function amended<Name extends ApiName> (
   }
 }
 
-/** Removes the rows that the client may not see from the response's list `key`. An error response may lack the list. */
+/** Removes the entries that the client may not see from the response's list `key`, which an error response may lack. */
 export function listing<Name extends ApiName, Key extends keyof Response<Name>> (
   key: Key,
   isShown: Condition<Element<Response<Name>, Key>>
@@ -106,14 +106,14 @@ export function branch<Name extends ApiName> (
   }
 }
 
-/** The entries of a request, of which at least one is denied. */
+/** The result of authorizing the entries of a request, if at least one of them is denied. */
 export interface Sifted<Entry> {
   readonly allowed: Entry[]
-  /** Inserts a row for each denied entry among the rows of the allowed ones, at the entry's place in the request. */
+  /** Inserts an error result for each denied entry among the handler's results (`rows`), in request order. */
   merge<Row>(rows: readonly Row[], rowOf: (entry: Entry, denial: Denial) => Row): Row[]
 }
 
-/** Returns undefined if all entries meet the need. */
+/** Splits a request's entries into allowed and denied ones. Returns undefined if all are allowed. */
 export function sift<Entry> (
   exchange: Exchange,
   entries: readonly Entry[],
@@ -131,7 +131,7 @@ export function sift<Entry> (
   return denials === undefined ? undefined : siftedBy(entries, denials)
 }
 
-/** @param denials  by the index of the entry, ascending */
+/** @param denials  the error of each denied entry, keyed by its index in `entries`, in ascending order */
 function siftedBy<Entry> (entries: readonly Entry[], denials: ReadonlyMap<number, Denial>): Sifted<Entry> {
   return {
     allowed: entries.filter((_, i) => !denials.has(i)),
@@ -139,7 +139,7 @@ function siftedBy<Entry> (entries: readonly Entry[], denials: ReadonlyMap<number
       const merged: Row[] = []
       let taken = 0
       for (const [i, denial] of denials) {
-        // There are fewer rows than entries if the handler has merged duplicates.
+        // The handler may have merged duplicates, and so returned fewer results than there are allowed entries.
         while (merged.length < i && taken < rows.length) merged.push(rows[taken++]!)
         merged.push(rowOf(entries[i]!, denial))
       }

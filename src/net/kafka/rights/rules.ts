@@ -1,6 +1,6 @@
 /**
- * The rule of every API. A handler checks no rights, so it cannot forget to, and an API without a rule does not
- * compile. Kafka's APIs need the same rights and get the same errors as in Kafka.
+ * The authorization rule of every API. Handlers check no rights themselves, so none can forget a check, and an API
+ * without a rule does not compile. Kafka's APIs need the same rights and get the same errors as in Kafka.
  *
  * Source: KafkaApis, ControllerApis and AuthHelper of Apache Kafka 4.3.
  */
@@ -20,7 +20,7 @@ import { scheduleRules } from './schedule-rules.ts'
 import { topicRules } from './topic-rules.ts'
 import { transactionRules } from './transaction-rules.ts'
 
-/** A client sends the other APIs before it has logged in. */
+/** The APIs that need an authorization rule: all except those that a client sends before it has logged in. */
 export type GuardedApi = Exclude<ApiName, 'apiVersions' | 'saslHandshake' | 'saslAuthenticate'>
 
 export const rules: Rules<GuardedApi> = {

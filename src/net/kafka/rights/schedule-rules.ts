@@ -1,6 +1,7 @@
 /**
- * The rules for schedules. The leader of the job queue filters the list, and decides about a schedule that is named
- * without its tube, about the other tubes of a flow, and about a deletion by a writer, who must be the owner.
+ * The authorization rules for schedules. Some checks are left to the job queue's leader: it filters the list, checks a
+ * schedule that is named without its tube and the other tubes of a flow, and lets a client that only has Write delete a
+ * schedule only if that client owns it.
  */
 import { Operation, tubeResource } from '../../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../../domain/error-code.ts'
@@ -25,7 +26,7 @@ function needsOn (topicOperation: Operation, tubeOperation: Operation): Need<Pla
 type ChangingApi = `schedule${'Set' | 'Delete' | 'Control'}`
 
 /**
- * Records a change when its response is known, because only that has the tube of a schedule that was named alone.
+ * Audits a change once the response is ready, because the request may name the schedule without its tube.
  * @param verbOf  returns undefined for a request that changes nothing
  */
 function audited<Name extends ChangingApi> (verbOf: (request: Request<Name>) => string | undefined): Rule<Name> {

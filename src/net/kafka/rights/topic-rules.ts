@@ -33,7 +33,7 @@ const showsConfigs = shows(DescribeConfigs, topic)
 const exists: Condition<NamedTopic> = (_, { name, topicId = zeroUuid }, { metadata }) =>
   metadata.find(name ?? '', topicId) !== undefined
 
-/** The job library finds the leader of the job queue in this topic's metadata, and its users have rights on tubes. */
+/** Anyone may look up the job queue's topic: job clients need it to find the leader, but have rights only on tubes. */
 const isJobQueue: Condition<NamedTopic> = (_, { name }, { metadata }) => {
   const image = metadata.byName(jobsTopic.name)
   return name === jobsTopic.name && (image === undefined || isInternal(image))
@@ -42,14 +42,14 @@ const isJobQueue: Condition<NamedTopic> = (_, { name }, { metadata }) => {
 const looksUp = unless(isJobQueue, describes)
 const looksUpOrCreates = unless(isJobQueue, both(describes, unless(exists, creates)))
 
-/** Unlike {@link each}, this always calls the handler, because the response also lists the brokers. */
+/** Checks the topics of a Metadata request. The handler runs even if all are denied, as it also lists the brokers. */
 const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
   const need = request.allowAutoTopicCreation && context.options.autoCreateTopics ? looksUpOrCreates : looksUp
   const sifted = sift(exchange, request.topics!, need, context)
   if (sifted === undefined) return next(exchange, request, context)
   exchange.amend<{ topics: readonly object[] }>(response => ({
     ...response,
-    // In version 0, the handler takes an empty list for all topics.
+    // If all topics are denied, ignore the handler's: in version 0 it reads the empty list as a request for all.
     topics: sifted.merge(sifted.allowed.length === 0 ? [] : response.topics, ({ name, topicId }, { errorCode }) => ({
       ...name || topicId === zeroUuid ? { name } : { name: null, topicId },
       errorCode,
@@ -59,7 +59,7 @@ const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
   return next(exchange, { ...request, topics: sifted.allowed }, context)
 }
 
-/** Names the visible topics in the request. If the response were filtered instead, its cursor would reveal a name. */
+/** Asks only for the topics that the client may see. A filtered response could reveal a name in its page cursor. */
 const visibleTopics: Rule<'describeTopicPartitions'> = next => (exchange, request, context) => {
   const topics = [...context.metadata.topics()].filter(({ name }) => isShown(exchange, { name }, context))
   if (topics.length > 0) return next(exchange, { ...request, topics }, context)
@@ -149,7 +149,7 @@ export const topicRules: Rules<TopicApi> = {
     )
   ),
   deleteTopics: chain(
-    // Older versions have only names, and the handler accepts both lists in every version.
+    // Older versions send `topicNames`. Move those into `topics`, which the handler accepts in every version.
     next => (exchange, { topics, topicNames, timeoutMs }, context) => {
       const all = [...topics, ...topicNames.map(name => ({ name, topicId: zeroUuid }))]
       return next(exchange, { topics: all, topicNames: [], timeoutMs }, context)

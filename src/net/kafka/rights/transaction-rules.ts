@@ -39,7 +39,7 @@ const writesIdempotently: Need<unknown> = unless(
     rightsOf(context).allowsAny(session.caller, api.name, Write, ResourceType.Topic) ? undefined : writesNoTopic
 )
 
-/** A transaction gets all partitions of a request or none. */
+/** If any topic is denied, no partition is added to the transaction, not even those of the allowed topics. */
 const addsAllOrNone: Rule<'addPartitionsToTxn'> = next => (exchange, request, context) => {
   const sifted = sift(exchange, request.topics, writesTopic, context)
   if (sifted === undefined) return next(exchange, request, context)
@@ -72,10 +72,10 @@ export const transactionRules: Rules<TransactionApi> = {
       depending(({ transactionalId }) => transactionalId === null ? writesIdempotently : writesTransaction),
       denial => ({ ...denial, producerEpoch: -1 })
     ),
-    // It fences the previous producer and aborts its transaction, which is also how an operator aborts one.
+    // This request is audited because it fences the previous producer, and operators use it to abort transactions.
     audited(({ transactionalId: id }) => id === null ? [] : [routine(changeOf(transaction, id))])
   ),
-  // Kafka reserves the later versions for its brokers.
+  // Kafka reserves versions 4 and later for its brokers, so they need ClusterAction.
   addPartitionsToTxn: branch(
     (_, version) => version < 4,
     chain(whole(writesTransaction, (denial, request) => deniedTopics(denial, request)), addsAllOrNone),

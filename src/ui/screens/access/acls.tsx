@@ -1,4 +1,4 @@
-/** ACLs, and the explanation of a refusal. */
+/** The screens that list and edit ACLs, and that explain why an operation is allowed or denied. */
 import type { ComponentChildren, VNode } from 'preact'
 import type { Acl } from '../../../console/api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
@@ -26,7 +26,7 @@ const operations = [
 const resourceTypes = ['Topic', 'Group', 'Tube', ['TransactionalId', 'Transactional id'], 'Cluster'] as const
 const tubePrefix = ':tube:'
 
-/** Kafka's ACLs know no tubes, so a tube is a topic with a prefix. */
+/** Maps form values to an ACL resource. Kafka's ACLs have no type for tubes, so a tube is the topic `:tube:NAME`. */
 function resourceOf (
   { type = 'Topic', name = '*', prefixed }: Values
 ): Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'> {
@@ -43,7 +43,7 @@ function resourceOf (
 
 const principalOf = (name: string): string => name.includes(':') ? name : `User:${name}`
 
-/** With `topic`, lists only the ACLs that apply to it. */
+/** Lists all ACLs, or only those that apply to `topic` if it is given. */
 export function Acls ({ topic }: { topic?: string }): VNode {
   const query = topic === undefined ? {} : { resourceType: 'Topic', resourceName: topic, patternType: 'match' } as const
   const isOff = useMe().mode === 'off'

@@ -24,7 +24,7 @@ export function Audit (): VNode {
       {({ items }) =>
         <Table
           label='Audit log'
-          // Entries have no id. Counted from the oldest, a row keeps its key when newer ones arrive.
+          // Entries have no id, so the key is the position from the oldest, which newer entries do not change.
           rows={items.map((entry, index) => ({ ...entry, key: items.length - index }))}
           keyOf={entry => entry.key}
           textOf={entry => `${entry.principal} ${entry.host} ${entry.outcome} ${describe(entry)}`}

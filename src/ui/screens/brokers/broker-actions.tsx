@@ -1,4 +1,4 @@
-/** The dialogs that drain, fill and remove a broker. */
+/** The dialogs that move replicas off a broker (drain) or onto it (fill), and that remove it from the cluster. */
 import type { VNode } from 'preact'
 import type { Broker, Move } from '../../../console/api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'

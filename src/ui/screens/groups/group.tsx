@@ -1,4 +1,4 @@
-/** One consumer group: why it lags, where, and who reads. */
+/** The screen for one consumer group: the causes of its lag, the lag of each partition, and its members. */
 import type { VNode } from 'preact'
 import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
 import { Opener } from '../../components/action.tsx'

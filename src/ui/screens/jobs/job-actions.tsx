@@ -33,7 +33,7 @@ export function PutJob ({ tube }: { tube?: string }): VNode {
   </Action>
 }
 
-/** The fields that a job has, whether it is put once or by a schedule. */
+/** The form fields for a job's options, shared by the dialogs that put a single job and that set a schedule. */
 export function JobOptions ({ children, initial = {} }: Parent & { initial?: Values | undefined }): VNode {
   return <Row>
     <Input
@@ -67,7 +67,7 @@ export function jobOptionsIn ({ priority, ttr, key, keep, keepFailed }: Values):
   return { priority: numberOf(priority), ttr, key, keep, keepFailed }
 }
 
-/** The actions for an unfinished job. A row of a table has no space for both Cancel and Delete. */
+/** The buttons for an unfinished job. With `isShort`, for table rows, only one of Cancel and Delete is shown. */
 export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): VNode {
   const { id, tube, state } = job
   const kick = <Action
@@ -78,7 +78,7 @@ export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): 
     done={() => `Job ${id} is ready.`}>
     <p>The job becomes ready at once, and the next free worker gets it.</p>
   </Action>
-  // The two differ only if the job, or another one of its flow, is running.
+  // Cancel differs from Delete only if the job, or a related job of its flow, runs. Otherwise a row offers Delete.
   const showsCancel = !isShort || state === 'reserved' || isInFlow(job)
   return <>
     {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}

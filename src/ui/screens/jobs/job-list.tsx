@@ -34,7 +34,7 @@ const emptyHints: Partial<Record<keyof typeof states, string>> = {
 export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean }): VNode {
   const { query, change, hrefWith } = useAddress()
   const state = Object.keys(states).find((state): state is Job['state'] => state !== 'all' && state === query.state)
-  // Done jobs have no body that could be searched.
+  // Choosing the state `done` clears the search text, because finished jobs no longer have a body to search.
   const choose = (state: string): void =>
     change({ state, cursor: undefined, ...state === 'done' && { text: undefined } })
   return <Card>
@@ -83,7 +83,7 @@ function FirstJobs ({ tube, state }: { tube: string, state: Job['state'] | undef
 function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exclude<Job['state'], 'done'> }): VNode {
   const { query: { cursor }, change } = useAddress()
   const query = { ...search, cursor, truncate: excerptBytes }
-  // A search reads many bodies, so it is not repeated every few seconds.
+  // Fetch the result once instead of polling, because a search makes the broker read many job bodies.
   const matches = usePolled(api('GET /tubes/:tube/search', { tube, query }), { isConstant: true })
   return <Loaded from={matches}>
     {({ items, cursor: next }) =>

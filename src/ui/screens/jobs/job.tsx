@@ -1,4 +1,4 @@
-/** One job: its state, the reasons for its failure, its result, and its relatives in a flow. */
+/** The panel for one job: its state, why it failed, its result, and its parent and child jobs. */
 import type { VNode } from 'preact'
 import type { Job, JobStatus } from '../../../console/api/schemas/jobs.ts'
 import { Badge, Facts, Notice, type Tone } from '../../components/basics.tsx'
@@ -13,7 +13,7 @@ import { useList, usePolled } from '../../state/polling.ts'
 import { count, dateTime, duration } from '../../text/format.ts'
 import { JobActions } from './job-actions.tsx'
 
-/** The states, and the outcomes of done jobs. Those that need attention come first. */
+/** The badge colour for each job state or outcome. Jobs are sorted in this order, those needing attention first. */
 const tones = {
   buried: 'bad',
   failed: 'bad',
@@ -28,7 +28,7 @@ const tones = {
 } as const satisfies Record<string, Tone | undefined>
 const order = Object.keys(tones)
 
-/** Returns a job's state, or the outcome of a done job. A child's status has the outcome as its verdict. */
+/** Returns a job's state or, if it is done, how it ended: `outcome` in a `Job`, or `verdict` in a `JobStatus`. */
 export function stateOf (job: Job | JobStatus): keyof typeof tones {
   if (job.state !== 'done') return job.state
   const end = 'outcome' in job ? job.outcome : job.verdict
@@ -42,7 +42,7 @@ export function JobState ({ job }: { job: Job | JobStatus }): VNode {
   return <Badge tone={tones[stateOf(job)]}>{stateOf(job)}</Badge>
 }
 
-/** Shows the result of a done job in a table. Only a job that has completed can have an empty one. */
+/** Shows a finished job's result in a table. A missing one reads "empty" if the job succeeded, else "no result". */
 export function JobResult ({ job }: { job: Job | JobStatus }): VNode {
   if (job.resultDropped) return <Badge tone='warning'>result dropped</Badge>
   if (job.result !== null) return <Excerpt bytes={job.result} />
@@ -109,7 +109,7 @@ function Details ({ job }: { job: Job }): VNode {
   </>
 }
 
-/** All children are loaded, so that a buried one is at the top whatever its id. */
+/** Lists a job's children. It loads all pages before sorting, so that a buried child is on top whatever its id. */
 function Children ({ job }: { job: Job }): VNode {
   const { hrefWith } = useAddress()
   const children = useList(

@@ -1,4 +1,4 @@
-/** The limits of a tube, which of them holds jobs back, and the keys that share the tube. */
+/** Shows a tube's rate and concurrency limits, which of them is delaying jobs, and its busiest fairness keys. */
 import type { VNode } from 'preact'
 import type { Tube, TubeLimits } from '../../../console/api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
@@ -16,7 +16,7 @@ const titles = {
   attemptsMax: 'Attempts'
 }
 
-/** Says why the tube hands out no jobs, if it does not. */
+/** A badge that says that a pause or a limit keeps the tube from handing out jobs. Otherwise it renders nothing. */
 export function Hold ({ tube, isShort }: { tube: Tube, isShort?: boolean }): VNode | null {
   const { heldBy, pauseLeftMs, isPauseEndless } = tube
   if (isPauseEndless) return <Badge tone='warning'>Paused</Badge>
@@ -25,7 +25,7 @@ export function Hold ({ tube, isShort }: { tube: Tube, isShort?: boolean }): VNo
   return <Badge tone='info'>Limited{!isShort && ` by ${titles[heldBy].toLowerCase()}`}</Badge>
 }
 
-/** A rate that an earlier version has stored has a burst without naming it, which an edit must keep. */
+/** Rates stored by earlier versions imply a burst equal to the rate. This makes it explicit, so that edits keep it. */
 const withBurst = (limits: TubeLimits): TubeLimits => ({
   ...limits,
   burst: limits.isStrict ? 0 : limits.burst || limits.rate

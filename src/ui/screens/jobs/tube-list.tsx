@@ -61,7 +61,7 @@ export function TubeList (): VNode {
   </Page>
 }
 
-/** Counts the jobs that need an operator, and links to them. */
+/** A column with each tube's number of failed or buried jobs, as a link to the list of those jobs. */
 function troubleColumn (title: string, state: Job['state']): Column<Tube> {
   return numberColumn(title, tube => tube[state], {
     width: 84,
@@ -72,7 +72,7 @@ function troubleColumn (title: string, state: Job['state']): Column<Tube> {
   })
 }
 
-/** The states of flows and kept results appear only while a job has them. */
+/** Shows the number of jobs in each state. Blocked, Failed and Done are shown only if their count is above 0. */
 export function JobCounts ({ countOf }: { countOf: (state: Job['state']) => Known }): VNode {
   const ifAny = (state: Job['state'], label: string, note: string, tone?: 'bad'): VNode | false =>
     Boolean(countOf(state)) && <Stat label={label} note={note} tone={tone}>{count(countOf(state))}</Stat>

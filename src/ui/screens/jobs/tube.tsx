@@ -19,7 +19,7 @@ const tabs = { jobs: 'Jobs', limits: 'Limits and keys', schedules: 'Schedules' }
 export function Tube ({ name, tab = 'jobs' }: { name: string, tab: string | undefined }): VNode {
   const { query } = useAddress()
   const details = usePolled(api('GET /tubes/:tube', { tube: name }))
-  // A tube ends with its last job, but its schedules stay, and limits can be set before its first job.
+  // A tube without jobs may not exist (404). Show it as empty, since it can still have schedules and be given limits.
   const isEmpty = details.problem?.status === 404
   const tube = details.data
   const content = (): VNode =>

@@ -1,4 +1,4 @@
-/** One message in full, and the export of many. */
+/** The panel that shows one message in full, and the dialog that exports messages to a file. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { Opener } from '../../components/action.tsx'
@@ -14,7 +14,7 @@ import { urlOf } from '../../text/command.ts'
 import { dateTime } from '../../text/format.ts'
 import { Resend } from './produce.tsx'
 
-/** `position` is the partition and the offset, such as `0-17`. */
+/** A side panel that shows one message. `position` is its partition and offset, such as `0-17`. */
 export function MessageDrawer ({ topic, position }: { topic: string, position: string }): VNode {
   const address = useAddress()
   const [partition = 0, offset = 0] = position.split('-').map(Number)

@@ -88,7 +88,7 @@ export function Resend ({ topic, message }: { topic: string, message: Message })
             headers: headers === undefined
               ? []
               : message.headers.map(({ name, value }) => ({ name, value: same(value) })),
-            // Another client's partitioner may have placed the key, and the copy must stay in order with it.
+            // Keep the original's partition, and so the key's order: its producer may have used another partitioner.
             partition: target === topic ? message.partition : undefined,
             delay
           }]

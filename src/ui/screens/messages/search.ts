@@ -1,4 +1,4 @@
-/** Runs a search of a topic. The broker searches for a few seconds at a time, and this continues from its cursor. */
+/** Searches a topic. Each request searches for a few seconds, and the next continues from the cursor it returns. */
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import type { Gap } from '../../../console/api/schemas/common.ts'
 import type { Message, SearchResult } from '../../../console/api/schemas/messages.ts'
@@ -8,7 +8,7 @@ import type { Call } from '../../text/command.ts'
 
 export interface Progress {
   readonly messages: readonly Message[]
-  /** The offsets that have been searched, and those that are left. */
+  /** How many offsets have been searched, and how many remain. */
   readonly scanned: number
   readonly remaining: number
   readonly isRunning: boolean

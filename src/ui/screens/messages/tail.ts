@@ -8,7 +8,7 @@ import { type Call, urlOf } from '../../text/command.ts'
 export interface Tail {
   /** The newest message comes first. */
   readonly messages: readonly Message[]
-  /** The offsets that the broker left out because the topic is faster than the page. */
+  /** The number of offsets that the broker skipped, because messages arrive faster than the page shows them. */
   readonly skipped: number
   readonly isConnected: boolean
   readonly problem?: Problem | undefined
@@ -18,7 +18,7 @@ export const tailMessagesMax = 500
 const renderMs = 400
 const reconnectMs = 3000
 
-/** New messages wait while `isHeld` returns true, so that they do not push away what the user is reading. */
+/** Streams a topic's new messages. The list is frozen while `isHeld` returns true, so that the user can read it. */
 export function useTail (topic: string, call: Call, isHeld: () => boolean): Tail {
   const [shown, setShown] = useState<Tail>({ messages: [], skipped: 0, isConnected: false })
   useEffect(() => {
@@ -41,7 +41,7 @@ export function useTail (topic: string, call: Call, isHeld: () => boolean): Tail
       })
     const connect = async (): Promise<void> => {
       try {
-        // An event source cannot tell why it was refused, and a 401 would open the browser's password dialog.
+        // Check access with a normal request first: EventSource hides error details, and a 401 opens a password prompt.
         await send(
           api('GET /topics/:topic/messages', { topic, query: { from: 'latest', limit: 1 } }),
           controller.signal

@@ -9,7 +9,7 @@ import { useMe } from '../../state/me.ts'
 import { JobFields, jobIn, MessageFields, messageIn, type OfJobs, type OfMessages } from './schedule-content.tsx'
 import { Runs, TimingFields, timingIn, timingText } from './timing.tsx'
 
-/** The topic or tube that gets a schedule's runs. */
+/** The topic or tube to which a schedule sends a message or a job each time it runs. */
 export interface Target {
   readonly kind: 'topic' | 'tube'
   readonly name: string
@@ -20,7 +20,7 @@ const targetOf = ({ topic, tube }: Schedule): Target =>
 const rightOn = ({ kind, name }: Target, operation: Right['operation']): Right =>
   (kind === 'topic' ? onTopic : onTube)(operation, name)
 
-/** Replaces `schedule`, or creates one. Without a `target`, the form asks for it. */
+/** The dialog that edits `schedule`, or creates a new one. Without `target`, it asks for the topic or tube. */
 export function SetSchedule (
   { schedule, target = schedule && targetOf(schedule) }: { schedule?: OfMessages | OfJobs, target?: Target | undefined }
 ): VNode {

@@ -93,7 +93,7 @@ export function jobIn (values: Values, schedule: OfJobs | undefined): Body<'PUT 
   }
 }
 
-/** Returns bytes as a field holds them. @param lineBreak  what the field turns a line break into */
+/** Returns bytes as the text that a form field would hold, in which each line break becomes `lineBreak`. */
 const inField = (bytes: Bytes | null | undefined, lineBreak = '\n'): string =>
   bytes ? textOf(bytes).replace(/\r\n?|\n/g, lineBreak) : ''
 
@@ -102,6 +102,6 @@ const headerLines = ({ headers }: OfMessages): string =>
 
 const unchanged = (bytes: Bytes | null) => bytes && (bytes.text ?? { base64: bytes.base64! })
 
-/** A field cannot hold all bytes, so the stored ones stay unless the user has changed it. */
+/** Returns the typed text if the user changed the field, else the stored bytes, which a text field could corrupt. */
 const edited = (typed: string | undefined, stored: Bytes | null | undefined, lineBreak?: string) =>
   stored !== undefined && (typed ?? '') === inField(stored, lineBreak) ? unchanged(stored) : typed

@@ -1,4 +1,4 @@
-/** The schedules of all topics and tubes or of one, and the details of a schedule. */
+/** Lists the schedules of the whole cluster or of one topic or tube, and shows the details of a schedule. */
 import type { VNode } from 'preact'
 import type { Schedule } from '../../../console/api/schemas/schedules.ts'
 import { Opener } from '../../components/action.tsx'
@@ -14,12 +14,12 @@ import { ControlSchedule, DeleteSchedule, SetSchedule, type Target } from './sch
 import { Content, type OfJobs, type OfMessages } from './schedule-content.tsx'
 import { missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
 
-/** The browser's clock may differ a little from the brokers'. */
+/** A run is shown as late only after this long, because the browser's clock may differ from the brokers'. */
 const lateMsMin = 15_000
-/** A larger message or job is loaded only once. */
+/** If a schedule's message or job is larger than this, the page loads it once instead of polling it. */
 const polledBytesMax = 2 ** 20
 
-/** A name is unique within a partition or a tube. */
+/** Returns a unique key for a schedule. Its name alone is unique only within one partition or tube. */
 const keyOf = ({ topic, tube, partition, name }: Schedule): string =>
   `${topic ?? encodeURIComponent(tube!)}:${partition ?? ''}:${name}`
 
@@ -39,7 +39,7 @@ export function Schedules ({ of }: { of?: Target }): VNode {
       : api('GET /tubes/:tube/schedules', { tube: of.name })
   )
   const opened = list.data?.items.find(schedule => keyOf(schedule) === query.schedule)
-  // Stale data must not make a schedule look late.
+  // Measure lateness from when the list was loaded, not from now, so that old data does not make a run look late.
   const lateMs = ({ nextRuns: [next] }: Schedule): number => list.loadedMs! - (next?.atMs ?? Infinity)
   return <Card>
     <div class='toolbar'>

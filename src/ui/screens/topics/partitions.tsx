@@ -1,4 +1,4 @@
-/** The partitions of a topic, with their replicas, their shares of the messages and their ordering slots. */
+/** Shows a topic's partitions: their replicas, their message counts, and which one a message group is mapped to. */
 import type { VNode } from 'preact'
 import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'

@@ -23,7 +23,7 @@ interface Resource {
   readonly resourceName: string
   readonly replace: boolean
   readonly changes: readonly ConfigChange[]
-  /** An operation number that the protocol does not define. */
+  /** Set if the request contains an operation code that the protocol does not define. */
   readonly unknownOperation?: number | undefined
 }
 
@@ -163,14 +163,14 @@ function decidedHere (
   }
 }
 
-/** @param written  the settings that the request does not merely delete */
+/** Like {@link decidedHere}, for a broker. `written` lists the settings that are changed rather than deleted. */
 function decidedForBroker (written: readonly string[], featureLevel: number): Outcome | undefined {
   const fixed = written.find(name => !isRate(name))
   if (fixed !== undefined) {
     return rejection(`${fixed} cannot change while the broker runs: its settings are in its configuration`)
   }
   if (featureLevel >= brokerConfigLevel) return undefined
-  // The active controller may run an earlier version, which would ignore the request.
+  // Below that feature level, answer here: the controller may run an older version that would ignore the request.
   return written.length === 0 ? done : rejection(
     `${written[0]} needs feature level ${brokerConfigLevel}, and the cluster is at level ${featureLevel}; ` +
       'after all brokers are upgraded, run: ringmq cluster upgrade',

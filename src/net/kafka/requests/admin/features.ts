@@ -18,7 +18,7 @@ type Features = Pick<
   'supportedFeatures' | 'finalizedFeaturesEpoch' | 'finalizedFeatures'
 >
 
-/** At version 2, a producer's epoch rises with each transaction, and a write adds its partition to the transaction. */
+/** Kafka's transaction feature. At version 2, each transaction bumps the epoch and writes add partitions implicitly. */
 const transactionFeature = 'transaction.version'
 const transactionVersion = 2
 

@@ -1,6 +1,6 @@
 /**
- * DescribeLogDirs: the replicas on this broker and their sizes. Tools show them, and read them before reassignments.
- * AlterReplicaLogDirs: a plan that a tool has printed names these folders, and executing it asks for them.
+ * DescribeLogDirs lists the replicas on this broker and their sizes, which tools show and read before reassignments.
+ * AlterReplicaLogDirs moves nothing. It exists because tools send it when they execute a plan that names log folders.
  */
 import { resolve } from 'node:path'
 import { noActor } from '../../../../actors/controller/messages.ts'
@@ -24,7 +24,7 @@ export function handleDescribeLogDirs (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof describeLogDirs>
-  // Tools see each thread's own port as a broker and add up all results, so only the broker's shared port reports logs.
+  // Tools take each thread's port for a broker and sum the sizes. To avoid duplicates, only the main port reports logs.
   if (exchange.session.thread !== undefined) {
     exchange.respond({ results: [] } satisfies Response)
     return true

@@ -86,7 +86,7 @@ export function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataReque
   return [...new Set(topics.map(({ name }) => name).filter(mayBeMade))]
 }
 
-/** Java's admin client sends an empty name with an id. */
+/** Treats an empty topic name as absent, because Java's admin client sends one when it asks by topic id. */
 const byIdIfUnnamed = (topic: NamedTopic): NamedTopic =>
   topic.name === '' && topic.topicId !== zeroUuid ? { ...topic, name: null } : topic
 

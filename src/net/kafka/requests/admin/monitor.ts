@@ -29,7 +29,7 @@ export function handleDescribeHistory (
   type Body = Pick<Required<ResponseOf<typeof describeHistory>>, 'series'>
   return ask<Body>(exchange, context, { what: 'history', range, names, key: request.key }, body => ({
     ...body,
-    // The bytes of a reply are borrowed, and the response may have to wait for earlier ones.
+    // Copy the values: the reply's buffer is reused, and this response may have to wait behind earlier ones.
     series: body.series!.map(one => ({ ...one, values: new Uint8Array(one.values) }))
   }))
 }

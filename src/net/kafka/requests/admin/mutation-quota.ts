@@ -4,14 +4,14 @@ import type { Exchange } from '../../session.ts'
 
 const name = 'controller_mutation_rate'
 
-/** The first versions whose clients know THROTTLING_QUOTA_EXCEEDED. Other requests are only throttled. */
+/** The first version of each API that can fail with THROTTLING_QUOTA_EXCEEDED. Older versions are delayed instead. */
 const strictSince: Readonly<Record<string, number>> = { createTopics: 6, createPartitions: 3, deleteTopics: 5 }
 const isStrict = ({ api, version }: Exchange): boolean => version >= (strictSince[api.name] ?? Infinity)
 
 /**
- * Rejects the request if earlier ones have left the quota in debt.
+ * Rejects the request if the client's earlier requests have exceeded the quota.
  * @param failed  builds the response
- * @returns whether the exchange is complete
+ * @returns true if the request was rejected, in which case it already has its response
  */
 export function rejectOverQuota (exchange: Exchange, failed: (code: number, message: string) => unknown): boolean {
   const { throttle } = exchange.session
@@ -21,7 +21,7 @@ export function rejectOverQuota (exchange: Exchange, failed: (code: number, mess
   return true
 }
 
-/** Charges the partitions of the topics that were changed. */
+/** Charges the client's mutation quota for the partitions that were successfully created or deleted. */
 export function chargeMutations<Result extends { readonly errorCode: number }> (
   exchange: Exchange,
   results: readonly Result[],

@@ -29,7 +29,7 @@ const metadataRead = ({ gateway }: RequestContext): Addressed => ({
 })
 
 /**
- * As {@link askOne}, with the group's local coordinator as the target.
+ * Sends a request to the group's coordinator on this broker, and responds to the client when the reply arrives.
  * @param readsMetadata  whether the response depends on which topics exist; see {@link metadataRead}
  */
 export function askGroup<R extends Reply, Response> (
@@ -71,7 +71,7 @@ export interface GroupRequests<
   /** Builds the request to one coordinator for its groups. */
   request(groups: readonly Requested[]): ActorRequest
   rows(reply: Reply): readonly Row[]
-  /** Builds the row of a group for which no local coordinator returned a result. */
+  /** Builds the error entry for a group for which no coordinator on this broker returned a result. */
   rejected(group: Requested, errorCode: number): Row
   /** Whether this thread's metadata is refreshed before the response is built; see {@link metadataRead}. */
   readonly readsMetadata?: boolean

@@ -70,8 +70,8 @@ function findOne (
   problem: string
 ): Found {
   if (keyType === keyTypeTransaction && !transactions.isKnown) {
-    // Clients that use version 4 show the message. librdkafka uses an older version, and retries for ever unless it
-    // gets an authorization error.
+    // Make the client fail instead of retrying. Clients on version 4 show our error message. librdkafka uses an older
+    // version, and retries for ever unless it gets an authorization error.
     return notFound(
       version >= 4 ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
       'this broker has no transactions'

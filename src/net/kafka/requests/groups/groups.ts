@@ -42,7 +42,7 @@ import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
  */
 const tryAgain = ErrorCode.NOT_COORDINATOR
 
-/** A join or sync waits for the other members, up to the longest of their rebalance timeouts. */
+/** The longest wait for a JoinGroup or SyncGroup, which can take as long as any member's rebalance timeout. */
 const joinDeadlineMsMax = 31 * 60_000
 
 export function handleJoinGroup (
@@ -271,9 +271,9 @@ export function handleOffsetFetch (
         ? tryAgain
         : fetched.errorCode
     if (errorCode !== ErrorCode.NONE) {
-      // Version 1 has no group-level error, so each partition carries the error. aiokafka and sarama look only there,
-      // even in later versions. librdkafka, which uses version 7 and later, retries unstable partitions, but never
-      // missing partitions or those with another error.
+      // Put an error on each partition too: version 1 has no group-level error, and aiokafka and sarama ignore it in
+      // later versions. librdkafka (version 7 and later) retries a partition only on UNSTABLE_OFFSET_COMMIT, not if it
+      // is missing or has another error.
       const partitionCode = exchange.version >= 7 ? ErrorCode.UNSTABLE_OFFSET_COMMIT : errorCode
       return { groupId, errorCode, topics: requested.topics?.map(topic => nothingFetched(topic, partitionCode)) ?? [] }
     }
@@ -454,7 +454,7 @@ export function handleListGroups (
     const groups = replies.flatMap(reply => reply.kind === 'undeliverable' ? [] : (reply as GroupsListed).groups)
     const byId = new Map(groups.map(group => [group.groupId, group]))
     return {
-      // On this error a client retries, and may show the groups that it has received so far.
+      // If a coordinator did not reply, this error makes the client retry. It may still show the groups listed here.
       errorCode: replies.some(({ kind }) => kind === 'undeliverable')
         ? ErrorCode.COORDINATOR_NOT_AVAILABLE
         : ErrorCode.NONE,

@@ -34,7 +34,7 @@ interface TopicResults {
 export interface OffsetsToCommit {
   /** The offsets to send to the coordinator. */
   readonly topics: Topics
-  /** @param codeOf  returns the coordinator's error code for the nth partition in `topics` */
+  /** Builds the response. `codeOf(n)` returns the coordinator's error code for the nth partition in `topics`. */
   respond(codeOf: (part: number) => number): TopicResults
   /**
    * Whether one of the topics has been deleted since the request arrived, which discards its offsets. The commit must

@@ -1,7 +1,7 @@
 /**
- * A client's request for jobs. If the connection ends, so does the wait, and the leader takes back the jobs that it has
- * not sent yet. Jobs that still arrive stay reserved: the client may have received them with the same token over
- * another connection, and releasing them would give them to a second worker.
+ * A client's request to reserve jobs. If the connection closes, the wait ends and the leader takes back the jobs that
+ * it has not sent. Jobs that it has already sent stay reserved: the client may have received them by retrying with the
+ * same token on another connection, and releasing them would give them to a second worker.
  */
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../../actors/jobs/messages.ts'
 import { tubeResource } from '../../../../domain/acl.ts'
@@ -12,7 +12,7 @@ import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 
-/** What the leader identifies a claim by. */
+/** The fields by which the job queue's leader identifies a request to reserve jobs. */
 type ClaimKey = Pick<EndClaim, 'token' | 'caller'>
 
 export class JobClaim implements Requester, Work {
@@ -42,7 +42,7 @@ export class JobClaim implements Requester, Work {
       return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
     }
     const { errorCode, jobs } = reply as JobsClaimed
-    // The bodies are borrowed and the response is sent later, so they are copied, small ones into Node's pool.
+    // Copy the job bodies, as the reply's buffer is reused before the response is sent. Small copies use Node's pool.
     this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: Buffer.from(job.body) })) })
   }
 
@@ -55,7 +55,7 @@ export class JobClaim implements Requester, Work {
     return { topics: this.#tubes?.map(tube => ({ name: tubeResource(tube) })) ?? [] }
   }
 
-  /** The client polls again, and that request is checked against the new ACLs. */
+  /** Ends the wait after a change of the ACLs. The client then polls again, and is checked against the new ACLs. */
   interrupt (): void {
     this.stopWaiting()
   }

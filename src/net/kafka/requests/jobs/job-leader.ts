@@ -28,7 +28,7 @@ export type JobHandler<N extends JobApi> = (exchange: Exchange, request: Request
 
 export interface JobRoute<Name extends JobApi> {
   readonly handle: JobHandler<Name>
-  /** The request to the leader whose right the client needs. Without it, the API needs a rule in job-rules.ts. */
+  /** The API needs the same permission as this kind of leader request. If absent, job-rules.ts must have a rule. */
   readonly rightOf?: JobRequestKind
   /** Describes an administrative change to the request's tube, for the audit log. */
   readonly change?: (request: Request<Name>) => string
@@ -38,7 +38,7 @@ export const deadlineMs = 30_000
 export const waitMsMax = 60_000
 const makeTopicMs = 5000
 
-/** Returns the client for a request whose rights the leader checks, or undefined if security is off. */
+/** Returns the client's identity, for the job queue's leader to check its rights; undefined if security is off. */
 export function callerOf ({ session }: Exchange, { gateway }: RequestContext): JobCaller | undefined {
   return gateway.security === undefined ? undefined : session.caller
 }
@@ -65,15 +65,15 @@ export function askLeader<R extends Reply> (
 }
 
 /**
- * Maps the error of a request that the leader may have applied before it stopped. Clients would take
- * NOT_LEADER_OR_FOLLOWER for a rejection and retry.
+ * Reports a timeout for a request that the leader may have applied before it stopped. On NOT_LEADER_OR_FOLLOWER,
+ * clients would assume that nothing happened and send it again.
  */
 const unknownOutcomeCode = (errorCode: number): number =>
   errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : errorCode
 
 /**
- * Returns the local leader. Returns undefined if the client has got an error response instead, or will get one after
- * the attempt to create the topic.
+ * Returns the actor of the job queue's leader if it is on this broker. Otherwise it returns undefined and sends the
+ * client an error response, after first trying to create the job queue's topic if that is missing.
  */
 export function leaderFor (exchange: Exchange, context: RequestContext): ActorId | undefined {
   const target = leaderOf(context)
@@ -83,7 +83,7 @@ export function leaderFor (exchange: Exchange, context: RequestContext): ActorId
   return undefined
 }
 
-/** Returns undefined if the topic does not exist yet, and {@link noActor} if this broker is not the leader. */
+/** Returns the job queue leader's actor: {@link noActor} if not on this broker, undefined if its topic is missing. */
 export function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
   const topic = metadata.byName(jobsTopic.name)
   if (topic === undefined || !isInternal(topic)) return undefined
@@ -111,13 +111,13 @@ export function reject (exchange: Exchange, errorCode: ErrorCode, errorMessage?:
   return true
 }
 
-/** Rejects the request if the cluster's feature level is too low for results, flows and limits. */
+/** Rejects the request and returns true if the feature level is too low for job results, flows and tube limits. */
 export function rejectsForLevel (exchange: Exchange, { metadata }: RequestContext): boolean {
   const problem = jobLevelProblem(metadata.cluster.featureLevel)
   return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
 }
 
-/** The same for the control of jobs. */
+/** Rejects the request and returns true if the feature level is too low for job control, such as cancel and search. */
 export function rejectsControl (exchange: Exchange, { metadata }: RequestContext): boolean {
   const problem = controlLevelProblem(metadata.cluster.featureLevel)
   return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
@@ -127,12 +127,12 @@ export const hasControl = ({ metadata }: RequestContext): boolean => metadata.cl
 
 export const isValidRetry = (retry: RetryToken | null): boolean => retry === null || isRetryToken(retry)
 
-/** Drops a retry token while the cluster cannot store it, as an older broker would. */
+/** Returns the token that detects retries. Like an older broker, it ignores the token at too low a feature level. */
 export const retryOf = (
   retry: RetryToken | null,
   exchange: Exchange,
   context: RequestContext
 ): RetryToken | undefined => retry !== null && hasControl(context) ? ownToken(retry, exchange) : undefined
 
-/** Copies borrowed bytes. Small copies come from the pool of Buffer, which is cheaper than an ArrayBuffer each. */
+/** Copies bytes out of a reused buffer. Small copies use Node's Buffer pool, which is cheaper than new ArrayBuffers. */
 export const copyOf = (bytes: Uint8Array): Uint8Array => Buffer.from(bytes)

@@ -55,7 +55,7 @@ const responseOf = ({ errorCode, jobs, hasMore }: Omit<JobStatuses, 'kind'>): ob
   hasMore
 })
 
-/** The bytes are copied, because they are borrowed and the response is sent later. */
+/** Converts a job's status for the response. It copies the bytes, as the reply's buffer is reused before sending. */
 const statusOf = (job: JobStatus): WriteOf<typeof jobStatus> => ({
   id: job.id,
   state: job.state === 'unknown' ? -1 : jobStates.indexOf(job.state),

@@ -113,7 +113,8 @@ export const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, co
     exchange.respond({ errorCode: ErrorCode.NONE })
   } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token, caller }, deadlineMs)
   else {
-    // A worker over its consume rate waits on no tube. Pausing its socket would hide that it ends the wait or leaves.
+    // A worker that is over its consume quota waits on an empty list of tubes, so it gets no jobs. If its socket were
+    // paused instead, the broker would not notice when it cancels the wait or disconnects.
     const delayMs = exchange.session.throttle?.readDelayMs() ?? 0
     const waitMs = Math.min(Math.max(0, maxWaitMs), delayMs || waitMsMax)
     const watched = delayMs > 0 ? [] : [...new Set(tubes)]
@@ -197,7 +198,7 @@ export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context)
   const wanted = jobStates[state]
   if (wanted === undefined || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if ((ownId !== '' || search !== null) && rejectsControl(exchange, context)) return true
-  // `withBody` decides about the right that the request needs.
+  // A search reads job bodies, so it must set `withBody`, the flag by which the request's permission was checked.
   if (search !== null && (!withBody || Buffer.byteLength(search.text) > searchBounds.textBytesMax)) {
     const text = `a search needs the bodies, and a text of at most ${searchBounds.textBytesMax} bytes`
     return reject(exchange, ErrorCode.INVALID_REQUEST, text)
@@ -228,7 +229,7 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
       kind: 'list-tubes',
       tube,
       limit: Math.min(tubesMax, Math.max(0, limit)),
-      // The rules have checked a single tube already. The leader filters a list before it applies the limit.
+      // A named tube is already authorized. For a full list, the leader drops forbidden tubes before applying `limit`.
       caller: tube === '' ? callerOf(exchange, context) : undefined
     }, ({ errorCode, tubes, omitted }) => ({
       errorCode,
@@ -284,7 +285,7 @@ function limitsAsText ({ tube, retry, isStrict, ...limits }: RequestOf<typeof jo
     : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}`
 }
 
-/** A long text is cut rather than rejected, because ending a reservation must always work. */
+/** Truncates an error message or stack instead of rejecting it, so that a worker can always end its reservation. */
 const cut = (text: string, bytesMax: number): string | undefined => text === '' ? undefined : cutText(text, bytesMax)
 
 function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
@@ -300,11 +301,11 @@ function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
   return undefined
 }
 
-/** Earlier clients know nothing of flows. Like those of beanstalkd, they see a job that waits as delayed. */
+/** For older clients, hides finished jobs and shows a job that waits for its children as delayed, as for beanstalkd. */
 const inEarlierStates = (jobs: readonly SeenJob[]): SeenJob[] =>
   jobs.filter(({ state }) => state !== 'done').map(job => ({ ...job, state: earlierState(job.state) }))
 
-/** The bytes are copied, because they are borrowed and the response is sent later. */
+/** Converts a job for the response. It copies the bytes, as the reply's buffer is reused before sending. */
 const foundJob = (job: SeenJob): NonNullable<ResponseOf<typeof jobFind>['jobs']>[number] => ({
   ...job,
   state: jobStates.indexOf(job.state),

@@ -33,7 +33,7 @@ interface PendingRequest {
 /** Returns the handler for an API that applies `action` to each pending message in the request. */
 export function pendingHandler (action: PendingCommand['action']) {
   return (exchange: Exchange, { topics, withContent }: PendingRequest, context: RequestContext): boolean => {
-    // Each partition bounds only its own contents.
+    // Message contents may be requested from only one partition, since their size limit applies per partition.
     const isTooWide = withContent === true && (topics.length > 1 || topics.some(topic => topic.partitions.length > 1))
     askPartitions(exchange, context, {
       topics,

@@ -111,7 +111,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
       const { errorCode, messages, records } = reply as HalfPolled
       result.errorCode = errorCode
       result.messages = messages
-      // The records are borrowed and the response is sent later, so they are copied.
+      // Copy the records, because the reply's buffer is reused before the response is sent.
       result.records = messages.length === 0 ? null : records.slice()
     } else result.errorCode = undeliverableCode(reply as Undeliverable)
     if (result.errorCode !== ErrorCode.NONE || result.records !== null) this.timeUp()

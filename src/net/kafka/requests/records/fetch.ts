@@ -9,8 +9,8 @@
  *    |    v                                         |
  *    +-- watch: each partition replies again when it has more for clients
  * ```
- * A read may find only batches that the client must not see. Its partition then plans the next read from where that one
- * ended, even after the wait is over, because a client advances only by the batches that it receives.
+ * A read may find only batches that the client must not see, such as aborted ones. The fetch then reads on from there,
+ * even after its wait is over, because a client advances its offset only by the batches that it receives.
  */
 import { noActor, noNode } from '../../../../actors/controller/messages.ts'
 import type { Fetch, Fetched, Unwatch } from '../../../../actors/partition/messages.ts'
@@ -50,14 +50,14 @@ const maxWaitMsMax = 300_000
 const retryMs = 5
 /** A partition normally replies immediately with the location of its records. After this long it is considered gone. */
 const planDeadlineMs = 30_000
-/** A fetch reads past hidden and aborted batches for at most this long. The client's next fetch resumes there. */
+/** How long a fetch may keep skipping batches that clients must not see. The next fetch resumes where it stopped. */
 const skipMsMax = 5000
-/** The same limit for a fetch that has records of another partition to return. */
+/** Replaces `skipMsMax` once the fetch has records of another partition, so that they are not delayed. */
 const skipBesideRecordsMsMax = 50
 
 interface Part {
   readonly target: FetchTarget
-  /** {@link noActor} if the partition is unknown, not on this broker, or internal and therefore always empty. */
+  /** The partition's actor, or {@link noActor} if the partition is unknown, not on this broker, or internal. */
   readonly actor: ActorId
   readonly topicId: TopicId | undefined
   errorCode: number
@@ -68,19 +68,19 @@ interface Part {
   diverging: NonNullable<Fetched['diverging']> | null
   /** The replica that the client should read from instead, or {@link noNode} to stay here. */
   readReplica: NodeId
-  /** `hasUpdate` and `plannedBytes` are what this partition currently adds to `#updatedParts` and `#plannedBytes`. */
+  /** This partition's current share of `FetchRequest`'s totals `#updatedParts` and (below) `#plannedBytes`. */
   hasUpdate: boolean
   plannedBytes: number
   lease: ReadLease<Uint8Array | FileRange> | undefined
   /** Whether a request to the partition is in flight. */
   waiting: boolean
-  /** The correlation of the request in flight. */
+  /** The correlation id of the request in flight to the partition, which is needed to cancel it. */
   correlation: number
   /** The partition replies to the request in flight once the client can read beyond this offset. */
   beyond: number
-  /** The progress of the reads that have found nothing for the client. */
+  /** How far this fetch has skipped over batches that the client must not see. The next read starts there. */
   passed: Fetch['passed']
-  /** The abort marker that moves the client past those reads, if no records follow. */
+  /** An abort marker that advances the client's offset past the skipped batches. It is sent if no records follow. */
   marker: Part['lease']
 }
 
@@ -150,12 +150,12 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   #plannedBytes = 0
   /** The number of bytes copied so far from the partitions' in-memory records. */
   #copiedBytes = 0
-  /** The size of the response that is not assigned to a partition yet. */
+  /** The bytes of the response's size limit that are not assigned to a partition yet. */
   #bytesLeft = 0
   /** The first partition with data. It gets at least one batch, however large. */
   #first: Part | undefined
   #hasRecords = false
-  /** When the first read found nothing for the client. */
+  /** The time at which this fetch began to skip batches or retry reads, which it may do only for a limited time. */
   #skippingSince: number | undefined
 
   constructor (
@@ -187,7 +187,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const isInternal = partition === undefined && seemsEmpty(image, target.index)
     if (isInternal) this.#context.noteInternalFetch(session, image!.name)
     // An internal topic looks empty to clients whose subscription pattern may match it by accident, because an error
-    // would stop them. Java's patterns skip internal topics by default, so it fetches one only on purpose.
+    // would stop them. The Java client does get the error, since its patterns skip internal topics by default.
     const isEmpty = isInternal && !session.isJava
     let errorCode: ErrorCode = ErrorCode.NONE
     if (isEmpty) errorCode = target.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
@@ -271,13 +271,13 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       part.plan = plan
       if (plan?.memory !== undefined) this.#copy(part, plan, plan.memory)
     } else if ((reply as Undeliverable).reason === 'moved' && this.#phase === 'watch') {
-      // The partition is moving to another thread. Nothing is lost, so the watch is repeated there.
+      // The partition is moving to another thread. Shortly, the fetch asks it again there to report new records.
       this.#open--
       if (this.#moved.push(i) === 1) this.#context.gateway.onTimer(retryMs, { timeUp: () => this.#watchMoved() })
       return
     } else {
       this.#dropCopy(part)
-      // This is the only error that consumers handle well: they look up the leader and retry.
+      // The partition is unreachable. Consumers handle only this error well: they look up the leader and retry.
       part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
     this.#count(part)
@@ -302,8 +302,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   }
 
   /**
-   * Copies the bytes that a partition lends from its memory, because they are valid only during this call. Bytes that
-   * do not fit into the response are not copied; they are also in the file.
+   * Copies the records that a partition returned from its own memory, because they are valid only during this call.
+   * Records that do not fit into the response are not copied; they can still be read from the log file.
    */
   #copy (part: Part, plan: NonNullable<Part['plan']>, memory: Uint8Array): void {
     if (this.#copiedBytes === 0 || this.#copiedBytes + memory.length <= this.#bytesMax) {
@@ -394,12 +394,12 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#open = 0
   }
 
-  /** Whether to respond now: a part has an error, a diverging epoch or a redirect, or `minBytes` is reached. */
+  /** Whether to respond now: a partition has an error, a diverging epoch or a redirect, or `minBytes` is reached. */
   #enough (): boolean {
     return this.#updatedParts > 0 || this.#plannedBytes >= this.#bytesMin
   }
 
-  /** Updates the request's totals after a part has changed. */
+  /** Updates the totals that decide when to respond, after the result for one partition has changed. */
   #count (part: Part): void {
     const { errorCode, plan, diverging, readReplica, target } = part
     const hasUpdate = errorCode !== ErrorCode.NONE || readReplica !== noNode || diverging !== null
@@ -415,7 +415,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
 
   #read (): void {
     this.#phase = 'read'
-    // The extra count is held until all reads have started.
+    // The count of outstanding reads starts at 1, so that it cannot reach 0 before all reads have started.
     this.#open = 1
     if (this.#exchange.session.connection.closed) {
       for (const part of this.#parts) this.#dropCopy(part)
@@ -446,7 +446,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const method = this.#exchange.session.connection.sendsFiles ? 'readOrLend' : 'read'
     const directory = this.#context.options.partitionDirectory(part.topicId!, part.target.index)
     reader[method](directory, plan, bytes, isFirst, (error, lease, position = 0) => {
-      // Some callers would take an empty response for the end.
+      // The log file was replaced or removed. Retry, as some clients take an empty response for the end of the log.
       if (position < 0) return this.#planAgain(i, bytes, retryMs)
       if (lease?.passed !== undefined) return this.#skip(i, lease, bytes)
       part.lease = lease
@@ -456,12 +456,15 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     })
   }
 
-  /** Asks for the next plan after a read that found nothing. The partition remembers the progress for later fetches. */
+  /**
+   * Asks the partition where to read next, after a read found only batches that the client must not see. The partition
+   * remembers the progress for later fetches.
+   */
   #skip (i: number, lease: NonNullable<Part['lease']>, assignedBytes: number): void {
     const part = this.#parts[i]!
     part.passed = lease.passed
     if (lease.bytes.length > 0) part.marker = lease
-    // The plan and the read may both be synchronous, so the timer lets the thread serve others in between.
+    // Locating and reading records may both be synchronous, so a 0 ms timer lets the thread serve others in between.
     this.#planAgain(i, assignedBytes, 0)
   }
 
@@ -528,10 +531,10 @@ class FetchRequest implements Requester, TimeWaiter, Work {
         logStartOffset,
         divergingEpoch: diverging,
         currentLeader,
-        // The list is empty because the broker filters out aborted records itself. Some clients drop the wrong ones.
+        // The broker filters out aborted records itself, because some clients drop the wrong ones if given this list.
         abortedTransactions: this.#committedOnly ? none : null,
         preferredReadReplica: readReplica,
-        // A range passes through the writer to the connection, as all large values do. Only its length is encoded.
+        // This may be a file range. The cast is safe: the encoder writes only its length and passes it on unread.
         records: records as Uint8Array
       })
     }

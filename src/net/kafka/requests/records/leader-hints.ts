@@ -45,7 +45,7 @@ export class LeaderHints {
   }
 
   #broker (errorCode: number, leader: NodeId): ClientNode | undefined {
-    // The local partition has just replied that it does not lead, so the metadata is stale.
+    // The metadata names this broker as leader, but the partition has just denied that, so a hint would be wrong.
     if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER && leader === this.#metadata.cluster.self) return undefined
     const broker = onListener(this.#metadata.broker(leader), this.#listener)
     return broker?.fenced === false ? broker : undefined

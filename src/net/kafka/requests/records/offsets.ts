@@ -17,8 +17,8 @@ import type { RequestContext } from '../../request-context.ts'
 import { askPartitions } from '../ask-partitions.ts'
 
 /**
- * The first ListOffsets version that supports each special timestamp. -6 queries the first record that still has to be
- * tiered, of which RingMQ never has any.
+ * The first ListOffsets version that supports each special timestamp. -6 asks for the first record that awaits upload
+ * to tiered storage; RingMQ never has such a record.
  */
 const firstVersion: Readonly<Record<number, number>> = {
   [offsetQuery.latest]: 0,
@@ -121,7 +121,7 @@ export function handleDescribeProducers (
       errorCode: ErrorCode.NONE,
       activeProducers: []
     }),
-    // Kafka's tool looks for hanging transactions in all topics, so internal topics must not fail.
+    // Internal topics report no producers instead of an error: Kafka's tool scans all topics for hanging transactions.
     ofEmpty: () => {},
     onReply: (reply, result, done) => {
       const { errorCode, producers } = reply as ProducersDescribed

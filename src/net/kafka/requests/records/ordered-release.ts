@@ -1,4 +1,7 @@
-/** OrderedRelease: passes each step to the controller, to a partition or to the group coordinators. */
+/**
+ * Handles OrderedRelease, whose steps undo the assignment of an ordered topic's hash slots to partitions. Each step is
+ * passed to the controller, to a partition or to the group coordinators.
+ */
 import { noActor, type SlotsReleased, type TopicImage } from '../../../../actors/controller/messages.ts'
 import type { GroupsListed } from '../../../../actors/groups/messages.ts'
 import type { SlotsFenced } from '../../../../actors/partition/messages.ts'
@@ -45,7 +48,8 @@ function fence (
   context: RequestContext
 ): void {
   const target = openPartition(topic, partition)
-  // A fence above the topic's generation would shut out all ordered producers. This thread may just be behind.
+  // The partition will reject batches routed by an older generation of the slot table, so a generation above the
+  // topic's would shut out all ordered producers. The error is retriable, as this thread's metadata may just be behind.
   if (target === undefined || target.actor === noActor || generation > (topic.slotRelease?.generation ?? 0)) {
     return exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }

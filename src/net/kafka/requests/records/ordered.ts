@@ -19,19 +19,19 @@ import { askSeveral } from '../ask-several.ts'
 import { handleProduce } from './produce.ts'
 
 const deadlineMs = 15_000
-/** The generation in the request of a client that names none in its batches. */
+/** The `generationMin` of a client that does not mark its batches with the generation of its slot table. */
 const noGeneration = -1
 
 /**
- * Whether this thread's metadata may be sent to a client, however old it is. Either the slots are pinned, or the client
- * learns their generation, which the partitions check.
+ * Whether this thread's slot-to-partition table may be sent to a client even if it is stale. That is safe if the
+ * assignments cannot change, or if the client marks its batches with the table's generation, which partitions check.
  */
 const canServe = (topic: TopicImage, generationMin: number): boolean =>
   generationMin < 0
     ? topic.slots === undefined || isPinned(topic)
     : (topic.slotRelease?.generation ?? 0) >= generationMin
 
-/** Returns -1 for each slot that the controller must be asked for. */
+/** Returns the partition of each slot, or -1 where the controller must be asked for it. */
 function partitionsOf (topic: TopicImage, slots: readonly number[], generationMin = noGeneration): number[] {
   const table = canServe(topic, generationMin) ? settledSlots(topic) : undefined
   return slots.map(slot => slotPartition(table, slot))
@@ -106,7 +106,7 @@ export function handleOrderedProduce (
       }))
     }, context)
   }
-  // The batches are valid only during this turn, so the client must resend them once the slots are assigned.
+  // The batches are valid only in this event loop turn, so the client must resend them once the slots are assigned.
   askSeveral(
     exchange,
     context,

@@ -24,7 +24,7 @@ type Response = ResponseOf<typeof produce>
 type PartitionResponse = Response['topics'][number]['partitions'][number]
 type TopicRequest = Request['topics'][number]
 type Result = { -readonly [K in keyof PartitionResponse]: PartitionResponse[K] } & { badRecord?: number }
-/** Whether record headers turn the messages into delayed messages or half messages. */
+/** Whether record headers mark the messages as delayed, or as half messages (invisible until committed). */
 type HeaderUse = Required<Pick<Append, 'delays' | 'prepares'>>
 interface TopicResult {
   readonly name: string
@@ -59,7 +59,7 @@ export function handleProduce (exchange: Exchange, request: Request, context: Re
 
 /** As {@link handleProduce} with `acks=all`. Delay headers take effect whatever the topic's settings. */
 export const handleDelayedProduce = pendingProduceHandler(delayed)
-/** As {@link handleDelayedProduce}, for half messages. */
+/** As {@link handleDelayedProduce}, but for half messages, which consumers see only once they are committed. */
 export const handleHalfPrepare = pendingProduceHandler(prepared)
 
 function pendingProduceHandler (use: HeaderUse) {
@@ -118,7 +118,7 @@ class ProduceRequest implements Requester {
   readonly #use: HeaderUse
   /** The topics of the response. Each partition's result is filled in when its reply comes. */
   #topics: readonly TopicResult[] = none
-  /** The same results as a flat list, in request order. */
+  /** The partition results in `#topics` as a flat list, in request order. */
   #results: readonly Result[] = none
   /** The number of outstanding replies, plus one while requests are being sent. */
   #open = 1
@@ -167,7 +167,7 @@ class ProduceRequest implements Requester {
     let rejection = problem === AppendProblem.none ? ErrorCode.NONE : appendErrorCode(problem)
     if (acks < -1 || acks > 1) rejection = ErrorCode.INVALID_REQUIRED_ACKS
     else if (!this.#exchange.api.serves(this.#exchange.version)) rejection = ErrorCode.UNSUPPORTED_VERSION
-    // Without `transaction`, the partition rejects transactional batches.
+    // If the cluster does not support transactions, this is undefined and partitions reject transactional batches.
     const transaction = transactionalId === null || !this.#context.gateway.transactions.isKnown
       ? undefined
       : { id: transactionalId, adds: this.#exchange.version >= joiningVersion }
@@ -196,7 +196,8 @@ class ProduceRequest implements Requester {
         } else {
           this.#open++
           const finished = image!.slotRelease?.finished ?? 0
-          // A replica that was built after retention had removed the fence must write it again.
+          // The batch was routed by an outdated slot table, so remind the partition to reject such batches. A replica
+          // built after retention had removed the record that says so (the fence) must write that record again.
           if (finished > 0 && isRoutedBefore(records, finished)) {
             this.#context.gateway.call(
               target.actor,

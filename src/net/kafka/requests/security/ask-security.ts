@@ -24,15 +24,15 @@ export const invalid = (errorMessage: string): Rejected => rejected(ErrorCode.IN
 export const securityOff = rejected(ErrorCode.SECURITY_DISABLED, 'security.mode is off')
 export const tooLarge = rejected(ErrorCode.POLICY_VIOLATION, 'split the request')
 
-/** These APIs have no timeout of their own. */
+/** How long a change and a read wait for the controller. The requests of these APIs carry no timeout. */
 const alterMs = 10_000
 const readMs = 3000
-/** A certificate's subject can be very long, and every record repeats its author. */
+/** Each metadata record names the principal that made the change. It is cut, as certificate subjects can be long. */
 const authorLengthMax = 256
 
 /**
- * Responds from this thread's tables, once they have every change that any broker has acknowledged. If the controller
- * cannot confirm that, the tables are used as they are.
+ * Responds from this thread's copy of the users, ACLs and quotas, once it has every change that any broker has
+ * acknowledged. If the controller cannot confirm that, the copy is used as it is.
  */
 export function respondWhenCurrent (exchange: Exchange, context: RequestContext, response: () => unknown): void {
   const respond = (): void => exchange.respond(response())
@@ -42,14 +42,14 @@ export function respondWhenCurrent (exchange: Exchange, context: RequestContext,
 
 export interface Alteration<Item> {
   readonly items: readonly Item[]
-  /** Validates an element of the request, and converts it. */
+  /** Converts an element of the request into an edit for the controller, or into an error if it is invalid. */
   readonly editOf: (item: Item) => SecurityEdit | Rejected
   readonly validateOnly?: boolean
   /** Builds the response from one result for each item. */
   readonly response: (results: readonly SecurityResult[]) => unknown
 }
 
-/** Sends the valid elements of a request to the controller, and completes the exchange. */
+/** Sends the valid elements of a request to the controller, audits the changes, and responds to the client. */
 export function alterSecurity<Item> (
   exchange: Exchange,
   context: RequestContext,
@@ -95,7 +95,7 @@ function changesOf (edit: SecurityEdit, result: SecurityResult): Array<Pick<Chan
     case 'create-acl':
       return [{ resource: resourceText(edit.acl.resourceType, edit.acl.resourceName), detail: aclText(edit.acl) }]
     case 'delete-acls':
-      // After a timeout, only the filter tells what may have been deleted.
+      // Audit each deleted ACL. After a timeout it is unknown which were deleted, so the filter is audited instead.
       return result.acls?.flatMap(acl => changesOf({ kind: 'create-acl', acl }, result)) ??
         [{ resource: 'ACLs', detail: JSON.stringify(edit.filter) }]
     case 'set-credential':

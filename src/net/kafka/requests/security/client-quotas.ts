@@ -29,7 +29,7 @@ type Entry = RequestOf<typeof alterClientQuotas>['entries'][number]
 const MatchType = { exact: 0, default: 1, any: 2 } as const
 const unknownType = `the entity types are ${entityTypes.join(', ')}`
 
-/** With security off there are no quotas. */
+/** Lists the quotas that match the request's filter. With security off, the list is empty. */
 export function handleDescribeClientQuotas (
   exchange: Exchange,
   { components, strict }: Describe,

@@ -65,7 +65,7 @@ export function handleExplainAccess (
     return fail(ErrorCode.INVALID_REQUEST, 'the request must name one operation')
   }
   if (request.isAttempt) {
-    // This audits a denial, which the console then reports without another request.
+    // Called only to write a denial to the audit log: the web console reports it without sending the real request.
     rights.allows(caller, 'HTTP API', operation as Operation, resourceType as ResourceType, resourceName)
   }
   const subject = { ...caller, principal, host }
@@ -105,7 +105,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
   exchange.session.holdForLargeResponse()
   const requests = threads.map(target => ({ target, body: { kind: 'report-security' } as const }))
   askSeveral(exchange, context, requests, threadDeadlineMs, replies => {
-    // A status without one thread could hide the last anonymous client.
+    // Fail unless every thread has replied, because a partial status could miss a client that is still anonymous.
     if (replies.some(({ kind }) => kind !== 'security-reported')) {
       return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'a thread of the broker did not respond; retry' }
     }

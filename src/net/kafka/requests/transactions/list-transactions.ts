@@ -12,7 +12,7 @@ type Response = ResponseOf<typeof listTransactions>
 
 /** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
-/** The pause between two slices of matching ids against the pattern, in which the thread serves other requests. */
+/** Ids are matched against the pattern in slices. During this pause between them, the thread serves other requests. */
 const pauseMs = 1
 /** If matching all ids takes this many slices of work, the request fails with INVALID_REGULAR_EXPRESSION. */
 const slicesMax = 5000
@@ -35,7 +35,8 @@ export function handleListTransactions (
   const known = statesFilter.filter(state => states.includes(state))
   // A filter with only unknown states matches nothing.
   const isEmpty = known.length === 0 && unknownStates.length > 0
-  // A connection to a thread's own port gets an empty list too, or tools would show each transaction several times.
+  // If each thread has a port, tools take it for a broker and ask it too. Only the main port lists, to avoid
+  // duplicates.
   const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
   const requests = targets.map(target => ({
     target,

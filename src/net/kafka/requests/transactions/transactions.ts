@@ -42,11 +42,11 @@ const deadlineMs = 30_000
 const waitMs = 2000
 const makeTopicMs = 5000
 /**
- * A client closes a connection that it abandons, so the close arrives right behind a delayed request. A connection that
- * stays open for this long, which allows for one retransmission, is still in use.
+ * How long to wait to learn whether a client still uses the connection of a request that seems delayed. If it has
+ * abandoned the connection, the close arrives right behind the request. The wait allows for one retransmission.
  */
 const closeFollowsMs = 250
-/** The connections that have taken over a transactional id from a newer one, as those of a pool of producers do. */
+/** Connections that took over a transactional id from a newer connection, as happens in a pool of producers. */
 const pooled = new WeakSet<Session>()
 
 /** For each request, the first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE. */
@@ -100,7 +100,7 @@ function askCoordinator<R extends ProducerReady | TransactionJoined | Transactio
   body: ActorRequest & { readonly transactionalId: string },
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response,
-  /** Takes over the exchange, in place of {@link closeIfLate}, if the coordinator suspects a delayed request. */
+  /** Called instead of closing the connection and responding, if the coordinator suspects a delayed request. */
   onLate?: () => void
 ): void {
   const found = coordinatorOf(body.transactionalId, context)
@@ -145,7 +145,7 @@ export function handleInitProducerId (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof initProducerId>
-  // The transactional id now maps to another producer id, so this producer is fenced.
+  // INVALID_PRODUCER_ID_MAPPING means that another producer id has the transactional id, so this producer is fenced.
   const mapErrorCode = (errorCode: number): number =>
     errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING ? ErrorCode.PRODUCER_FENCED : errorCode
   const failed = (errorCode: number): Response => ({
@@ -183,7 +183,7 @@ export function handleInitProducerId (
         failed,
         ({ errorCode, producerId, epoch }: ProducerReady): Response => {
           if (errorCode !== ErrorCode.NONE) return failed(errorCode)
-          // Flink initializes an id at each checkpoint, which must not wait every time.
+          // From now on this connection skips the `closeFollowsMs` wait, as Flink initializes an id at each checkpoint.
           if (isConnectionLive) pooled.add(exchange.session)
           return { errorCode, producerId, producerEpoch: epoch }
         },

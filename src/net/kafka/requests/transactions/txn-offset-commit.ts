@@ -10,7 +10,7 @@ import { currentMs, offsetsToCommit } from '../groups/offsets-to-commit.ts'
 import { closeIfLate } from './transactions.ts'
 import { endsStreams } from './streams-errors.ts'
 
-/** From this version on, the request itself adds the group's partition to the transaction. */
+/** From this version on, the request itself adds the partition that stores the group's offsets to the transaction. */
 const firstThatAdds = 5
 const firstWithAbortable = 4
 
@@ -88,8 +88,8 @@ function errorFor (exchange: Exchange, errorCode: number): number {
     // coordinator. All clients retry on UNKNOWN_TOPIC_OR_PARTITION, so older versions get that instead.
     case ErrorCode.CONCURRENT_TRANSACTIONS:
       return version < firstThatAdds ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
-    // This error is fatal to a Java producer, although the coordinator may have room again soon. A newer one can abort
-    // the transaction instead, and an older one retries.
+    // This error is fatal to a Java producer, although the coordinator may soon have room for the offsets again. So
+    // newer Java producers are told to abort the transaction instead, and older ones to retry.
     case ErrorCode.INVALID_COMMIT_OFFSET_SIZE:
       if (!exchange.session.isJava) return errorCode
       if (version < firstWithAbortable) return ErrorCode.COORDINATOR_NOT_AVAILABLE

@@ -23,7 +23,7 @@ export function handleWriteTxnMarkers (
   context: RequestContext
 ): boolean {
   const requests: Addressed[] = []
-  /** For each entry of `requests`, the row that receives its error code. */
+  /** For each entry of `requests`, the partition entry of the response that receives its error code. */
   const requested: Array<{ errorCode: number }> = []
   const results = markers.map(
     ({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
