@@ -19,7 +19,8 @@ import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { addConditions, type Delay, partitionKeyOf } from './delay-conditions.ts'
 import { messageIdPrefix } from './message-id.ts'
-import { namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
+import { delivery, namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
+import { mayBeStored, unconfirmed } from '../producer/open-batch.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { PartitionChoice } from '../producer/partitioner.ts'
 import type { Partitioner } from '../producer/producer-options.ts'
@@ -32,6 +33,8 @@ import type { PartitionResponse } from '../cluster/partition-request.ts'
 interface Batch {
   readonly builder: BatchBuilder
   ownIds: number
+  /** The OUTCOME_UNKNOWN error, if the batch has failed after an attempt that may have stored it. */
+  unconfirmed?: Error
 }
 interface Sent {
   readonly idPrefix: string
@@ -107,6 +110,7 @@ export class DelayedWriter {
   async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
+    let queued: QueuedBatch<Batch, Stored> | undefined
     try {
       // An idempotency key overrides the requested partition, because duplicate checks, lookups, cancels and releases
       // search only the partition that the key hashes to.
@@ -117,12 +121,15 @@ export class DelayedWriter {
         topic = await this.#router.findFor('Write', message.topic, true)
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
-      const { batch, response } = this.#add(topic, named, message, delay)
+      const { batch, response } = queued = this.#add(topic, named, message, delay)
       const index = batch.builder.count - 1
       const { idPrefix, baseOffset, results } = await response
       const result = results?.[index] ?? index
       if (typeof result !== 'number') throw result
       return { id: idPrefix + (baseOffset + result) }
+    } catch (error) {
+      // Only `send` promises OUTCOME_UNKNOWN. Programs that use the other methods expect the code of the cause.
+      throw delivery in message ? queued?.batch.unconfirmed ?? error : error
     } finally {
       this.#admission.leave(bytes)
     }
@@ -162,9 +169,10 @@ export class DelayedWriter {
     })
     let sequence = new ProducerSequence()
     let topicId = ''
-    const store = async (builder: BatchBuilder, outage: Outage | undefined, mayBegin = true): Promise<Sent> => {
+    const store = async (batch: Batch, builder: BatchBuilder, outage?: Outage, mayBegin = true): Promise<Sent> => {
       const identityRequest = this.#producer ??= this.#router.cluster.producerIdentity(topic)
       let attempts = 0
+      let refusals = 0
       let hasIdentity = false
       try {
         const identity = await inTimeFor(outage)(identityRequest)
@@ -181,23 +189,28 @@ export class DelayedWriter {
           topicId = id
           this.#mark?.(topic, records)
           return await this.#store(connection, topic, id, partition, records, attempts === 1 ? builder.targetBytes : 0)
+            .catch(error => {
+              if (!mayBeStored(error)) refusals++
+              throw error
+            })
         }, outage)
         if (stored.rejection === undefined) sequence.advance(builder.count)
         return stored
       } catch (error) {
+        if (attempts > refusals) batch.unconfirmed = unconfirmed({ topic, partition }, error)
         if (isRejected(error) && !isForgotten(error) && attempts <= 1 && hasIdentity) throw error
         // The request for a producer id failed, or the sequence numbers that the partition expects are unknown. So the
         // next batch needs a new producer id.
         if (this.#producer === identityRequest) this.#producer = undefined
         if (!isRejected(error) || attempts !== 1 || !mayBegin) throw error
       }
-      return await store(builder, outage, false)
+      return await store(batch, builder, outage, false)
     }
-    const storeAll = async ({ builder }: Batch, outage: Outage | undefined): Promise<Stored> => {
-      const sent = await store(builder, outage)
+    const storeAll = async (batch: Batch, outage: Outage | undefined): Promise<Stored> => {
+      const sent = await store(batch, batch.builder, outage)
       return sent.rejection === undefined
         ? sent
-        : await resend(builder, sent, async rest => await store(rest, undefined))
+        : await resend(batch.builder, sent, async rest => await store(batch, rest))
     }
     return new SerialAccumulator(begin, storeAll, this.#router.cluster.timeoutMs)
   }

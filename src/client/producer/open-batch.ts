@@ -1,5 +1,7 @@
 /** The state of an unacknowledged batch, and the classification of its failures. */
 import type { BatchBuilder } from './batch-builder.ts'
+import { isShutOut } from '../errors/access-error.ts'
+import { RingMQError } from '../errors/error.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { hasTimeToRetry, isRetriable } from '../deadlines.ts'
@@ -93,3 +95,11 @@ export function mayBeStored (failure: unknown): boolean {
   if (!(failure instanceof BrokerError)) return failure instanceof ConnectionError || failure instanceof ClosedError
   return failure.code === 'UNKNOWN_SERVER_ERROR' || (failure.canRetry && !unstored.has(failure.code))
 }
+
+export const unconfirmed = ({ topic, partition }: { topic: string, partition: number }, cause: unknown): RingMQError =>
+  new RingMQError(
+    'OUTCOME_UNKNOWN',
+    `partition ${partition} of topic ${topic} did not confirm the message: it may or may not be stored` +
+      (isShutOut(cause) ? ` (${cause.message})` : ''),
+    { cause }
+  )

@@ -31,9 +31,8 @@ import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { beforeDeadline, fillingShare, retryDelayMs } from '../deadlines.ts'
 import { publishRetry } from '../tracing/diagnostics.ts'
-import { RingMQError } from '../errors/error.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
-import { type BatchResponse, canRepeat, isFenced, mayBeStored, OpenBatch, settled } from './open-batch.ts'
+import { type BatchResponse, canRepeat, isFenced, mayBeStored, OpenBatch, settled, unconfirmed } from './open-batch.ts'
 import type { Compression } from './producer-options.ts'
 import { sleep } from '../timers.ts'
 import { isStall, type Route, type TopicRouter } from '../cluster/topic-router.ts'
@@ -401,19 +400,9 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
    */
   #renumber (isNewEpoch = false): void {
     const maybeStored = this.#batches.filter(({ mayBeStored }) => mayBeStored)
-    for (const batch of maybeStored) batch.reject(this.#unknown(batch.failure))
+    for (const batch of maybeStored) batch.reject(unconfirmed(this.#options, batch.failure))
     this.#batches = this.#batches.filter(({ mayBeStored }) => !mayBeStored)
     for (const batch of this.#batches) batch.records = batch.failure = undefined
     if (isNewEpoch || maybeStored.length > 0) this.#sequence.bumpEpoch()
-  }
-
-  #unknown (cause: unknown): RingMQError {
-    const { topic, partition } = this.#options
-    return new RingMQError(
-      'OUTCOME_UNKNOWN',
-      `partition ${partition} of topic ${topic} did not confirm the message: it may or may not be stored` +
-        (isShutOut(cause) ? ` (${cause.message})` : ''),
-      { cause }
-    )
   }
 }

@@ -230,3 +230,14 @@ t.test('a batch that is rejected on a retry may be stored, so the next one does 
     [2, 0, 'c']
   ])
 })
+
+for (const producer of ['producer', 'delayedProducer'] as const) {
+  t.test(`${producer}.send reports an unknown outcome only if an attempt may have stored the message`, async t => {
+    const errorCodes = [ErrorCode.REQUEST_TIMED_OUT, ErrorCode.POLICY_VIOLATION, ErrorCode.POLICY_VIOLATION]
+    const { client } = await open(t, (_sent, count) => ({ errorCode: errorCodes[count - 1] ?? ErrorCode.NONE }))
+    const send = async () => await client[producer]().send({ topic: 'orders', value: 'a', delay: '1m' })
+    await t.rejects(send(), { code: 'OUTCOME_UNKNOWN', canRetry: false, cause: { code: 'POLICY_VIOLATION' } })
+    await t.rejects(send(), { code: 'POLICY_VIOLATION' })
+    t.match(await send(), { id: idOf(0) })
+  })
+}

@@ -48,7 +48,7 @@ const subjects: Readonly<Record<string, Subject>> = {
   },
   sendWithDelay: {
     call: (client, topic, value) => client.producer().send({ topic, value, delay: 1 }),
-    outstanding: 'TIMEOUT'
+    outstanding: 'OUTCOME_UNKNOWN'
   },
   transaction: {
     call: (client, topic, value, signal) =>
