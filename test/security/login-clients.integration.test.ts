@@ -88,3 +88,19 @@ t.test('kcat', { skip: spawnSync('kcat', ['-V']).error !== undefined && 'kcat is
   }
   await t.resolves(send('security.protocol=SSL', `ssl.certificate.location=${cert}`, `ssl.key.location=${key}`))
 })
+
+t.test('kafkajs does not take a reached limit of connections for a wrong password', async t => {
+  const user = { user: 'oauth:app' }
+  await mq.admin().setQuotas(user, { 'ringmq.connections': 1 })
+  const value = await issuer.token('app')
+  let logins = 0
+  const oauthBearerProvider = async () => {
+    if (++logins === 3) await mq.admin().setQuotas(user, { 'ringmq.connections': 100 })
+    return { value }
+  }
+  const config = { sasl: { mechanism: 'oauthbearer', oauthBearerProvider }, connectionTimeout: 60_000 } as const
+  const other = new kafkajs.Kafka({ brokers: [address], ssl: { ca }, ...config }).admin()
+  t.teardown(async () => await other.disconnect())
+  await other.connect()
+  await t.resolves(sendByKafkajs(config), 'it sends once there is a place')
+})

@@ -283,7 +283,7 @@ t.test('strangers on two threads cannot all log in beyond max_connections', asyn
     listeners: [{ name: 'default', auth: 'oauthbearer' }]
   })
   const clients: RawClient[] = []
-  for (const thread of [0, 0, 1, 1]) {
+  for (const thread of [0, 0, 1]) {
     const client = await RawClient.connectTls(`127.0.0.1:${listeners[0]!.threadPorts![thread]}`, { ca: folder.ca })
     t.teardown(() => client.close())
     await client.call(apis.saslHandshake, 1, { mechanism: 'OAUTHBEARER' })
@@ -292,9 +292,10 @@ t.test('strangers on two threads cannot all log in beyond max_connections', asyn
   const authBytes = Buffer.from(`n,,\x01auth=Bearer ${await issuer.token('app')}\x01\x01`)
   const served: boolean[] = []
   for (const client of clients) {
-    served.push(await client.call(apis.saslAuthenticate, 1, { authBytes }).then(() => true, () => false))
+    t.match(await client.call(apis.saslAuthenticate, 1, { authBytes }), { errorCode: 0 }, 'or KafkaJS would give up')
+    served.push(await client.call(apis.metadata, 12, { topics: [] }).then(() => true, () => false))
   }
-  t.same(served, [true, true, false, false])
+  t.same(served, [true, true, false])
 })
 
 t.test('only connections that do not log in are closed at the deadline', async t => {

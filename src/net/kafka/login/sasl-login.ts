@@ -132,7 +132,7 @@ export class SaslLogin implements SessionLogin {
     if (!this.#parts.logins.isReady && this.#implied.principal !== adminPrincipal) {
       return this.#close('the broker has not reached the controller since its start')
     }
-    return this.#admit(this.#implied) ? undefined : false
+    return this.#admitOrClose(this.#implied) ? undefined : false
   }
 
   limitWait (request: { maxWaitMs?: number }): void {
@@ -212,9 +212,13 @@ export class SaslLogin implements SessionLogin {
     this.#conversation!(message).then(step => {
       if (connection.closed) return
       if (step.kind === 'unavailable') return connection.destroy(unavailableReason)
-      if (step.kind === 'accepted') this.#accept(step)
+      const shortage = step.kind === 'accepted' ? this.#accept(step) : undefined
+      // KafkaJS connects again only if it learns that its login was valid before the connection closes.
+      if (shortage !== undefined && (this.#parts.isSurplus === true || retriesCutLogin(this.#session))) {
+        return connection.destroy(shortage)
+      }
       send(step)
-      if (step.kind === 'rejected') return this.#session.end(failedReason)
+      if (shortage !== undefined || step.kind === 'rejected') return this.#session.end(shortage ?? failedReason)
       this.#isRejected = step.message === bearerRejection
       this.#conversation = step.kind === 'challenge' ? step.next : undefined
       this.#isBare &&= step.kind === 'challenge'
@@ -256,19 +260,19 @@ export class SaslLogin implements SessionLogin {
     if (epoch !== this.#parts.logins.epochOf(caller)) return connection.destroy('the user was deleted or disconnected')
     this.#expiresAt = expiresAt
     this.#lendAs(caller)
-    this.#admit(caller)
+    this.#admitOrClose(caller)
   }
 
-  #accept ({ caller, expiresAtMs }: Accepted): void {
+  #accept ({ caller, expiresAtMs }: Accepted): string | undefined {
     const { clock, reauthMs } = this.#parts
     const lifetimeMs = Math.min(reauthMs, expiresAtMs - clock.wallMs())
     this.#expiresAt = lifetimeMs === Infinity ? Infinity : clock.monotonicMs() + Math.min(lifetimeMs, lifetimeMsMax)
-    if (this.#isLoggedIn) return
+    if (this.#isLoggedIn) return undefined
     const isSurplus = this.#isSurplus
     this.#leaveStrangers?.()
     this.#leaveStrangers = undefined
     this.#lendAs(caller)
-    this.#admit(caller, isSurplus)
+    return this.#admit(caller, isSurplus)
   }
 
   get #isSurplus (): boolean {
@@ -286,7 +290,14 @@ export class SaslLogin implements SessionLogin {
   }
 
   /** Marks the connection as logged in. Returns false if it was closed instead, for exceeding a connection limit. */
-  #admit (caller: Caller, isSurplus = this.#isSurplus): boolean {
+  #admitOrClose (caller: Caller): boolean {
+    const shortage = this.#admit(caller, this.#isSurplus)
+    if (shortage !== undefined) this.#session.connection.destroy(shortage)
+    return shortage === undefined
+  }
+
+  /** Returns the reason if there is no place for the connection, which must then be closed. */
+  #admit (caller: Caller, isSurplus: boolean): string | undefined {
     const { connection, listener, throttle } = this.#session
     const { logins, gateway: { audit } } = this.#parts
     this.#session.caller = caller
@@ -301,11 +312,8 @@ export class SaslLogin implements SessionLogin {
       ? surplusReason
       : throttle?.logIn(caller.principal)
     if (failure === undefined) connection.limitFrames()
-    else {
-      audit.login(caller, { mechanism: caller.mechanism, failure })
-      connection.destroy(failure)
-    }
-    return failure === undefined
+    else audit.login(caller, { mechanism: caller.mechanism, failure })
+    return failure
   }
 
   #close (reason: string): false {
