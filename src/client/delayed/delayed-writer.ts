@@ -198,11 +198,11 @@ export class DelayedWriter {
         return stored
       } catch (error) {
         if (attempts > refusals) batch.unconfirmed = unconfirmed({ topic, partition }, error)
-        if (isRejected(error) && !isForgotten(error) && attempts <= 1 && hasIdentity) throw error
+        else if (isRejected(error) && !isForgotten(error) && attempts <= 1 && hasIdentity) throw error
         // The request for a producer id failed, or the sequence numbers that the partition expects are unknown. So the
         // next batch needs a new producer id.
         if (this.#producer === identityRequest) this.#producer = undefined
-        if (!isRejected(error) || attempts !== 1 || !mayBegin) throw error
+        if (!isRejected(error) || attempts !== 1 || attempts > refusals || !mayBegin) throw error
       }
       return await store(batch, builder, outage, false)
     }

@@ -241,3 +241,13 @@ for (const producer of ['producer', 'delayedProducer'] as const) {
     t.match(await send(), { id: idOf(0) })
   })
 }
+
+t.test('after an unknown error the batch may be stored, so the next one does not reuse its number', async t => {
+  const { client, sent } = await open(t, (_sent, count) => ({
+    errorCode: count === 1 ? ErrorCode.UNKNOWN_SERVER_ERROR : ErrorCode.NONE
+  }))
+  const send = async (value: string) => await client.producer().send({ topic: 'orders', value, delay: '1m' })
+  await t.rejects(send('a'), { code: 'OUTCOME_UNKNOWN' })
+  await send('b')
+  t.same(sent.map(({ producer }) => producer), [1, 2])
+})
