@@ -87,7 +87,8 @@ export class Admin {
 
   /**
    * Creates a topic if it is missing, so every instance of a program may call this when it starts. An existing topic
-   * keeps its partitions, replicas and settings, and needs no right to create it.
+   * keeps its partitions, replicas and settings, and needs no right to create it. If it has less than you ask for,
+   * for example because a consumer has created it with defaults, the SDK prints a warning.
    *
    * @returns whether this call created the topic; false also if a retry found it created already
    * @example await client.admin().ensureTopic({ name: 'orders', partitions: 3 })
@@ -97,7 +98,12 @@ export class Admin {
     return await this.#admit(async ({ router: { cluster } }) => {
       let wasMissing = false
       const isCreated = await retrying(cluster.timeoutMs, async inTime => {
-        if ((await inTime(cluster.existingTopics([topic.name]))).length > 0) return false
+        const [existing] = await inTime(cluster.existingTopics([topic.name]))
+        if (existing !== undefined) {
+          // The user may lack the right to read the topic's settings.
+          await inTime(warnOfShortfall(cluster, topic, existing.partitions)).catch(() => {})
+          return false
+        }
         wasMissing = true
         await inTime(create(cluster))
         return true
@@ -395,6 +401,17 @@ function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<void> {
   }
   const settings = Object.entries(config).map(([name, value]) => setting(name, value))
   return async cluster => await cluster.createTopic(name, partitions, replicas, settings)
+}
+
+/** More partitions and other values of settings cause no warning, because operators change those on purpose. */
+async function warnOfShortfall (cluster: Cluster, wanted: NewTopic, found: readonly PartitionInfo[]): Promise<void> {
+  const { name, partitions = 0, replicas = 0, config = {} } = wanted
+  const warn = (what: string): void => warnOnce(`topic ${name} already exists ${what}; ensureTopic does not change it`)
+  if (found.length < partitions) warn(`with fewer than ${partitions} partitions`)
+  if (found.some(partition => partition.replicas.length < replicas)) warn(`with fewer than ${replicas} replicas`)
+  const keys = Object.keys(config)
+  const settings = keys.length === 0 ? [] : await cluster.topicSettings(name)
+  for (const key of keys) if (!settings.some(setting => setting.name === key)) warn(`without the setting ${key}`)
 }
 
 async function untilLed (cluster: Cluster, topic: string): Promise<void> {
