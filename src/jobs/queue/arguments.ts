@@ -205,7 +205,7 @@ export const checkedTimeout = (timeout: Duration | undefined): number =>
 
 export function checkedCount (name: string, count: unknown, max: number): number {
   if (Number.isInteger(count) && (count as number) >= 1 && (count as number) <= max) return count as number
-  throw invalidArgument(name, count, `whole numbers from 1 to ${max}`)
+  throw invalidArgument(name, count, `whole numbers from 1 to ${max}${typeof count === 'string' ? ', not text' : ''}`)
 }
 
 export function checkedBytes (bytesMax: unknown): number {
