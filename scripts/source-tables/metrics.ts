@@ -4,18 +4,22 @@ import { gaugesOf } from '../../src/monitor/gauges.ts'
 import { metricsPage } from '../../src/net/http/metrics-page.ts'
 import { markdownTable } from '../marked-tables.ts'
 
-const { text } = await metricsPage(createMetrics(1), {}, {
-  version: '',
-  isController: true,
-  knowsController: true,
-  partitions: { offline: 0, leaderless: 0, underReplicated: 0 },
-  topics: new Map(),
-  slots: new Map(),
-  groups: { groups: [], omitted: 0 },
-  tubes: { tubes: [], omitted: 0 },
-  deadLetterTopics: [],
-  sampled: gaugesOf({ sample: undefined, firing: [], webhooks: [] }, true)
-})
+const { text } = await metricsPage(
+  createMetrics(1),
+  {},
+  {
+    version: '',
+    isController: true,
+    knowsController: true,
+    partitions: { offline: 0, leaderless: 0, underReplicated: 0 },
+    topics: new Map(),
+    slots: new Map(),
+    groups: { groups: [], omitted: 0 },
+    tubes: { tubes: [], omitted: 0 },
+    deadLetterTopics: [],
+    sampled: gaugesOf({ sample: undefined, firing: [], webhooks: [] }, true)
+  }
+)
 
 export function metricTable (): string {
   const heads = text.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)/gm)
