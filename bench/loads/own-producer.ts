@@ -3,7 +3,7 @@
  * sends twice, first a part of the messages to warm up, and prints what the second time cost this process and the
  * broker, all their threads.
  */
-import { type Producer, RingMQ } from '../../src/index.ts'
+import { type MessageToSend, RingMQ } from '../../src/index.ts'
 import { type Cpu, cpuOfProcess, cpuSince } from '../process-stats.ts'
 
 export interface ProducerLoad {
@@ -32,7 +32,7 @@ const warmShare = 0.5
 /** In calls that have no answer yet. */
 const messagesInFlight = 400
 
-type Content = Omit<Parameters<Producer['send']>[0], 'topic'>
+type Content = Omit<MessageToSend, 'topic'>
 type Send = (contents: ReadonlyArray<Content & { readonly key: string }>) => Promise<unknown>
 
 function senderOf (client: RingMQ, { topic, by, batch }: ProducerLoad): Send {
