@@ -40,7 +40,7 @@ import { type Sleep, Waiting, within } from './waiting.ts'
  * The longest wait when checking whether the endpoints belong to another cluster. An existing member starts without
  * their responses.
  */
-const checkIntervalMsMax = 1000
+const checkTimeoutMsMax = 1000
 
 export type MembershipConfig =
   Pick<
@@ -240,7 +240,7 @@ async function savedMembership (options: FindOptions, known: Joined): Promise<Me
 async function checkCluster (options: FindOptions, known: Joined): Promise<void> {
   const { config, calls } = options
   const waiting = new Waiting(options)
-  const timeoutMs = Math.min(checkIntervalMsMax, config.discoveryTimeoutMs)
+  const timeoutMs = Math.min(checkTimeoutMsMax, config.discoveryTimeoutMs)
   if (config.discoveryType === 'etcd') {
     const cluster = await openEtcd({ config: { ...config, discoveryTimeoutMs: timeoutMs }, etcd: options.etcd })
     try {
