@@ -69,7 +69,7 @@ for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
     const file = join(folder, `client.${ending}`)
     const inputs = await bundle(sendAndRead('src/client/index.ts'), format, file)
     t.same(
-      inputs.filter(path => !/^(<stdin>$|src\/(base|client|jobs|protocol|record|sasl)\/)/.test(path)),
+      inputs.filter(path => !/^(<stdin>$|src\/(base|client|config|domain|jobs|protocol|record|sasl)\/)/.test(path)),
       [],
       'no broker and no package'
     )
