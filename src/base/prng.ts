@@ -7,7 +7,7 @@ export interface RandomSource {
   uint32(): number
 }
 
-/** Uses the global `crypto`, which is loaded lazily and so costs a thread nothing until its first use. */
+/** The random source for production. It uses the global `crypto`, which Node loads only on first use. */
 export const cryptoRandom: RandomSource = {
   next: () => Math.random(),
   uint32: () => crypto.getRandomValues(new Uint32Array(1))[0]!

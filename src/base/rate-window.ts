@@ -2,8 +2,8 @@
  * A sliding-window rate limiter that lets at most `rate` jobs start in any period. A token bucket cannot promise that:
  * it admits its burst in addition to its rate.
  *
- * Starts that are close together share an entry, which has the time of the last of them. This bounds the memory, but
- * may delay a start by up to a hundredth of the period.
+ * Jobs that start close together are all recorded at the time of the last one. This bounds the memory, but may delay a
+ * later job by up to a hundredth of the period.
  */
 
 /** When jobs have recently started, and how many, oldest first. It is plain data, so that it can be stored. */

@@ -1,7 +1,7 @@
 /**
- * Divides slots or bytes among owners whose number is not known in advance. An owner may hold as much as it leaves
- * free, so the first gets half of the pool, the second a quarter, and busy owners converge on equal shares as their
- * requests end.
+ * Shares a limited resource, such as memory, among an unknown number of owners. No owner may hold more than what
+ * remains free, so the first can get half of the pool and the second a quarter. Busy owners converge on equal shares as
+ * their requests end.
  */
 export class SharedPool {
   readonly #size: number
@@ -9,7 +9,7 @@ export class SharedPool {
   readonly #held = new Map<string, number>()
   #used = 0
 
-  /** @param shareMin what each owner may hold even if the pool is exhausted; for this, it is overdrawn by up to 50% */
+  /** @param shareMin an owner may take this much even from an empty pool, until total use is 150% of `size` */
   constructor (size: number, shareMin = 0) {
     this.#size = size
     this.#shareMin = shareMin

@@ -58,8 +58,8 @@ export const journalLevel = 11
 export const consoleLevel = 12
 
 /**
- * From this feature level on, logs hold schedules, conditions, results, flows, tube limits and compressed waiting
- * messages. Earlier versions would silently skip some of these entries, and mistake others for jobs or half messages.
+ * From this feature level on, logs may hold schedules, delivery conditions, job results, flows, tube limits and
+ * compressed delayed messages. Earlier versions would silently skip some of these entries, and misread others.
  */
 export const schedulesLevel = 13
 
@@ -74,8 +74,8 @@ export function schedulesLevelProblem (features: string, featureLevel: number): 
 
 /**
  * From this feature level on, the offsets reported to clients exclude the broker's internal batches, and fetches return
- * no placeholders for them. A consumer may thus wait just before such batches, and an earlier version could find it out
- * of range once retention has removed them.
+ * no placeholders for them. A consumer's position may therefore stay just before such batches. Once retention has
+ * removed them, an older broker could reject that position as out of range.
  */
 export const visibleOffsetsLevel = 14
 
@@ -91,7 +91,7 @@ export const admissionLevel = 14
  */
 export const jobControlLevel = 14
 
-/** From this feature level on, a topic's claim to receive dead letters has an owner. Older controllers reject that. */
+/** From this feature level on, a retry or dead-letter topic records who set it up. Older controllers reject that. */
 export const claimOwnersLevel = 14
 
 /** The feature level of a cluster whose metadata log records none. */

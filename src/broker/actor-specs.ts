@@ -44,7 +44,7 @@ export type ReactorSpec =
   { readonly type: 'wheel' } |
   { readonly type: 'peers', readonly listen: ListenAt | undefined } |
   /**
-   * `optional`: the broker runs without the listener if the port is taken. `ofThread`: the port is the thread's own.
+   * If `optional` is set, a port in use does not stop the broker. `ofThread` marks a port that only one thread uses.
    */
   {
     readonly type: 'listener'
@@ -54,7 +54,7 @@ export type ReactorSpec =
     readonly port: number
     readonly reusePort: boolean
     readonly optional?: boolean
-    /** Set for one of the threads that share the port, which then logs and counts for all of them. */
+    /** Set for only one of the threads that share the port, so that warnings and metrics are not duplicated. */
     readonly isFirst?: boolean
     readonly ofThread?: boolean
   } |

@@ -368,7 +368,7 @@ async function findPlace (
   try {
     const listeners = await reserveListeners(config, { threads, mayMissJobs, heldPorts, logger })
     const { host, port } = advertisedAddresses(listeners[0]!)
-    // This is logged only now, so that a failure of the steps above prints a single error line.
+    // Log the start only after the steps above have succeeded, so that a failure there prints nothing but its error.
     logger.info(startFields(version, sizing, listeners[0]!.port), 'RingMQ starts')
     if (directory !== undefined) logger.info(sizingFields(sizing), sizing.explanation)
     const exposure = exposureWarning(config)
@@ -435,7 +435,7 @@ function reactorInit (
   }
 }
 
-/** Runs the whole broker on the calling thread, which only in this case has to load the worker threads' modules. */
+/** Runs the whole broker on the calling thread. The imports are dynamic, as normally only worker threads need them. */
 async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime> {
   const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([
     import('../runtime/local-runtime.ts'),

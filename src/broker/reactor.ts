@@ -73,13 +73,13 @@ const leaderlessEveryS = 10
 /** The time that a shutdown allows for handing over all leaderships. They run concurrently and take a few ms each. */
 const leaveMs = 3000
 /**
- * During a shutdown, the time from the leadership hand-over until connections close, for clients to find the new
- * leaders and requests to complete. With {@link leaveMs}, it leaves a third of a stop's 10 s for closing the logs.
+ * How long a stopping broker keeps connections open after handing over leadership, so clients can find the new leaders
+ * and finish requests. This and {@link leaveMs} leave a third of the 10 s stop limit for closing the logs.
  */
 const drainMs = 3000
-/** The part of `drainMs` in which new requests are still served. The last second is for outstanding responses. */
+/** How long a stopping broker still serves new requests. The rest of `drainMs` is for outstanding responses. */
 const lingerMsMax = 2000
-/** During a shutdown, clients count as gone after this long without a request. They move within a few round trips. */
+/** In a shutdown, clients count as gone after this long without a request. Switching brokers takes few round trips. */
 const quietMs = 300
 const drainPollMs = 5
 const jobsReleaseMs = 250
@@ -433,7 +433,7 @@ class Reactor {
     }
   }
 
-  /** Listens once this thread has the metadata. An earlier client would be told that its topics do not exist. */
+  /** Opens the port only once this thread has the metadata, or clients would be told their topics do not exist. */
   async #makeListener (spec: Extract<ReactorSpec, { type: 'listener' }>, isStart: boolean): Promise<Actor> {
     const config = this.#context.init.listenerConfigs.find(({ name }) => name === spec.name)!
     const jobs = config.protocol === 'jobs' ? await this.#loadJobs() : undefined

@@ -46,7 +46,7 @@ export function addClientCommand<Flags extends object> (
     })
 }
 
-/** Adds the keys of a client's config file as hidden flags, so that the command accepts even those it ignores. */
+/** Makes the command accept the keys of a client's config file as flags. Those it does not use stay out of --help. */
 export function acceptClientFileFlags (command: Command): void {
   for (const name of ['topic', 'partition', 'message', 'offset', 'count', 'partitions', 'replicas']) {
     if (command.options.some(option => option.name() === name)) continue

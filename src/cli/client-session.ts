@@ -73,7 +73,7 @@ function loadConfig (flags: ClientFlags): LoadedClientConfig {
       brokerAddrs: broker?.join(','),
       logFile: log,
       timeoutMs: timeout,
-      // The settings hold one topic. A command that takes several reads them from its flags.
+      // The configuration has room for only one topic. Commands that take several read them directly from the flags.
       topic: Array.isArray(topic) ? undefined : topic,
       partition,
       message,

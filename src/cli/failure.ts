@@ -106,7 +106,7 @@ function describeError (error: unknown, place: FailurePlace | undefined): string
   return error instanceof Error ? error.message : String(error)
 }
 
-/** Returns a hint about profiles, because the SDK's TLS and login errors name options that a profile sets here. */
+/** Returns a hint for TLS and login errors. They name SDK options, which CLI users must set through a profile. */
 function profileAdvice ({ profile, defaultBrokers }: FailurePlace): string {
   if (profile !== undefined) return `the settings for TLS and the login are those of ${profile}`
   const skipped = defaultBrokers === undefined

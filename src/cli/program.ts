@@ -25,7 +25,6 @@ import { addTopicCommands } from './topic/topic-program.ts'
 import { addTransactionCommands } from './transaction/transaction-program.ts'
 import { addUserCommands } from './user/user-program.ts'
 
-/** The commands under each heading of the help. */
 const sections = {
   'Running brokers:': [addConfigCommands, addClusterCommands, addTopCommand, addAlertsCommands],
   'Topics and messages:': [addTopicCommands, addMessageCommands, addGroupCommands, addDelayCommands],
@@ -44,7 +43,7 @@ export function buildProgram (): Command {
   }
   program.helpCommand('help [command]', 'show the help of a command')
   for (const command of program.commands) {
-    // These two do not warn about repeated flags, because wrapper scripts override broker settings that way.
+    // Warn about repeated flags, except for `broker` and `config`, where scripts repeat a flag to override a setting.
     if (!['broker', 'config'].includes(command.name())) noteRepeatedFlags(command)
   }
   return program

@@ -7,7 +7,7 @@ export function noteRepeatedFlags (command: Command): void {
   for (const option of command.options.filter(({ required }) => required)) {
     const values = new Set<unknown>()
     command.on(`option:${option.name()}`, value => values.add(value)).hook('preAction', () => {
-      // A repeatable flag gets no warning. It is recognized by its combined value, which equals no single value.
+      // A flag that may be repeated combines its values, so its final value is none of those given. Do not warn then.
       if (values.size < 2 || !values.has(command.getOptionValue(option.attributeName()))) return
       console.error(`ringmq: ${option.long} takes one value, so only the last one is used`)
     })

@@ -136,7 +136,6 @@ export function optionsProblem (
   return undefined
 }
 
-/** Returns an error if the message is invalid, and undefined otherwise. */
 export function messageProblem (message: RawMessage): RingMQError | undefined {
   const { topic, value, key, headers } = message ?? {}
   if (value !== null && !isBytes(value)) {

@@ -20,8 +20,8 @@ const retryBackOff: BackOff = { firstMs: 50, msMax: 1000 }
 /** A timer that fires at least this late shows that the event loop was blocked. */
 const lateMsMin = 100
 /**
- * The longest extension of a deadline that passed while the event loop was blocked. It suffices to finish a request
- * that the process could not write or read in the meantime.
+ * If a deadline passes while the event loop is blocked, it is extended by at most this time. That is enough to send a
+ * request or read a response that the blocked loop has delayed.
  */
 const graceMsMax = 1000
 /** A request's `timeoutMs` field is this fraction of the client's own wait, so that the broker times out first. */

@@ -36,7 +36,7 @@ export interface RunSignals {
  * inside that loop, so `close` cannot wait without limit for the loop to ask for the next message.
  */
 export interface PulledRun {
-  /** After a `close` without a timeout, the program has this long to ask for the next message. */
+  /** How long a `close` without a timeout waits for the program's loop to ask for the next message. */
   readonly graceMs: number
   /** Stops waiting for the program to ask for the next message, so that the consumer can close. */
   readonly end: () => void
@@ -60,8 +60,8 @@ interface Run {
 /** After `close` has timed out, a consumer has this long to commit its finished work and leave its group. */
 const lastRequestsMs = 500
 /**
- * The minimum time that a closing client gives a `for await` or `poll` loop to finish its current messages. Unlike a
- * consumer, a client is usually closed from outside that loop, whose body may be sending at that moment.
+ * The minimum time that closing a client gives a `for await` or `poll` loop to finish its current messages. A client is
+ * usually closed from outside the loop, so the loop's body may be sending at that moment.
  */
 const clientGraceMsMin = 2000
 /**
@@ -70,12 +70,12 @@ const clientGraceMsMin = 2000
  */
 const ownHandlerMs = 500
 /**
- * `close` resolves early if a `for await` or `poll` loop has not ended after this time. The loop's body may be awaiting
- * `close`, and such a call cannot be told from one outside the loop.
+ * How long `close` waits for the program's `for await` or `poll` loop to end. The loop's body may itself be awaiting
+ * `close`. That cannot be detected, so an unlimited wait could deadlock.
  */
 const ownLoopMs = 10_000
 
-/** The tracked calls that enclose the current async context. They nest, as when a handler runs a transaction. */
+/** The calls, such as `consumer.run`, that the current code runs inside. They nest if a handler runs a transaction. */
 const callers = new AsyncLocalStorage<readonly Run[]>()
 
 export class Runs {
@@ -87,7 +87,7 @@ export class Runs {
 
   /**
    * @param parent  the client's instance of this class; closing it also closes this instance
-   * @param after   the steps that follow once all runs have ended
+   * @param after   further shutdown steps, which `close` takes once all tracked calls have ended
    */
   constructor (name: 'client' | 'consumer' | 'table', parent?: Runs, after?: LifecycleSteps) {
     this.#name = name
@@ -201,9 +201,7 @@ async function endsWithin (work: Promise<void>, ms: number): Promise<boolean> {
   return ended.signal.aborted
 }
 
-/**
- * Returns the timeout of a `close`. If `close` is used as a listener, it gets a signal name or an event as `options`.
- */
+/** Returns the timeout passed to `close`. `options` may be any value, as `close` can serve as an event listener. */
 function timeoutOf (options: CloseOptions | undefined): number {
   // Do not warn about 0, because `close` receives that exit code when it is used as a `beforeExit` listener.
   if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")

@@ -12,7 +12,6 @@ const warned = new Set<string>()
  */
 export const isNewWarning = (key: string): boolean => warned.size < warningsMax && !warned.has(key)
 
-/** Emits a process warning, once for each key. */
 export function warnOnce (text: string, key = text): void {
   if (!isNewWarning(key)) return
   warned.add(key)

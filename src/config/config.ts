@@ -598,7 +598,8 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
   return {
     ...config,
     ...!given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener) && { jobsPort: 0 },
-    // Raise the default session timeout to the election timeout, or a silent broker would lose its partitions early.
+    // By default, the session timeout is at least the election timeout. With a shorter one, an unresponsive broker
+    // would lose its partitions before the election timeout had passed.
     ...!given.has('brokerSessionMs') && { brokerSessionMs: Math.max(config.brokerSessionMs, electionTimeoutMs(config)) }
   }
 }

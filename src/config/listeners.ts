@@ -42,13 +42,13 @@ export interface ListenerEntry {
   readonly advertised?: string
   /** With `thread_addresses`, the first thread's port. By default, threads get no own ports on this listener. */
   readonly thread_port?: number
-  /** Whether to use TLS. Default: `required` under `security.mode: on`, else `optional` given a `security.dir`. */
+  /** Whether to use TLS. Default: `required` if `security.mode` is `on`, else `optional` if `security.dir` is set. */
   readonly tls?: 'required' | 'optional' | 'off'
   /** How clients may log in: any of the SASL mechanisms and `certificate`, or `none` for anonymous clients. */
   readonly auth?: string | readonly string[]
   /** The principal of all clients of this listener, which then do not log in. */
   readonly principal?: string
-  /** What names a client certificate's user: its `subject` (default), or its common name as a local user (`cn`). */
+  /** Which part of a client certificate names the user: `subject` (default), or `cn` (common name, a local user). */
   readonly certificate_name?: 'subject' | 'cn'
   /** Maps certificate subjects to user names. Default: `security.principal_mapping_rules`. */
   readonly principal_mapping_rules?: string
@@ -75,7 +75,7 @@ export interface ListenerConfig {
   readonly threadPort: number | undefined
   /** Whether the per-thread addresses of all brokers are hidden from the clients of this listener. */
   readonly hidesThreads?: boolean
-  /** The TLS policy. `expected` (in security mode `migrate`) accepts plaintext but reports it, as `on` rejects it. */
+  /** The TLS policy. In security mode `migrate`, `expected` allows but reports plaintext that mode `on` rejects. */
   readonly tls: 'required' | 'expected' | 'optional' | 'off'
   /**
    * Whether clients must log in. With `expected`, used in security mode `migrate`, a client that does not log in is

@@ -49,10 +49,10 @@ export const shownValue = ({ isSecret }: Setting, value: unknown): unknown =>
 
 /** Describes a setting that existing configuration files contain, but that RingMQ does not need. */
 export interface Unused {
-  /** The end of a sentence that says what the broker does instead. */
+  /** What the broker does instead. It is shown to the user after the words "has no effect:". */
   readonly instead: string
 }
-/** Returns the explanation for a user of a setting that has no effect. */
+/** Returns the message which tells the user that a setting is ignored, and what the broker does instead. */
 export const withoutEffect = ({ instead }: Unused): string => `has no effect: ${instead}`
 
 /** Returns a schema that normalizes a value with `prepare` before `schema` validates it. */
@@ -342,7 +342,7 @@ function quoted (value: unknown): string {
 }
 
 const secondMs = 1000
-/** For a setting that usually takes seconds, a plain number below this was probably not meant as milliseconds. */
+/** If a duration is normally seconds or longer, a plain number below this probably lacks its unit by mistake. */
 const suspiciousMs = 100
 
 /** Warns of likely mistakes, such as `timeout: 5` (read as 5 ms), an ambiguous `6M`, or a folder named `~`. */

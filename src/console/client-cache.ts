@@ -11,7 +11,7 @@ const idleMsMax = 60_000
 /** This timeout is below the SDK's default, because a person is waiting, and proxies give up after a minute. */
 const timeoutMs = 15_000
 const responseTimeoutMs = 10_000
-/** How long topic metadata is cached. HTTP callers cannot restart these clients to make a topic change apply. */
+/** Topic metadata is cached only briefly, because HTTP callers have no way to refresh it after a topic changes. */
 const topicAgeMsMax = 2000
 
 interface Entry {

@@ -39,7 +39,7 @@ async function secure (
   const pskCallback = () => ({ identity, psk: Buffer.from(psk, 'base64') })
   const socket = limited(connect({ ...options, ...address, pskCallback }))
   await once(socket, 'secureConnect')
-  // A session counts as resumed only if the server knew the pre-shared key, rather than just showing a certificate.
+  // Node reports a handshake by pre-shared key as a reused session. A server that only showed a certificate fails this.
   if (socket.isSessionReused()) return socket
   socket.destroy()
   throw new Error('the peer does not know the cluster secret')

@@ -35,7 +35,8 @@ export class ConsoleServer {
 
   constructor ({ api, pages }: Apps, key: string) {
     this.#key = Buffer.from(key)
-    // Send only requests with a caller to the API. The broker and the router may parse /ui/../api differently.
+    // Route by whether the broker has attached a caller, not by the path. The broker and this router may parse a path
+    // like /ui/../api differently, which must not let an unauthenticated request reach the API.
     this.#dispatch = getRequestListener(async (request, { incoming }) => {
       const door = this.#doors.get(incoming)
       return await (door === undefined ? pages.fetch(request) : api.fetch(request, { door }))

@@ -252,7 +252,7 @@ function readResponse ({ status, text }: HttpResponse): Json {
   try {
     response = object(JSON.parse(text))
   } catch {
-    // etcd's HTTP gateway rejects a client certificate that has a common name in plain text, rather than in JSON.
+    // etcd's HTTP gateway rejects client certificates that have a common name, and sends that error as plain text.
     if (text.startsWith('CommonName of client')) throw new Error('the CommonName of client certificates is rejected')
     throw new Error(`not etcd 3.4 or newer: HTTP ${status}`)
   }

@@ -5,9 +5,9 @@
  * /ringmq/NAME/cluster                 the cluster's id and founder; written once, never changed
  * /ringmq/NAME/brokers/DIRECTORY-ID    a member's address; deleted when the member's lease ends
  * ```
- * The broker that writes the first key founds the cluster, and etcd lets only one succeed. The key names the founder's
- * data folder. So a founder that was killed before it could save the result recognizes itself, and a founder whose disk
- * was erased does not.
+ * The broker that writes the `cluster` key founds the cluster, and etcd lets only one succeed. The value holds the id
+ * of its data folder. So a founder that crashes right after the write still knows on restart that it is the founder,
+ * unless its disk was erased.
  */
 import { formatAddress, type HostPort } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/ids.ts'

@@ -112,7 +112,8 @@ export class EtcdRegistration {
     const { cluster, self, founder, logger } = this.#options
     const { clusterId } = await cluster.found(founder)
     const isOtherCluster = clusterId !== self.clusterId
-    // If etcd names another cluster, only log it, as this broker holds acknowledged data. Its next start will fail.
+    // If etcd has a different cluster under this name, log an error but keep running, because this broker holds
+    // acknowledged data. Its next start will fail.
     if (isOtherCluster && !this.#isOtherCluster) {
       logger.error(
         { cluster: self.clusterId, inEtcd: clusterId },

@@ -37,8 +37,8 @@ import type { Discovered, PeerCalls } from './peer-calls.ts'
 import { type Sleep, Waiting, within } from './waiting.ts'
 
 /**
- * The longest wait when checking whether the endpoints belong to another cluster. An existing member starts without
- * their responses.
+ * At startup, a member checks that its discovery endpoints do not belong to another cluster. If they have not responded
+ * after this long, it starts anyway.
  */
 const checkTimeoutMsMax = 1000
 
@@ -87,8 +87,8 @@ export async function findMembership (options: FindOptions): Promise<Membership>
   const directoryId = directory?.identity.directoryId ?? uuidHex(random)
   const known = directory === undefined ? undefined : joinedOf(directory.identity)
   if (addresses !== undefined) {
-    // Check that `raft_addr` is free by listening on it briefly. A broker that probes it meanwhile gets a neutral
-    // response, which claims neither that this broker is a member nor that it is free to found a cluster.
+    // Check that `raft_addr` is free by listening on it briefly. Another broker may probe it meanwhile, so respond with
+    // placeholder ids, which present this broker neither as a member nor as ready to form a new cluster.
     const { bind, address } = addresses
     await reserve(options.calls, bind, {
       nodeName: config.nodeId,
@@ -271,7 +271,7 @@ async function checkCluster (options: FindOptions, known: Joined): Promise<void>
         calls.discover(parseAddress(endpoint)!, timeoutMs).then(readDiscovered, () => undefined)
       ).catch(() => undefined)
       waiting.throwIfStopped()
-      // Only an actual member of another cluster proves a mismatch. A broker that is still joining one does not.
+      // Fail if the endpoint belongs to another cluster. A broker that is still joining one (member 0) does not count.
       if (response?.clusterId !== undefined && response.member > 0 && response.clusterId !== known.clusterId) {
         throw clusterMismatch(known.clusterId, response.clusterId, endpoint)
       }

@@ -33,8 +33,8 @@ import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'
 
 /**
- * How long a lone broker listens for members of an earlier cluster before it founds a new one. Members reconnect at
- * least every 2 s, and the rest is a margin for busy machines.
+ * How long a broker that is alone in `discovery.endpoints` waits for an existing cluster to contact it before it
+ * creates a new one. Brokers reconnect at least every 2 s, and the rest is a margin for busy machines.
  */
 const soughtMsMax = 2500
 
@@ -128,7 +128,8 @@ export class ListedBrokers {
     if (!isMember(response)) return response
     // Keep the address at which the member responded, because its advertised address may not be reachable from here.
     const found = { ...response, ...address }
-    // Discard the response if this broker has since told others that it has no cluster, as they may rely on that.
+    // While waiting for this response, this broker may have told others that it belongs to no cluster. They may rely on
+    // that answer, so discard the response and ask again.
     if (this.#freshResponses !== freshBefore) return 'must be probed again'
     this.#found ??= found
     return found
@@ -189,8 +190,8 @@ export class ListedBrokers {
   }
 
   /**
-   * Listens for members of a cluster that this broker founded before its disk was erased. The list has no other broker
-   * that could report such a cluster, but its members keep trying to reach this address.
+   * Waits before founding a cluster alone, in case this broker founded one earlier and its disk was then erased. No
+   * other broker is listed that it could ask, but the old cluster's members would keep connecting to this address.
    *
    * @throws DiscoveryError  if such a member connects
    */

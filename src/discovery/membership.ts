@@ -80,7 +80,7 @@ export function joinedOf ({ clusterId, nodeNumber, member, founders, peers }: Di
   return { clusterId, nodeId: nodeNumber as NodeId, member: member as MemberId, founders, peers }
 }
 
-/** Returns the cluster's record for etcd, in which the first founder represents the cluster. */
+/** Returns what etcd stores about the cluster: its id, and the identity and address of its first founding broker. */
 export function clusterRecordOf (
   { clusterId, founders }: Pick<Joined, 'clusterId' | 'founders'>
 ): HostPort & Pick<Founder, 'nodeName' | 'directoryId'> & Pick<Joined, 'clusterId'> {
@@ -112,8 +112,8 @@ export function discoveredOf (
 }
 
 /**
- * Lists the other members by ascending id. If a member appears twice, the later entry wins. Members with this broker's
- * own node id are omitted, including those that stand for its earlier data folders.
+ * Lists the other members by ascending id. If a member appears twice, the later entry wins. A broker gets a new member
+ * id with each new data folder, so this broker's entries are filtered out by node id.
  */
 function others (peers: readonly PeerAddress[], self: NodeId): PeerAddress[] {
   const byMember = new Map(peers.map(({ member, nodeId, host, port }) => [member, { member, nodeId, host, port }]))

@@ -10,20 +10,19 @@ import type { Founder, HostPort, PeerAddress } from '../base/address.ts'
 export interface Discovered extends HostPort {
   readonly nodeName: string
   readonly directoryId: string
-  /** The sorted `discovery.endpoints` from which the broker would found a cluster. Empty if it would found none. */
+  /** The sorted `discovery.endpoints` with which the broker would create a new cluster; empty if it may not. */
   readonly endpoints: readonly string[]
   /** The cluster that the broker belongs to or is about to join, or undefined if it knows of none yet. */
   readonly clusterId: string | undefined
   /** The broker's member id, or 0 if it is not a member yet. */
   readonly member: number
   readonly nodeId: number
-  /** The founders of the broker's cluster. */
   readonly founders: readonly Founder[]
 }
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */
 export interface JoinRequest extends BrokerRegistration {
-  /** Set if this data folder must not reclaim its node id from a folder that replaced it. Since feature level 14. */
+  /** Set if this broker must not take its node id back from a broker that has replaced it. Since feature level 14. */
   readonly yields?: boolean
 }
 

@@ -50,7 +50,8 @@ export function readJoinResponse (value: unknown): JoinResponse {
     const reason = typeof fields.errorMessage === 'string'
       ? fields.errorMessage.slice(0, reasonMax)
       : errorName(errorCode)
-    // The name may still be registered to this node from before its disk was erased, until that session expires.
+    // A broker with this name is registered. It may be this very broker from before its disk was erased, in which case
+    // the name becomes free when the old session expires.
     if (errorCode === ErrorCode.DUPLICATE_RESOURCE) return { kind: 'taken', reason }
     if (errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED) return { kind: 'removed', reason }
     return { kind: isRetriable(errorCode) ? 'later' : 'refused', reason }

@@ -31,7 +31,6 @@ export function writeAt (file: DiskFile, parts: readonly Uint8Array[], position:
   })
 }
 
-/** `DiskFile.sync` as a promise. */
 export function syncFile (file: DiskFile): Promise<void> {
   return new Promise((resolve, reject) => {
     file.sync(error => error === undefined ? resolve() : reject(Object.assign(error, { syscall: 'fdatasync' })))

@@ -138,8 +138,8 @@ export class DataDirectory {
         bootId,
         running === undefined ? undefined : text.decode(running)
       )
-      // Record the current boot id, except after a machine crash. Then the old id must stay, so that the next process
-      // still suspects lost writes if this one is killed before its replicas have caught up.
+      // Record the current boot id, unless the machine has crashed. The old id is the evidence that writes may be lost,
+      // and the next start still needs it if this process is killed before its replicas have caught up.
       if (directory.cleanStop || directory.sameBoot) {
         await writeChecked(disk, join(meta, 'running'), formatVersion, new TextEncoder().encode(bootId ?? ''))
       }
@@ -158,9 +158,7 @@ export class DataDirectory {
     return join(this.path, 'meta')
   }
 
-  /**
-   * Durably records the cluster and node that the folder belongs to. This is final: a folder never changes its member.
-   */
+  /** Durably records the cluster and node that own this folder. Its cluster and Raft member id can never change. */
   async identify (
     clusterId: string,
     nodeNumber: number,
@@ -193,7 +191,7 @@ export class DataDirectory {
     if (present >= reserveBytes) return true
     const wanted = Math.min(reserveBytes, (present + await this.#disk.freeBytes(this.path)) / 4)
     if (wanted < present + reservePieceBytes) return false
-    // Allocate only now, as most calls return earlier. Buffers would pile up, since an idle thread rarely runs GC.
+    // Allocate only after the checks above. An idle thread rarely collects garbage, so unused buffers would pile up.
     const piece = new Uint8Array(reservePieceBytes).fill(1)
     const file = await this.#disk.open(path, 'write')
     try {
@@ -306,8 +304,8 @@ async function changeIdentity (disk: Disk, metaFolder: string, change: (path: st
 }
 
 /**
- * Permanently raises the identity file's version before a journal is created, so that older releases refuse the folder.
- * It is durable after the next sync of `metaFolder`. Only the thread that opened the folder may call it.
+ * Permanently raises the folder's format version before a journal is created, so that older releases refuse to open it.
+ * The next sync of `metaFolder` makes that durable. Only the thread that opened the folder may call this.
  */
 export async function markJournalUse (disk: Disk, metaFolder: string): Promise<void> {
   await changeIdentity(disk, metaFolder, async path => {

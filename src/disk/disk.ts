@@ -285,7 +285,7 @@ class RealFile implements DiskFile, IoJob {
     this.quotas.syncs.run(this)
   }
 
-  /** Starts or continues the write. The caller holds a slot of the sync quota. */
+  /** Starts or continues the write. It is called once `quotas.syncs`, a concurrency limit, has admitted it. */
   start (): void {
     if (this.#sync && this.#syncFd < 0 && !this.#syncsSeparately) {
       const { O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants

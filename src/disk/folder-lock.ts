@@ -82,7 +82,8 @@ export async function lockFolder (
   const full = join(folder, 'lock')
   const near = relative(process.cwd(), full)
   const path = near.length < full.length ? near : full
-  // If the path is too long for a socket, Linux relies on the abstract socket alone. Other systems cannot lock.
+  // The path may be too long for a socket file. On Linux the socket opened above is then the only lock; elsewhere,
+  // fail.
   if (Buffer.byteLength(path) > socketPathMax) {
     if (servers.length > 0) return { release }
     throw new Error(`the path of data_dir is too long for a lock: ${path}`)

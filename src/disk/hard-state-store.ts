@@ -84,7 +84,7 @@ function isNewer ({ term }: HardState, known: HardState | undefined): boolean {
   return known === undefined || term > known.term || (term === known.term && known.vote <= 0)
 }
 
-/** Returns the groups that have a hard state in the file in `folder`. The store may be writing to it concurrently. */
+/** Returns the Raft groups that have a term and vote saved in `folder`. The file may be written to meanwhile. */
 export async function readVotedGroups (disk: Disk, folder: string): Promise<ReadonlySet<string>> {
   const states = new Map<string, HardState>()
   decodeEntries(await readWhole(disk, join(folder, 'hard-state')) ?? new Uint8Array(0), states)

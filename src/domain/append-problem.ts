@@ -137,7 +137,6 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   ]
 ]
 
-/** A rejected batch. */
 export interface AppendRejection {
   readonly errorCode: ErrorCode
   readonly problem: AppendProblem

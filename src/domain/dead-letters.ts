@@ -1,4 +1,4 @@
-/** Names the retry and dead-letter topics, and parses their claim: the setting that says whose failures they hold. */
+/** Names retry and dead-letter topics, and parses the setting that ties each to its original topic and group. */
 import { crc32c } from '../base/encoding/crc32c.ts'
 
 export interface Claim {

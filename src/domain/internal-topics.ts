@@ -9,7 +9,7 @@ export interface InternalTopic {
   readonly holds: 'groups' | 'jobs' | 'transactions'
   /** The partition count never changes after creation, because the mapping of keys to partitions must stay the same. */
   readonly partitions: number
-  /** The lowest feature level at which the topic can exist. */
+  /** The lowest feature level (the cluster-wide format version) at which the topic can exist. */
   readonly level: number
   /** Topic settings in addition to those of all internal topics. */
   readonly config?: Readonly<Record<string, string>>

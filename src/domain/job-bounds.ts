@@ -25,7 +25,7 @@ export const jobBounds = {
   /** The maximum depth of a flow (a tree of dependent jobs), counted in jobs from the root to a leaf. */
   flowDepthMax: 100,
   ratePeriodMsMax: 24 * 3_600_000,
-  /** The longest period of a tube's rate limit while the cluster cannot yet persist how much of the limit is used. */
+  /** The longest rate limit period in a cluster whose feature level is too low to store a limit's usage. */
   unrecordedPeriodMsMax: 60_000,
   /** The highest concurrency, rate or burst in a tube's limits. */
   limitMax: 2 ** 31 - 1,

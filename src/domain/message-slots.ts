@@ -15,7 +15,7 @@ export const allSlots = (): number[] => Array.from({ length: slotCount }, (_, sl
 /** The first feature level that supports slot tables. */
 export const slotsLevel = 6
 const free = 0xffff
-/** Message groups can be routed only to partitions below this index, as 0xffff marks a free slot in the table. */
+/** The partition limit for ordered messages. Their routing table holds 16-bit indexes, and 0xffff means "none". */
 export const slotPartitionsMax = free
 
 /**
@@ -25,16 +25,16 @@ export const slotPartitionsMax = free
 export type SlotTable = Uint8Array
 
 /**
- * The state for releasing a topic's slots, which frees them to move to other partitions (since feature level 13). Each
- * release starts a new generation of the slot table, and each batch states the generation it was routed by.
+ * The state for freeing a topic's slots (hash buckets of message groups) to move to other partitions, since feature
+ * level 13. Each release raises the slot table's version, `generation`, and each batch names the version that it used.
  */
 export interface SlotRelease {
   readonly generation: number
-  /** The latest generation of the slot table whose release, the freeing of its slot assignments, has finished. */
+  /** The value of `generation` for which the freeing of the slots was last completed. */
   readonly finished: number
-  /** Whether a client unaware of table generations has received slot assignments, which it may use for ever. */
+  /** Whether freeing slots is unsafe, because an old client has read their partitions and may cache them for ever. */
   readonly isPinned: boolean
-  /** While slots are being freed, those that producers have asked for meanwhile, which keep their partitions. */
+  /** During a release, the slots that producers have looked up since it began. These keep their partitions. */
   readonly kept?: SlotTable | undefined
 }
 
@@ -84,7 +84,7 @@ export function withSlots (
   return changed
 }
 
-/** Copies a topic's slot tables, so that they keep no larger buffer alive, such as a snapshot or a message. */
+/** Copies a topic's slot tables. They may be views into a snapshot or message, and would keep it in memory. */
 export function copySlots ({ slots, slotRelease }: TopicSlots): TopicSlots {
   const kept = slotRelease?.kept?.slice()
   return {

@@ -1,4 +1,4 @@
-/** The client for which a broker acts later, as in a schedule. It is stored as JSON, so never rename its fields. */
+/** The client on whose behalf a broker acts later, as for a schedule. It is stored as JSON, so never rename a field. */
 export interface Owner {
   readonly principal: string
   /** The address from which the client sent its request. It is kept because ACLs may be limited to hosts. */

@@ -14,7 +14,7 @@ export const PendingStatus = {
   ended: 7,
   /** A message that is withheld from consumers until it is explicitly released. */
   held: 8,
-  /** A held message that was not released in time. */
+  /** The message was withheld until an explicit release, which did not come in time. */
   expired: 9,
   /** The message was cancelled by a later message that replaced it and took over its idempotency key. */
   replaced: 10

@@ -16,7 +16,7 @@ export interface ScheduledJobs<Job> {
   readonly onChildFailure?: 'fail' | 'run' | undefined
 }
 
-/** The maximum size of the packed jobs. The extra 4 KiB fit the JSON, so one job can still have the largest body. */
+/** The size limit of a schedule's serialized jobs: the largest allowed job body, plus 4 KiB for the JSON. */
 const packedBytesMax = jobBounds.bodyBytesMax + 4096
 
 export function packJobs<Job extends { readonly body: Uint8Array }> (scheduled: ScheduledJobs<Job>): Buffer {

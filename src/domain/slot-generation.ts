@@ -11,7 +11,7 @@ export function setSlotGeneration (batch: Uint8Array, generation: number): void 
   new DataView(batch.buffer, batch.byteOffset).setInt32(at, -2 - generation)
 }
 
-/** Whether a batch was routed by a slot table older than `generation`. The bytes need not be a valid batch. */
+/** Whether the producer chose the partition from a table older than `generation`. The batch may be malformed. */
 export function isRoutedBefore (batch: Uint8Array, generation: number): boolean {
   const epoch = batch[at]! << 24 | batch[at + 1]! << 16 | batch[at + 2]! << 8 | batch[at + 3]!
   return epoch <= -2 && -2 - epoch < generation

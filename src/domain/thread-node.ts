@@ -9,8 +9,8 @@ export const threadNodeId = (broker: number, thread: number): number => (thread 
 export const brokerIdOf = (nodeId: number): number => nodeId % idsPerThread
 
 /**
- * Returns the broker that leads a partition, where `leader` may be the node id of a thread. Only broker ids occur in
- * the replica list. The id's size proves nothing, as Kafka's broker ids can be as high as RingMQ's thread ids.
+ * Returns the id of the broker that leads a partition. `leader` is taken for a thread's node id if it is not in
+ * `replicas`, which lists only brokers. A range check would not work, as Apache Kafka's broker ids can be as high.
  */
 export const leadingBroker = (
   { leader, replicas }: { readonly leader: number, readonly replicas: readonly number[] }

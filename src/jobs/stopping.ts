@@ -17,7 +17,7 @@ export interface RunningHandler {
   /** The handler's task and queue. Closing either of them waits for this handler. */
   readonly owners: readonly object[]
   readonly job: Job
-  /** Notes that the handler asks about a job or reserves one, and so may be waiting for another handler. */
+  /** Called when the handler looks up or reserves a job. It may be waiting for that job, so it must not run alone. */
   readonly awaits: (id?: number) => void
   isRunning: boolean
 }
@@ -25,8 +25,8 @@ export interface RunningHandler {
 export const currentHandler = new AsyncLocalStorage<RunningHandler>()
 
 /**
- * Waits until `owner` has stopped. One of its own handlers would deadlock here, so it waits for only one event loop
- * turn. If that handler has returned by then, the caller was merely started by it, and can safely wait for the stop.
+ * Waits until `owner` has stopped. Stopping waits for the owner's job handlers, so a call from one would deadlock. Such
+ * a call therefore returns after one event loop turn, unless the handler has ended by then and waiting is safe.
  */
 export async function untilStopped (owner: object, stopping: Promise<void>): Promise<void> {
   const handler = currentHandler.getStore()

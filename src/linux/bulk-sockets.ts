@@ -56,7 +56,7 @@ export class BulkSockets {
     if (this.#isPaced) this.#calls?.set(socket, tcpLevel, congestionControl, Buffer.from('reno'))
   }
 
-  /** Enlarges the send buffer if `bytes` would not fit. At `wideSocketsMax`, an idle socket must shrink first. */
+  /** Enlarges the send buffer if `bytes` would not fit. If too many are enlarged, an idle one must be shrunk first. */
   widen (socket: Socket, bytes: number): void {
     if (Math.min(bytes, this.#wideBytes) <= this.#usualBytes || this.#wide.has(socket)) return
     if (this.#wide.size === wideSocketsMax) {
@@ -68,7 +68,7 @@ export class BulkSockets {
     this.#calls?.set(socket, socketLevel, sendBuffer, Int32Array.of(this.#wideBytes / 2))
   }
 
-  /** Shrinks an enlarged send buffer to the usual size. From Linux 5.14 on, the kernel also resumes auto-tuning it. */
+  /** Shrinks an enlarged send buffer to the `tcp_wmem` maximum. Linux 5.14 and later also resume auto-tuning it. */
   narrow (socket: Socket): void {
     if (!this.#wide.delete(socket)) return
     this.#calls?.set(socket, socketLevel, sendBuffer, Int32Array.of(this.#usualBytes / 2))

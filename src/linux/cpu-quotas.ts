@@ -25,7 +25,7 @@ export function cpuGroupFolders (read: Read): string[] {
   const names = namesOf(path)
   return read('/proc/self/mountinfo').split('\n').filter(line => type.test(line)).flatMap(line => {
     const [root, mountPoint] = line.split(' ').slice(3, 5).map(unescapeOctal)
-    // A container's mount shows only the part of the hierarchy below its root.
+    // In a container, only the cgroups under `root` are mounted, so remove that prefix from this process's cgroup path.
     const hidden = namesOf(root!)
     if (hidden.some((name, depth) => name !== names[depth])) return []
     const visible = [mountPoint!, ...names.slice(hidden.length)]

@@ -32,7 +32,7 @@ const thisMachine: Machine = {
   cores: availableParallelism
 }
 
-/** A limit on cores. Between two samples, the growth of `used` divided by that of `elapsed` is the cores in use. */
+/** A CPU limit and its usage. Between two samples, cores in use = change in `used` / change in `elapsed`. */
 interface Limit {
   readonly cores: number
   readonly used: number
@@ -58,7 +58,7 @@ export class IdleCores {
 
   #readLimits (): Map<string, Limit> {
     const { read, nowMs, usedMs, cores } = this.#machine
-    // This process's own CPU time is the fallback where the system does not report that of all processes.
+    // If the system does not report the CPU time of all processes, fall back to that of this process.
     const own = { used: usedMs(), elapsed: nowMs() }
     const limits = new Map([['cores', readAllowedCores(read) ?? { ...own, cores: cores() }]])
     for (const folder of this.#folders ??= cpuGroupFolders(read)) {

@@ -47,8 +47,8 @@ export class PageCache {
   }
 
   /**
-   * Sends up to `bytes` of a file to a non-blocking socket. The kernel reads the pages until the peer has them, so they
-   * must not change.
+   * Sends up to `bytes` of a file to a non-blocking socket. The kernel makes no copy, so that part of the file must not
+   * change until the peer has received it.
    *
    * @returns how many bytes the socket took. It is 0 if the socket is full, at the end of the file, and after any
    *   error, which an ordinary read and write then report.

@@ -127,7 +127,7 @@ export class SendRing {
 }
 
 interface KernelRing {
-  /** The memory of both queues, and the positions of their parts in it. */
+  /** The memory of io_uring's submission and completion queues. The next four fields are indexes into it. */
   readonly words: Int32Array
   readonly sqTail: number
   readonly cqHead: number

@@ -1,7 +1,7 @@
 /**
- * The offsets that an aborted transaction covers in a log. Readers of committed messages receive neither its batches
- * nor its marker, because some clients fail on an abort marker or attribute messages to the wrong transaction. They
- * get a marker only if no message follows; see {@link PassedBatches.abortMarker}.
+ * The offsets that an aborted transaction covers, up to its abort record (the *marker*). Read-committed consumers get
+ * neither its batches nor its marker, because some clients fail on a marker or attribute messages to the wrong
+ * transaction. They get a marker only if no message follows; see {@link PassedBatches.abortMarker}.
  *
  * ```
  *  producer 7   [ batch |       | batch |       | abort ]
@@ -13,7 +13,7 @@ import { baseOffsetOf, isTransactional, producerIdOf } from '../record/record-ba
 
 export interface AbortedRange {
   readonly producerId: number
-  /** The offset of the transaction's first batch, or of its marker if it wrote no batch. */
+  /** The offset of the transaction's first batch, or of its abort record if it wrote no batch. */
   readonly first: number
   /** The offset of the abort marker. All batches of this producer from `first` to here belong to the transaction. */
   readonly marker: number
@@ -25,9 +25,7 @@ export const noneAborted: readonly AbortedRange[] = []
 export class AbortedBatches {
   readonly #ranges: readonly AbortedRange[]
   #next = 0
-  /**
-   * For each producer, the marker offset of its newest aborted transaction that starts at or before the current batch.
-   */
+  /** For each producer, the offset at which its latest aborted transaction ends, among those reached so far. */
   readonly #markers = new Map<number, number>()
 
   /** @param ranges  ordered by first offset */

@@ -11,7 +11,7 @@
  */
 import type { AbortedRange } from './aborted-range.ts'
 
-/** A range is stored as three numbers: producer id, first offset and marker. */
+/** Each aborted transaction takes three numbers: its producer id, first offset, and the offset of its abort record. */
 const width = 3
 const pageNumbersMax = width * 256
 
@@ -38,7 +38,7 @@ export class AbortedRanges {
     let at = numbers.length
     while (at > 0 && numbers[at - 2]! > first) at -= width
     if (numbers.length === pageNumbersMax) {
-      // Most ranges are added at the end, so start a new page and leave this one full.
+      // The page is full. If the new range belongs at its end, as most do, start a new page instead of splitting it.
       if (at === numbers.length) {
         this.#pages.splice(index + 1, 0, { numbers: [producerId, first, marker], reach: marker })
         return
@@ -87,7 +87,7 @@ export class AbortedRanges {
     })
   }
 
-  /** Returns producer id, first offset and marker of each range in one flat array, ordered by first offset. */
+  /** Returns the ranges in order as one flat array: the producer id, first offset and abort record's offset of each. */
   toNumbers (): number[] {
     return this.#pages.flatMap(({ numbers }) => numbers)
   }

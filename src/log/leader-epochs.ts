@@ -75,9 +75,9 @@ export class LeaderEpochs {
   }
 
   /**
-   * Replaces the list from `terms[0].start` on with the terms found in the batches. Any other entries there belong to a
-   * truncated tail. Terms only grow, so an earlier entry with a higher term is wrong too, and in that case all earlier
-   * entries are discarded.
+   * Corrects the list with `terms`, which were read from the log's batches. Existing entries from `terms[0].start` on
+   * describe truncated data, and are replaced. Terms never decrease, so if an entry before that point has a higher
+   * term, the old list is wrong and is discarded entirely.
    */
   correct (terms: readonly LeaderEpoch[]): void {
     for (const { term, start } of terms) {

@@ -19,7 +19,7 @@ export interface LogConfig {
   readonly retentionMs: number
   /** -1 means no size limit. */
   readonly retentionBytes: number
-  /** Whether the topic is compacted. If so, end offsets for clients omit broker-only batches even in an upgrade. */
+  /** Whether the topic is compacted. During an upgrade, this affects the end offset that clients are told. */
   readonly isCompacted: boolean
 }
 

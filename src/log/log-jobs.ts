@@ -16,22 +16,18 @@ export class LogJobs {
     return this.#inFlight.has(job)
   }
 
-  /**
-   * Starts the job once the actor has handled the current message. If the job fails, the `value` of its completion
-   * message is `onError`.
-   */
+  /** Starts the job once the actor has handled its current message. `onError` is the result to report on failure. */
   start (job: JobName, out: EffectSink, work: Work, onError?: unknown): void {
     this.#inFlight.set(job, Promise.resolve())
     out.effect({ run: post => this.run(job, post, work, onError) })
   }
 
-  /** Starts the job immediately. This is for callers that already run as an effect, outside the actor's `receive`. */
+  /** Starts the job immediately. Use it only outside the actor's message handler; inside it, use {@link start}. */
   run (job: JobName, post: Post, work: Work, onError?: unknown): void {
     const done = (error: unknown, value: unknown): void => post<LogJobDone>({ kind: 'log-job-done', job, error, value })
     this.#inFlight.set(job, work().then(value => done(undefined, value), error => done(error, onError)))
   }
 
-  /** Marks the job as ended when its completion is handled. */
   ended (job: JobName): void {
     this.#inFlight.delete(job)
   }

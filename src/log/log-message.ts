@@ -9,7 +9,7 @@ export type LogEvent =
   'none' |
   /** `durableEndOffset` advanced. */
   'durable' |
-  /** The log rolled to a new segment, which is a good moment for a producer snapshot. */
+  /** The log has started a new segment file, which is a good moment to save a snapshot of the producers' state. */
   'rolled' |
   /**
    * A disk failure removed the batches that were not safely written. `logEndOffset` fell, appends are rejected (see
@@ -28,7 +28,7 @@ export type LogEvent =
   'swapped' |
   /** A compaction round has ended; see `compaction.outcome`. */
   'round-ended' |
-  /** 'cleaned-saved' reports the end of `compaction.save`, and 'times-loaded' the success of `compaction.loadTimes`. */
+  /** 'cleaned-saved' means that `compaction.save` has ended; 'times-loaded' that `compaction.loadTimes` succeeded. */
   'cleaned-saved' |
   'times-loaded'
 
@@ -77,7 +77,7 @@ export type JobName =
 
 export type CompactionJob = 'clean-start' | 'clean-map' | 'clean-copy' | 'swap' | 'clean-end' | 'cleaned' | 'times'
 
-/** The jobs that may take minutes but change no file of the log, so that a truncation or repair need not wait. */
+/** Background jobs that may take minutes. They change no log file, so a truncation or repair does not wait for them. */
 export const longJobs: ReadonlySet<JobName> = new Set<JobName>(['clean-map', 'clean-copy'])
 
 /** The jobs that need exclusive access to the log's files. No batches are written while one of them runs. */

@@ -24,7 +24,7 @@ export class LogStart {
     this.#obsolete.push(...files.takeBelow(offset))
   }
 
-  /** Whether any work is waiting for {@link retry}. */
+  /** Whether {@link retry} still has to save a new start offset or delete old segments. */
   get needsRetry (): boolean {
     return this.#files.startOffset > this.offset || this.#obsolete.length > 0
   }
@@ -36,8 +36,8 @@ export class LogStart {
   }
 
   /**
-   * Handles a log start `offset` that has become durable. If it is no higher than before, the requested start lies in
-   * batches that are not written yet, and a later {@link retry} saves it.
+   * Adopts a log start `offset` that was just saved to disk. It may not have advanced, because a requested start cannot
+   * be saved until the log is written that far. In that case a later {@link retry} saves it.
    */
   moved (offset: Offset, canSave: boolean, out: EffectSink): void {
     const isFurther = offset > this.offset
@@ -52,7 +52,7 @@ export class LogStart {
     this.#remove(out)
   }
 
-  /** Resumes saving the requested start and removing obsolete segments. */
+  /** Saves the requested log start offset if it is not durable yet, and removes unneeded segments below the start. */
   retry (canSave: boolean, out: EffectSink): void {
     if (this.#files.startOffset > this.offset) this.move(this.#files.startOffset, canSave, out)
     this.release(out)

@@ -11,8 +11,8 @@ import { type LogReplay, walkLog } from './recovery/replay.ts'
 import type { Segment } from './segments/segment.ts'
 
 /**
- * Retention reads a segment to find its last client-visible batch before deleting it, and retries about once a second.
- * After this many failed reads, it deletes the segment anyway.
+ * Before an expired segment is deleted, it is read to find its last batch that clients can see. A failed read is
+ * retried about once a second. After this many failures, the segment is deleted anyway.
  */
 const failedSearchesMax = 60
 
@@ -42,7 +42,8 @@ export class Visibility {
   }
 
   /**
-   * Indexes the broker-only batches that the high watermark or last stable offset can reach. Call it after replay.
+   * Finds the broker's internal batches near the end of the log and just before open transactions, so that the end
+   * offsets reported to clients can exclude them. Call it after the log has been replayed.
    * @throws if a read fails
    */
   async load ({ checkpoint, logStartOffset, logEndOffset }: RecoveredLog): Promise<void> {
@@ -50,7 +51,7 @@ export class Visibility {
     const saved = checkpoint?.state
     const savedStart = saved?.logStartOffset === logStartOffset ? saved.visible?.start : undefined
     this.reset(logStartOffset, savedStart ?? logStartOffset)
-    // Use the checkpoint's ranges only up to this offset. Later batches may have been lost and replaced since.
+    // Trust what the checkpoint says about batches only up to this offset. Later ones may have been lost and replaced.
     const trusted = Math.min(saved?.highWatermark ?? 0, checkpoint?.trusted.offset ?? 0, logEndOffset)
     const from = runs.completeFrom = Math.max(logStartOffset, trusted) as Offset
     if (saved?.longestRun !== undefined) runs.add(saved.longestRun.start, Math.min(saved.longestRun.end, trusted))
@@ -90,8 +91,8 @@ export class Visibility {
   hide (start: number, end: number, settledEnd: number): void {
     const { runs } = this
     if (runs.needsPruning) {
-      // Keep the ranges at which the last stable offset can stop: at each open transaction, and at the log start if
-      // retention has removed a transaction's beginning.
+      // Readers of committed data stop where an open transaction begins, or at the log start if retention has deleted
+      // that beginning. Lookups at those offsets must stay exact, so keep their ranges.
       runs.prune(this.#logStart, settledEnd, [this.#logStart, ...this.#openTransactions(settledEnd)])
     }
     runs.add(start, end)
@@ -130,7 +131,7 @@ export class Visibility {
     return this.knownEnd(end)!
   }
 
-  /** Calls {@link findEnd} for a new log start. If reads keep failing it estimates, so that retention can proceed. */
+  /** Finds where client-visible data ends below `logStart`. If reads keep failing it guesses, to unblock retention. */
   async findStart (logStart: Offset): Promise<Offset> {
     const start = await this.findEnd(logStart).catch((error: unknown) => {
       if (++this.#failedSearches < failedSearchesMax) throw error

@@ -140,7 +140,8 @@ export class Evaluator {
     const resolved = { ...alert, endsAtMs: Math.max(alert.startsAtMs, moment.wallMs) }
     this.#past = [resolved, ...this.#past.slice(0, pastMax - 1)]
     outcome.changed.push(resolved)
-    // If this broker never reported the alert, assume that the previous controller sent it, unless it is silenced.
+    // Webhooks are told of a resolution only if they got the alert. If this broker never reported the alert, assume
+    // that the previous active controller sent it, unless it is silenced.
     const isInherited = !isReported && silenceOf(alert, moment.silences, moment.wallMs) === undefined
     if (wasSent || isInherited) outcome.toSend.push(resolved)
   }

@@ -37,7 +37,7 @@ export interface StoredSeries {
 interface Series extends StoredSeries {
   /** The last time slot (wall-clock time / sampling interval) in which the series had any value. */
   seenSlot: number
-  /** The number of samples merged so far into the newest value of the day's history, for its running average. */
+  /** The number of samples merged so far into the newest low-resolution value, to compute its running average. */
   count: number
 }
 

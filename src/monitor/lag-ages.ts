@@ -17,7 +17,7 @@ export class PartitionEnds {
   /** The end offsets that the partition was seen to have, oldest and lowest first. */
   #marks: Mark[] = []
 
-  /** Records the partition's end offset, and forgets those below `unread`, the lowest offset a group has to read. */
+  /** Records the current end offset, and drops the history below `unread`, the oldest offset any group needs. */
   observe (end: number, unread: number, nowMs: number): void {
     // If the end offset has decreased, the topic was deleted and created again, so forget its history.
     if (end < (this.#marks.at(-1)?.end ?? 0)) this.#marks = []
@@ -37,7 +37,7 @@ export class PartitionEnds {
     return nowMs - (before.lastMs + share * (after.firstMs - before.lastMs))
   }
 
-  /** Drops the observation whose neighbours are closest in time for their age, to keep the relative error small. */
+  /** Drops the sample whose removal leaves the smallest time gap relative to its age, to keep estimates accurate. */
   #thin (nowMs: number): void {
     const marks = this.#marks
     const costs = marks.slice(1, -1).map((_, index) =>

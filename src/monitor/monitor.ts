@@ -39,7 +39,6 @@ export interface MonitorOptions {
 }
 
 export class Monitor {
-  /** The newest of the periodic samples. */
   sample: Sample | undefined
   readonly #options: MonitorOptions
   readonly #history: History

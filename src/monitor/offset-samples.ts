@@ -108,7 +108,7 @@ export class GroupWatch {
   }
 }
 
-/** Adds the groups' lags and rates and the topics' skew to the sample. Without `before`, rates are unknown. */
+/** Adds consumer lags and rates, and each topic's partition imbalance, to the sample. Rates need `before`. */
 export function sampleOffsets (sample: Sample, before: Offsets | undefined, after: Offsets): void {
   const seconds = (after.monotonicMs - (before?.monotonicMs ?? NaN)) / 1000
   if (after.groups !== undefined) sampleGroups(sample, before?.groups, after.groups, seconds)
@@ -144,7 +144,8 @@ function sampleGroups (
     let own = 0
     for (const [topic, [sum, partitions]] of committed) {
       const [earlierSum, earlierPartitions] = earlier.get(topic) ?? [0, 0]
-      // Report 0 if the partition count changed: a partition's first commit adds its whole offset to the sum.
+      // The rate is the growth of the sum of committed offsets. A partition's first commit makes that sum jump by its
+      // whole offset, so report 0 if the number of partitions has changed.
       const rate = partitions === earlierPartitions ? Math.max(0, sum - earlierSum) / seconds : 0
       sample.set('topic.messagesOut', (sample.get('topic.messagesOut', topic) || 0) + rate, topic)
       own += rate

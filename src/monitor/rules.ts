@@ -21,7 +21,7 @@ export interface Rule {
   readonly remedy: string
   /** How long the condition must hold before the alert fires. */
   readonly forMs: number
-  /** For rules on events: how long the condition holds after the last one. In PromQL, the range of `increase`. */
+  /** How long a rule that counts events stays true after the last event. In PromQL it is the range of `increase`. */
   readonly windowMs?: number
   readonly promql: string
   /** Returns the value of each subject that meets the condition, or undefined if the sample cannot tell. */
@@ -155,8 +155,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('broker.overdue', overdue),
       summary: (broker, seconds) => `A delayed message on broker ${broker} is ${span(seconds)} overdue`
     },
-    // Unlike a delayed message, a schedule's run is overdue from its due time even if the leader has just changed. The
-    // rule therefore keeps the default `forMs`, which gives a new leader time to catch up.
+    // A schedule's lateness counts from its due time even across a leader change, unlike that of a delayed message. So
+    // this alert waits for the default `forMs` before it fires, which gives a new leader time to catch up.
     SchedulesOverdue: {
       ...own,
       severity: 'critical',
@@ -313,7 +313,7 @@ function above (signal: Signal, limit: number, also?: (sample: Sample, key: stri
   return sample => select(sample, signal, key => sample.get(signal, key) - limit, key => also?.(sample, key) ?? true)
 }
 
-/** Returns the values of the subjects over their threshold (`excessOf` > 0), and NaN where that is unknown. */
+/** Selects the topics, groups or other subjects whose `excessOf` is positive. An unknown excess gives the value NaN. */
 function select (
   sample: Sample,
   signal: Signal,

@@ -8,7 +8,6 @@ import type { Alert } from '../domain/alert.ts'
 import type { Identity } from './evaluator.ts'
 
 export interface Sender extends Identity {
-  /** The setting `cluster_name`. */
   readonly clusterName: string
   /** The setting `http.public_url`. Without it, alerts have no links. */
   readonly publicUrl?: string

@@ -15,7 +15,6 @@ export class ByAddress<Item> {
     this.#count++
   }
 
-  /** @returns whether the item was there */
   delete (host: string, item: Item): boolean {
     const group = this.#groups.get(host)
     if (group?.delete(item) !== true) return false

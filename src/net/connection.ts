@@ -125,7 +125,6 @@ export class Connection implements CutterOwner {
   /** How long the current frame has been arriving; -1 until {@link isFrameLate} first checks this frame. */
   #frameMs = -1
   #paused = false
-  /** Whether a Kafka frame has arrived on this connection. */
   #speaksKafka = false
   #receiver: Receiver | undefined
 
@@ -134,10 +133,10 @@ export class Connection implements CutterOwner {
   #bytesWritten = 0
   readonly #out: Array<Uint8Array | FileRange> = []
   #hasRanges = false
-  /** Identifies the write batch, shared by the thread's sockets, that took this connection's last write; 0 if none. */
+  /** A thread sends its sockets' writes in numbered batches. This is the one with this socket's last write, or 0. */
   #batchNumber = 0
   #lenders: Lender[] = []
-  /** How many limits on unsent responses, by size or age, are exceeded. Reading pauses until this is 0. */
+  /** Above 0 while reading is paused because the unsent responses are too large or too old. Each cause adds 1. */
   #drains = 0
   #isOverLimit = false
   /** Whether the connection is ending: queued bytes are still sent, but nothing more is read or queued. */
@@ -202,7 +201,7 @@ export class Connection implements CutterOwner {
     this.#owner.handleDirty!(this)
   }
 
-  /** Calls `lender.release` once the bytes that are queued up to the next {@link flush} have been sent or dropped. */
+  /** Releases a borrowed buffer through `lender` once the bytes of the next {@link flush} are sent or dropped. */
   lend (lender: Lender): void {
     if (this.closed) lender.release()
     else this.#lenders.push(lender)
@@ -262,8 +261,8 @@ export class Connection implements CutterOwner {
   }
 
   /**
-   * Lowers the frame size for a client that has not logged in, and allocates memory only for bytes that have arrived.
-   * Without an argument, it restores the usual limits.
+   * Limits a client that has not logged in: caps its request size, and allocates memory only as bytes arrive, not for
+   * the announced length. Without an argument, it restores the configured limits.
    */
   limitFrames (bytesMax = Infinity): void {
     this.#cutter.frameBytesMax = Math.min(bytesMax, this.#limits.requestBytesMax)
@@ -478,7 +477,7 @@ export class Connection implements CutterOwner {
     }
   }
 
-  /** Starts a timer that pauses reading after {@link unsentMsMax}. Releasing the result ends the timer or the pause. */
+  /** Pauses reading if responses stay unsent for {@link unsentMsMax}. Release the result once they have been sent. */
   #watchUnsent (): Lender {
     const watch: Lender = { release: this.#sockets.later(unsentMsMax, () => (watch.release = this.#beginDrain())) }
     return watch
@@ -514,7 +513,8 @@ export class Connection implements CutterOwner {
     const { bulk } = this.#sockets
     bulk?.widen(this, bytes)
     if (isTcpSocket(this.#socket)) {
-      // Turn off pacing for a local peer. Ask the socket, since `remote` may be an address that a proxy reported.
+      // A peer on this machine needs no TCP pacing (spacing out of packets). Check the socket's own peer address,
+      // because `remote` may be one that a proxy reported.
       if (isLoopback(this.#socket.remoteAddress?.replace(/^::ffff:/, '') ?? '')) bulk?.unpace(this)
       this.#socket = new FileSocket(this.#socket, reason => this.destroy(reason))
     }

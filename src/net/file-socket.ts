@@ -18,7 +18,7 @@ export interface FileRange {
   readonly length: number
   /** Sends up to `bytes` bytes from position `at` to a socket descriptor without blocking. Returns the number sent. */
   sendTo(socket: number, at: number, bytes: number): number
-  /** Sends the bytes that precede the range, so that they share its first packet. Returns how many were sent. */
+  /** Sends `bytes`, such as a header, so that they share a packet with the range's start. Returns the number sent. */
   sendAhead(socket: number, bytes: Uint8Array): number
   /** Reads a chunk of at least one byte, from position `at`, into memory. `done` may be called before this returns. */
   read(at: number, done: (piece: { readonly bytes: Uint8Array, release(): void } | Error) => void): void
@@ -153,7 +153,7 @@ export class FileSocket implements NodeSocket {
     return count === bytes.length
   }
 
-  /** Passes the buffers up to the next range to Node, as one write. */
+  /** Passes the queued buffers to Node as one write, and stops at the first item that must be sent from a file. */
   #writeBuffers (): void {
     this.inner.cork()
     for (; this.#next < this.#queue.length; this.#next++) {

@@ -70,10 +70,10 @@ export class FrameCutter implements FrameWaiter {
   #filled = 0
   /** The size of the whole frame, including its length; 0 while the length itself is incomplete. */
   #frameBytes = 0
-  /** Whether the owner has deferred a frame. That frame is in `#assembly` at `#stalledAt`, followed by later bytes. */
+  /** Whether the receiver could not take a frame yet. It waits in `#assembly` at `#stalledAt`, with any later bytes. */
   #stalled = false
   #stalledAt = 0
-  /** A copy, outside the pool, of a partial frame that waits for pool memory. Nothing is read while it is set. */
+  /** Holds a partial frame until the buffer pool has memory for it. The socket is not read in the meantime. */
   #unpooled: Uint8Array | undefined
   #ended = false
 
@@ -132,8 +132,8 @@ export class FrameCutter implements FrameWaiter {
       this.#cut(assembly, 0, this.#filled + count, true)
       if (this.#assembly !== assembly) this.#release(assembly)
     } else {
-      // This is the first read after a pause. The socket chose the shared buffer for it before the partial frame got a
-      // buffer of its own, so the two parts are joined by a copy.
+      // This is the first read after a pause. The socket still read into the shared buffer, although the start of the
+      // frame has since moved to a buffer of its own, so copy the two parts together.
       const joined = new Uint8Array(this.#filled + count)
       joined.set(assembly.subarray(0, this.#filled))
       joined.set(buffer.subarray(0, count), this.#filled)
@@ -174,8 +174,8 @@ export class FrameCutter implements FrameWaiter {
   }
 
   /**
-   * Delivers the complete frames in `bytes[start..end)` and keeps the rest. If `bytes` is `pooled` and large enough,
-   * the rest can stay in place.
+   * Delivers the complete frames in `bytes[start..end)`, and keeps any partial frame for the next read. That needs no
+   * copy if `bytes` is a buffer from the pool (`pooled`) and is large enough.
    */
   #cut (bytes: Uint8Array, start: number, end: number, pooled: boolean): void {
     while (end - start >= lengthBytes) {

@@ -11,16 +11,16 @@
 import { assert } from '../base/assert.ts'
 
 const classBytesMin = 4 * 1024
-/** Large enough to keep the buffers of 8 MiB requests, each of which would cause a full V8 collection if discarded. */
+/** The limit for unused buffers. It fits those of 8 MiB requests, as discarding each would cause a full V8 GC. */
 const idleBytesMaxDefault = 16 * 1024 * 1024
 /**
- * How many buffers may be lent ahead of the first waiter. After that, the first waiter must be served next, or a large
- * request could starve.
+ * How often other requests may get a buffer ahead of the one that has waited longest. After that it must be served
+ * next, so that small requests cannot starve a large one.
  */
 const passesMax = 1000
 
 export interface FrameWaiter {
-  /** Called when the size that the waiter wanted can be acquired. */
+  /** Called when the pool can lend a buffer of the size that this waiter asked for. */
   memoryFree(): void
 }
 
@@ -29,18 +29,17 @@ interface Wait {
   readonly keptBytes: number
 }
 
-/** Counts the bytes of partial requests that connections keep while they wait for this pool or its sub-pools. */
+/** Counts the request bytes that connections have already received while they wait for a buffer, in sub-pools too. */
 interface Kept {
   readonly bytesMax: number
   bytes: number
   /**
-   * The one waiter that may already hold more than `bytesMax` of its request. Its bytes are not counted, because they
-   * would leave no allowance for any other waiter.
+   * One waiting connection may already have received more than `bytesMax` of its request. It is recorded here and left
+   * out of `bytes`, because it alone would use up the limit of all connections.
    */
   oversized: FrameWaiter | undefined
 }
 
-/** The methods of a pool that a connection uses. */
 export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave'>
 
 export class FramePool {
@@ -54,7 +53,7 @@ export class FramePool {
   #kept: Kept
   #idleBytes = 0
   #lentBytes = 0
-  /** The number of buffers lent since the first waiter reached the head of the queue. */
+  /** How many buffers went to others while the current first waiter was next in line; see {@link passesMax}. */
   #passes = 0
   #serving = false
   #again = false
@@ -119,7 +118,7 @@ export class FramePool {
    * ones behind it.
    */
   #serve (): void {
-    // A waiter's callback may release a buffer. In that case the loop runs once more.
+    // A waiter's callback may release a buffer and so re-enter this method. That only makes the outer loop repeat.
     this.#again = true
     if (this.#serving) return
     this.#serving = true
@@ -127,8 +126,8 @@ export class FramePool {
       this.#again = false
       for (const [waiter, { wantedBytes }] of this.#waits) {
         if (!this.#hasCapacity(classBytesMin)) break
-        // Once the first waiter has been overtaken too often, only it may get a buffer. Any other waiter that was woken
-        // would fail and rejoin the queue, so this loop would never end.
+        // Once the oldest waiter has been overtaken too often, the next buffer is reserved for it. Do not wake the
+        // others then: they would get no buffer and rejoin the queue, so this loop would never end.
         if (this.#isOverdue && waiter !== this.#first) break
         if (!this.#hasCapacity(wantedBytes)) continue
         this.#remove(waiter)
@@ -139,9 +138,10 @@ export class FramePool {
   }
 
   /**
-   * Calls `waiter` once, when `wantedBytes` can be acquired, unless it leaves first. It must not be waiting already.
+   * Queues `waiter`, which must not be queued yet, and calls it once when a buffer of `wantedBytes` is available.
+   * {@link leave} cancels the wait.
    *
-   * @param keptBytes  the bytes of its request that the waiter keeps meanwhile
+   * @param keptBytes the bytes of the request that the waiter has already received, and keeps in memory meanwhile
    * @returns false if the waiters already keep too many bytes, so that the request must be dropped
    */
   wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number): boolean {

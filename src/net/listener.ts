@@ -27,7 +27,8 @@ export class Listener {
   static async listen (options: ListenOptions): Promise<Listener> {
     const server = net.createServer({ pauseOnConnect: true, noDelay: true }, socket => {
       const { remoteAddress: host, remotePort: port = 0 } = socket
-      // A reset connection has no address. Drop it, as its requests are still readable and would bypass per-host ACLs.
+      // A connection that the client has already reset has no address, so per-host ACLs cannot be applied to it. Drop
+      // it, because the requests that it sent could still be read and carried out.
       if (host === undefined) {
         socket.destroy()
         return

@@ -17,7 +17,7 @@ const bodyBytesMax = 4096
 
 const localCommand = 0x20
 const proxyCommand = 0x21
-/** The size of an address, by the byte that names the family and transport: TCP over IPv4 and over IPv6. */
+/** Maps the header's protocol byte to the size of an IP address: 0x11 is TCP over IPv4, and 0x21 is TCP over IPv6. */
 const addressBytes: Readonly<Record<number, number>> = { 0x11: 4, 0x21: 16 }
 
 /** Returns the size of the rest of the header, or undefined if the prefix is not that of a valid header. */

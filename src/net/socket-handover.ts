@@ -13,8 +13,8 @@ export class SocketHandover implements ReadInto {
   readonly callback = (count: number, buffer: Uint8Array): boolean => this.#reader.callback(count, buffer)
 
   /**
-   * Returns a handle for the next protocol. It must be opened during the first reader's callback, because the socket
-   * chooses the buffer for its next read right after that.
+   * Returns a handle with which another protocol takes over the socket. Open it within the current reader's callback,
+   * because the socket chooses the buffer for its next read as soon as that callback returns.
    */
   handleOf (socket: NodeSocket, channel: Channel): PreparedHandle {
     return new PreparedHandle(undefined, channel, next => {

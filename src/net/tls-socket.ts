@@ -17,7 +17,7 @@ const recordBytesMax = 16 * 1024
 
 /** A buffer for joining short writes into one. OpenSSL consumes it at once, so all sockets of a thread share it. */
 const gathered = Buffer.allocUnsafeSlow(sliceBytes)
-/** Receives decrypted bytes while a socket is paused, because its reader may move or free its own buffer meanwhile. */
+/** A paused socket decrypts into this buffer, because its reader may move or free its own buffer during a pause. */
 const spill = new Uint8Array(recordBytesMax)
 
 type Written = (error?: Error | null) => void
@@ -36,11 +36,11 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
   /** Whether the peer has ended the stream, which is reported only after the bytes in `#held` are delivered. */
   #isEndHeld = false
 
-  /** The unsent bytes from `#next` on, each followed by its callback if it has one. */
+  /** The buffers to send, each followed by its callback if it has one. `#next` is the index of the first unsent one. */
   readonly #queue: Array<Uint8Array | Written> = []
   #next = 0
   #corked = false
-  /** Whether a write to `inner` awaits its callback. Node would queue a second write instead of consuming it. */
+  /** Whether a write to `inner` is in flight. Others must wait, as Node would not pass them to OpenSSL at once. */
   #isSending = false
   /** The method of `inner` that is called once the queue is empty. */
   #closing: 'end' | 'destroySoon' | undefined
@@ -55,7 +55,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     this.inner = inner
     this.#read = read
     this.#ended = ended
-    // Otherwise Node would end the connection as soon as the peer does, even if requests are still buffered here.
+    // Keep the connection open when the peer closes its side, because its requests may still be buffered here.
     inner.allowHalfOpen = true
     const direct: ReadInto = {
       buffer: () => this.#canDeliver() ? read.buffer() : spill,
@@ -108,7 +108,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     return !this.#paused && this.#held.length === 0 && !this.inner.destroyed
   }
 
-  /** @returns false to stop reading */
+  /** Passes decrypted bytes to the reader, or buffers them if it is paused. Returns false to stop reading. */
   #handleRecord (count: number, buffer: Uint8Array): boolean {
     if (buffer === spill) return this.#handleBytes(spill.subarray(0, count))
     if (!this.#canDeliver()) return this.#handleBytes(buffer.subarray(0, count))
@@ -161,7 +161,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
   // ---- output
 
   write (bytes: Uint8Array, written?: Written): boolean {
-    // Responses to a client that has left are ordinary, so they are dropped instead of raising an error.
+    // Clients often disconnect before their response is written, so drop the bytes instead of raising an error.
     const length = this.#closing === undefined ? bytes.length : 0
     const isIdle = !this.#isSending && !this.#corked && this.#queue.length === 0
     if (isIdle && written === undefined && length > 0 && length <= sliceBytes) {

@@ -31,7 +31,7 @@ export interface WriteBatchParts {
 }
 
 export class WriteBatch {
-  /** The current batch's number, which rises on each send. A write is unsent while this is what `add` returned. */
+  /** Rises each time a batch is sent. `add` returns it, so a caller can tell later whether its write has been sent. */
   number = 1
   readonly #parts: WriteBatchParts
   #sender: Sender | undefined

@@ -25,7 +25,7 @@ export class WriteJoiner {
     return this.#memory.subarray(0, end)
   }
 
-  /** Leaves the current buffer to the socket that still holds it, and allocates a new one. */
+  /** Switches to a new buffer. Call it when a socket could not send everything and still needs the current one. */
   keep (): void {
     this.#memory = Buffer.allocUnsafeSlow(this.bytesMax)
   }

@@ -8,7 +8,7 @@ import { RowState } from './rows.ts'
 
 /** Bodies that total fewer bytes than this stay uncompressed, as the codec's overhead would outweigh the gain. */
 const contentBytesMin = 256
-/** The overhead per compressed message: the size of the `pack` column, which locates its body, in its log entry. */
+/** The extra bytes in a compressed message's log entry, which say where its body lies in the compressed data. */
 const columnBytes = 13
 /** Bodies are stored compressed only if that saves this fraction of their size, as reading them then costs more. */
 const savingMin = 1 / 8
@@ -18,7 +18,7 @@ interface Entry extends Columns {
   readonly body: Uint8Array
 }
 
-/** Whether a body may be compressed. Those of half messages and schedules are not, as they are read repeatedly. */
+/** Whether a body may be compressed. Schedules and messages that await a commit are read too often for that. */
 const isPackable = (state: number): boolean =>
   state === RowState.waiting || state === RowState.held || state === RowState.signal
 

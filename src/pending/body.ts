@@ -29,7 +29,7 @@ function uint32At (bytes: Uint8Array, at: number): number {
 }
 
 /**
- * Fills in the head of a body whose fields have already been written after it.
+ * Writes the fixed-size prefix (checksum, creation time, sizes) of a message body whose content is already in place.
  * @param end  the exclusive end of the whole body
  */
 export function finishBody (

@@ -116,7 +116,7 @@ export class Conditions {
   }
 }
 
-/** Stores a request to cancel or release a message. It gets an empty, valid body, so it can move like any message. */
+/** Stores a request to cancel or release a message. Its empty body lets it be copied within the log like a message. */
 export function putSignal (entries: EntryWriter, index: number, { action, target }: Signal, nowMs: number): void {
   entries.reserve(bodyHeadBytes)
   finishBody(entries.bytes, entries.end, entries.end + bodyHeadBytes, nowMs, 0, 0)
@@ -132,7 +132,7 @@ export function putSignal (entries: EntryWriter, index: number, { action, target
   }, bodyHeadBytes)
 }
 
-/** Returns the request to cancel or release another message that is stored in this row, if any. */
+/** A pending message can ask to cancel or release another one. Returns that request, if this message has one. */
 export function carriedSignalOf ({ optional }: Rows, row: number): Signal | undefined {
   const action = optional.number(row, 'action') as SignalAction
   return action === SignalAction.none ? undefined : { action, target: optional.text(row, 'target') }
@@ -144,7 +144,7 @@ export function signalOf (rows: Rows, row: number): Signal {
   return idempotencyKey === '' ? carriedSignalOf(rows, row)! : { action: SignalAction.replace, target: idempotencyKey }
 }
 
-/** Returns the state that a replacing message enters once it has taken over its target's idempotency key. */
+/** Returns the state of a message once it has replaced an older one: it waits for its due time, or to be released. */
 export const replacingStateOf = ({ optional }: Rows, row: number): RowState =>
   optional.number(row, 'afterReleaseMs') === 0 ? RowState.waiting : RowState.held
 

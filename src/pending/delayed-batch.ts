@@ -1,14 +1,14 @@
 /**
- * Extracts the delayed messages from a client's batch. Their bodies go into the entries of a `put`. Any remaining
- * records form a batch that spans the same offsets as the original.
+ * Splits the delayed messages off a client's batch, into a `put`: an internal batch that consumers do not see. Any
+ * remaining records form a batch that spans the same offsets as the original.
  *
  * ```
  *  client's batch   0 now   1 in 5 s   2 now   3 in 1 h
  *  entries          put 1, put 3
  *  rest             0 now   3 (was 2)           the last record has the batch's last offset, as clients expect
  * ```
- * A record that cancels or releases another message at once becomes a `signal` entry. Unless its value is null, it also
- * stays in the batch, without that header.
+ * A record may have a header that cancels or releases another message at once. That request is stored as a `signal`
+ * entry. Unless the record's value is null, the record also stays in the batch, without the header.
  */
 import { AppendProblem } from '../domain/append-problem.ts'
 import { SignalAction } from '../domain/conditions.ts'
@@ -43,11 +43,11 @@ export class DelayedBatch {
   readonly #header = new Header()
   readonly #parts = new RecordParts()
   #copiedEnd = 0
-  /** During a split, a copy of the payload without the cancel and release headers. Undefined if it has none. */
+  /** The records of the batch being split, minus their cancel and release headers. Undefined if they had none. */
   #edited: Uint8Array | undefined
   /** The index of the record that caused the last problem. */
   badRecord = -1
-  /** The number of records that the last split took out of the batch to be delivered later. */
+  /** The number of delayed records that the last call of `split` took out of the client's batch. */
   delayed = 0
   /** The batch's immediate cancels and releases, and its replacements. Replacements also count in `delayed`. */
   signals: BatchSignal[] = []
@@ -57,7 +57,7 @@ export class DelayedBatch {
   idempotencyKeys: string[] = []
   /** The index of the record for each idempotency key. */
   idempotencyKeyRecords: number[] = []
-  /** The client's batch without the extracted records, or undefined if no record remains. */
+  /** The client's batch without the delayed records that {@link split} took out, or undefined if none remains. */
   rest: Uint8Array | undefined
 
   constructor (entries: EntryWriter) {
@@ -100,7 +100,7 @@ export class DelayedBatch {
       at = end
       terms.begin(nowMs)
       const fields = headersAt - keyAt
-      // This size is an upper bound, because the scheduling headers are removed.
+      // Reserve room for the whole record. The copy may be smaller, because it leaves out the scheduling headers.
       this.#entries.reserve(bodyHeadBytes + end - keyAt)
       const body = this.#entries.end
       const headers = this.#copyHeaders(payload, body + bodyHeadBytes + fields, terms, nowMs)
@@ -157,8 +157,8 @@ export class DelayedBatch {
   }
 
   /**
-   * Writes the current record into {@link #edited}, with only the headers that were copied to position `copiedAt` of
-   * the entries' bytes. The record becomes shorter, so it keeps its start. Returns its new end.
+   * Rewrites the current record in place in {@link #edited}, without its cancel and release headers, and returns its
+   * new end. The headers to keep have already been copied to position `copiedAt` of `#entries.bytes`.
    */
   #rewrite (payload: Uint8Array, start: number, headerCount: number, copiedAt: number): number {
     // The payload belongs to the caller and must not change, so the edits go into a copy, made once per batch.

@@ -36,7 +36,7 @@ export const joinedFlag = 1
 /** The flag of messages that were put in a transaction. They become pending only when its commit marker is applied. */
 export const transactionFlag = 2
 
-/** The bits that say which columns a `change` sets. */
+/** The bit flags that say which fields of a pending message or job a `change` entry updates. */
 export const Changed = { due: 1, state: 2, priority: 4, attempts: 8, token: 16, crashes: 32 } as const
 
 export interface Columns {
@@ -47,7 +47,7 @@ export interface Columns {
   readonly attempts: number
   readonly token: number
   readonly idempotencyKey: string
-  /** The columns that few rows have. A `change` entry sets only those given; other entries replace them all. */
+  /** Rarely used columns. A `change` entry updates only those listed here; any other entry replaces all of them. */
   readonly optional?: OptionalColumns | undefined
 }
 
@@ -64,7 +64,7 @@ export const crashesMax = 0xff
 
 const messagesVersion = 1
 const jobsVersion = 2
-/** Added to the format version if the batch has notes, which hold optional columns and changes of entry type. */
+/** Added to the format version if the batch has an extra section for optional columns and changes of entry type. */
 const withNotes = 2
 const isOfJobs = (version: number | undefined): boolean =>
   version === jobsVersion || version === jobsVersion + withNotes
@@ -116,7 +116,7 @@ export class EntryWriter {
   get count (): number {
     return this.#count
   }
-  /** The type that the batch must be framed with: that of its entries, or `step` if they have several. */
+  /** The type for the batch's header: the common type of its entries, or `step` if their types differ. */
   get type (): number {
     return this.#isStep ? ControlType.step : this.#firstType
   }
@@ -314,10 +314,10 @@ export function highestJobOf (batch: Uint8Array, valueAt: number): number {
 
 /** Iterates over the entries of a batch, and exposes the current entry in its own fields. */
 export class EntryCursor implements JobColumns {
-  /** The type of the current entry, which is never `step`. */
+  /** The type of the current entry. In a `step` batch, which mixes types, this is the entry's own type. */
   type: number = 0
   flags = 0
-  /** The row's id. For the `put` of a message, it is the base offset given to {@link open} plus the entry's index. */
+  /** The id of the entry's row. A new message's id is the base offset given to {@link open} plus the entry's index. */
   id = 0
   due = 0
   state = 0
@@ -333,7 +333,7 @@ export class EntryCursor implements JobColumns {
   /** Where the row's body begins in the bytes given to {@link open}. */
   bodyAt = 0
   bodyBytes = 0
-  /** The {@link Changed} bits of a `change` entry. */
+  /** For a `change` entry, the columns that it sets, as a mask of {@link Changed} bits. */
   which = 0
   /** The outcome of an `end` entry. */
   outcome = 0

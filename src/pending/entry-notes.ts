@@ -1,6 +1,6 @@
 /**
- * Notes hold what format versions 1 and 2 lack: optional columns, and changes of entry type within a batch. They
- * precede the entries in versions 3 and 4, so an entry itself has the same bytes in all versions.
+ * Encodes the *notes*, a section that precedes a batch's log entries in format versions 3 and 4. It holds their
+ * optional fields and changes of entry type, so the entries themselves have the same bytes as in versions 1 and 2.
  *
  * ```
  *  notes   length u32 | first entry's type u16 | note …    in the order of their entries
@@ -19,7 +19,7 @@ export class NoteWriter {
   #bytes = nothing
   #end = 0
 
-  /** The size of the notes so far, or 0 if there are none. */
+  /** The number of bytes that {@link copyTo} will write, or 0 if nothing has been added. */
   get size (): number {
     return this.#end === 0 ? 0 : headBytes + this.#end
   }
@@ -37,7 +37,7 @@ export class NoteWriter {
     }
   }
 
-  /** Copies the notes with their header to position `at` of `bytes`, where they take {@link size} bytes. */
+  /** Writes a header and the collected optional columns and entry types at `at`. They take {@link size} bytes. */
   copyTo (bytes: Uint8Array, at: number, firstType: number): void {
     const head = new DataView(bytes.buffer, bytes.byteOffset + at, headBytes)
     head.setUint32(0, this.#end)
@@ -65,7 +65,7 @@ export class NoteWriter {
   }
 }
 
-/** The fields of a log entry that are stored apart from it, in the notes section of its batch. */
+/** The fields of a log entry that are stored in a separate section of its batch (the notes), before the entries. */
 export interface Noted {
   type: number
   optional: OptionalColumns | undefined

@@ -1,6 +1,6 @@
 /**
- * Caches the parts of newly appended batches that the store needs. When the batches are committed, the store can apply
- * them without reading the log again, which would include all bodies and all unrelated batches.
+ * Caches what the store of pending messages needs from newly appended batches. Once they are committed, the store can
+ * apply them without reading the log again, which would include all bodies and all unrelated batches.
  *
  * ```
  *  log    put [bodies | entries]   data   data   deliver [entries]   data     data
@@ -31,7 +31,7 @@ export class FreshEntries {
   #end: number
   #kept: Kept[] = []
   #bytes = 0
-  /** Whether the last batch may hold entries that take effect only with the next batch, whose header is then cached. */
+  /** Whether to cache the next batch's header, because the last batch may take effect only together with it. */
   #isJoined = true
 
   /** @param end  the log end offset */
@@ -40,10 +40,7 @@ export class FreshEntries {
     this.#bytesMax = bytesMax
   }
 
-  /**
-   * Returns the offset up to which a store at `offset` has to read the log: `end`, or the cache's start if that is
-   * earlier.
-   */
+  /** Returns how far to read the log from `offset`: up to `end`, or only up to the cache if that begins in between. */
   readEnd (offset: number, end: Offset): Offset {
     return offset < this.#from ? Math.min(this.#from, end) as Offset : end
   }
@@ -80,7 +77,7 @@ export class FreshEntries {
       this.#bytes -= bytes.length
     }
     this.#kept.splice(0, count)
-    // The applied batches have left the cache, so a store that is reset later must read them from the log.
+    // Advance the cache's start past the batches just removed, so that a store that is reset reads them from the log.
     this.#from = Math.min(end, this.#end)
     store.passOver(this.#from)
     return true

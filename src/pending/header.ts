@@ -23,7 +23,7 @@ export class Header {
   startsWith (start: Uint8Array): boolean {
     const { bytes, nameAt, nameBytes } = this
     if (nameBytes < start.length) return false
-    // Compare from the end, where similar names differ.
+    // Compare backwards to find a mismatch sooner, because many header names begin alike.
     for (let i = start.length - 1; i >= 0; i--) if (bytes[nameAt + i] !== start[i]) return false
     return true
   }

@@ -12,8 +12,8 @@
 const [rowAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
 const unitBytes = 16
 /**
- * A row's key is located by one number, `record index * sizesMax + record size in 16-byte units`. The number 0 means
- * that the row has no key.
+ * The location of a job's key is packed into one number: `record index * sizesMax + record size`, with the size in
+ * 16-byte units. The number 0 means that the job has no key.
  */
 const sizesMax = 32
 const recordsMin = 16

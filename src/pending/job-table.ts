@@ -36,7 +36,6 @@ export class JobTable {
   get tubeCount (): number {
     return this.#tubesByName.size
   }
-  /** The total length of all idempotency keys. */
   get idempotencyKeysBytes (): number {
     return this.#idempotencyKeys.bytes
   }

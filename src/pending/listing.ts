@@ -12,7 +12,7 @@ export interface DueRange {
   readonly untilMs: number
 }
 
-/** Returns the rows of the first `limit` delayed messages by due time (or expiry, if awaiting release) and id. */
+/** Returns the first `limit` delayed messages by due time, then id. Those awaiting a release sort by their expiry. */
 export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange, limit: number): number[] {
   const until = untilMs === -1 ? Infinity : untilMs
   const first = new First(
@@ -39,7 +39,7 @@ export function nextDue (rows: Rows): number {
   return next === Infinity ? -1 : next
 }
 
-/** Returns the rows of the first `limit` half (undecided) messages with an id above `afterOffset`, in id order. */
+/** Returns the rows of up to `limit` messages that await their producer's commit, by id from above `afterOffset`. */
 export function firstHalves (
   rows: Rows,
   { afterOffset, inDoubtOnly }: { readonly afterOffset: number, readonly inDoubtOnly: boolean },

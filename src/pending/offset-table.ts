@@ -19,7 +19,7 @@ const loadMax = 0.75
 const reservedLoad = 0.7
 
 interface Page {
-  /** Each slot holds a number + 1, or 0 if it is free. */
+  /** Each slot holds its value plus 1, so that 0 can mean an empty slot. */
   slots: Uint32Array
   count: number
   /** The number of leading hash bits that all entries of the page share. */
@@ -29,7 +29,7 @@ interface Page {
 const newPage = (slots: number, bits: number): Page => ({ slots: new Uint32Array(slots), count: 0, bits })
 
 export class OffsetTable {
-  /** The directory, indexed by the first `#bits` bits of the hash. `#bits` is the highest `bits` of any page. */
+  /** Maps the first `#bits` bits of a hash to the page that holds it. `#bits` is the highest `bits` of any page. */
   #pages: Page[] = [newPage(pageSlotsMin, 0)]
   #bits = 0
   #count = 0
@@ -78,7 +78,7 @@ export class OffsetTable {
     put(page, hashed, number + 1)
   }
 
-  /** Removes an offset. It must be in the table, and `offsetOf` must still return it for its number. */
+  /** Removes an offset, which must be in the table. `offsetOf` must still work for its entry during the call. */
   remove (offset: number): void {
     const hashed = hash(offset)
     const page = this.#pageOf(hashed)

@@ -67,7 +67,7 @@ const textTags = {
   debounceId: 36,
   /** How much of its rate limit a tube has used, see actors/jobs/limits/limiter.ts. */
   usage: 37,
-  /** A debounced put's sender, tube and debounce id, to recognise older puts; see actors/jobs/queue/receipts.ts. */
+  /** A put's sender, tube and debounce id, kept to detect outdated puts; see actors/jobs/queue/receipts.ts. */
   mark: 38,
   /** The client that has set a schedule, see actors/pending/schedules/owners.ts. */
   owner: 45

@@ -31,7 +31,6 @@ export class OptionalTable {
   /** The columns, indexed by their number in `columnTags`. Each is created when it is first set. */
   readonly #columns: Array<Column | undefined> = []
 
-  /** Whether the row has any optional column. */
   has (row: number): boolean {
     return this.#tags.get(row) !== 0
   }
@@ -42,11 +41,11 @@ export class OptionalTable {
     const column = this.#columns[columnTags[name]]
     return column?.texts!.text(column.values.get(row)) ?? ''
   }
-  /** The number of different texts in a column. */
+  /** Returns the number of distinct strings in a column. */
   textCount (name: TextColumn): number {
     return this.#columns[columnTags[name]]?.texts!.count ?? 0
   }
-  /** The total UTF-8 length of the different texts in a column. */
+  /** The total UTF-8 length of the distinct strings in a column. */
   textBytes (name: TextColumn): number {
     return this.#columns[columnTags[name]]?.texts!.bytes ?? 0
   }
@@ -56,7 +55,7 @@ export class OptionalTable {
     return this.textBytes(name) + 128 * this.textCount(name)
   }
 
-  /** Returns undefined if the row has no optional column. */
+  /** Returns the values of the row's optional columns, or undefined if it has none. */
   of (row: number): OptionalColumns | undefined {
     if (!this.has(row)) return undefined
     const columns = {}

@@ -41,9 +41,9 @@ export class Outcomes {
     return slot === -1 ? -1 : this.#offsets[slot]!
   }
 
-  /** @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it */
+  /** @param offset the offset of the delivered message, or -1; for a job, the token of the request that ended it */
   add (id: number, outcome: number, offset: number): void {
-    // A replay of the log can report an id twice. Ids mostly rise, and one above all earlier ids needs no lookup.
+    // A replay of the log can add an id twice, so look for it first. An id above all earlier ones is certainly new.
     const known = id > this.#highestId ? -1 : this.#byId.find(id)
     if (known !== -1) {
       this.#outcomes[known] = outcome

@@ -11,14 +11,14 @@
  */
 import { type Codec, CompressionError, decompress } from '../record/compression.ts'
 
-/** The most bytes of bodies that are compressed together as one pack. Only a single body may exceed it. */
+/** The most bytes of message bodies that are compressed together. A larger body is compressed by itself. */
 export const packContentBytesMax = 16 * 1024
 export const packBodiesMax = 256
 export const lengthBytes = 4
 
 export interface PackShare {
   readonly codec: Codec
-  /** The number of bodies in the pack, and the index of this one. */
+  /** How many message bodies were compressed together, and the index of this message's body among them. */
   readonly count: number
   readonly index: number
 }
@@ -33,12 +33,12 @@ export function shareOf (column: number): PackShare {
   return { codec: bits >> 16 as Codec, count: (bits >> 8 & 0xff) + 1, index: bits & 0xff }
 }
 
-/** Returns a body's decompressed size from its row's `pack` column, or 0 if the body is not compressed. */
+/** Extracts a body's decompressed size from a {@link packColumn} value. It is 0 for an uncompressed body. */
 export const unpackedBytesOf = (column: number): number => Math.floor(column / shareValues)
 
 /**
  * Decompresses a pack into its message bodies; some are missing if it is damaged. Checksums are not verified.
- * @param bodyBytes  the size of any one body, which raises the size limit for a pack of a single large body
+ * @param bodyBytes the size of any one of the bodies. A single large body may exceed the normal decompression limit
  */
 export function unpack (pack: Uint8Array, codec: Codec, bodyBytes: number): Uint8Array[] {
   if (pack.length < lengthBytes) return []

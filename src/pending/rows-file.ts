@@ -45,7 +45,7 @@ type Rare = readonly [
   crashes?: number
 ]
 type Piece = readonly [end: number, rare: readonly Rare[], optional?: readonly number[], texts?: readonly string[]]
-/** The MessagePack part of the file. `tubes` may be missing if the rows are messages. */
+/** The MessagePack part of the file. `tubes` may be missing if the file stores messages rather than jobs. */
 type Rest = readonly [segments: readonly number[], pieces: readonly Uint8Array[], tubes?: readonly string[]]
 
 class Columns implements RowColumns {
@@ -136,9 +136,7 @@ export class RowsWriter {
     return end === this.#capacity
   }
 
-  /**
-   * Returns the file's content. A store loaded from it is correct once it has replayed up to this store's current end.
-   */
+  /** Returns the snapshot's bytes. After loading them, the log must be replayed up to where the store is now. */
   finish (): Uint8Array {
     const { outcomes } = this.#store
     const { count } = outcomes

@@ -3,7 +3,7 @@
  * including its slot in the id table, whatever the size of its body, which stays in the log. Columns that few rows use,
  * such as idempotency keys and the fields of half messages and jobs, are stored separately.
  *
- * The number of an ended row is reused. Only {@link Rows.compact} changes the number of a live row.
+ * When a row is removed, its number is reused. Only {@link Rows.compact} changes the number of a live row.
  */
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
@@ -17,7 +17,7 @@ export const RowState = {
   waiting: 1,
   /** A half message, which waits for its producer to commit or roll back. At its due time the producer is asked. */
   prepared: 2,
-  /** A half message that waits for an operator, because its producers neither committed it nor rolled it back. */
+  /** A prepared message that its producers neither committed nor rolled back, so that an operator must decide. */
   inDoubt: 3,
   /** A job that waits for its due time, and then for a worker. */
   job: 4,
@@ -25,7 +25,7 @@ export const RowState = {
   reserved: 5,
   /** A job that is set aside until a client kicks it, which puts it back in the queue. */
   buried: 6,
-  /** The pause of a tube. None of the tube's jobs is handed out before this row is due. */
+  /** Marks a tube as paused. None of the tube's jobs is handed out until this row's due time. */
   pause: 7,
   /**
    * A message in an open transaction, which is invisible to clients. This state is never written to the log or a file.
@@ -106,13 +106,13 @@ export class Rows {
   #states = new Uint8Array(sizeMin)
   readonly #rare = new Map<number, Rare>()
   readonly #byIdempotencyKey = new Map<string, number>()
-  /** Half messages have their own index by idempotency key, so that a cancel, release or replace cannot hit one. */
+  /** Messages that await their producer's commit are indexed apart, so no cancel, release or replace can hit one. */
   readonly #halfByKey = new Map<string, number>()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
   /** The count of row numbers used so far. Free numbers below it form a linked list through {@link #positions}. */
   #used = 0
   #free = -1
-  /** The log segments with bodies of live rows, indexed by the numbers in `#files`. Unused numbers hold undefined. */
+  /** The log segments that hold the bodies. `#files` has each row's index into this array. Free slots are undefined. */
   readonly #bodyFiles: Array<BodyFile | undefined> = []
   readonly #fileOf = new Map<number, number>()
   #bytes = 0
@@ -287,8 +287,9 @@ export class Rows {
   }
 
   /**
-   * Updates the index by idempotency key for a message's state. A replay on top of a snapshot may meet messages with
-   * the same key in any order, so the latest entry wins. A row in an open transaction stays where its put indexed it.
+   * Adds a message to the index of idempotency keys or removes it, depending on its state. A message in an open
+   * transaction is left as it is. The latest entry for a key wins, because a replay on top of a snapshot may meet
+   * messages with the same key in any order.
    */
   #index (row: number): void {
     const { idempotencyKey } = this.rare(row)
@@ -314,8 +315,8 @@ export class Rows {
   }
 
   /**
-   * Releases the memory of a table that is nearly empty. The few rows that outlive a burst may have any numbers, so the
-   * highest ones first move to free low numbers. Rows of open transactions do not move.
+   * Shrinks the arrays of a nearly empty table. The remaining rows may be anywhere in them, so those near the end are
+   * first moved into free places at the start. Rows of open transactions do not move.
    * @returns how many rows moved; call it again until that is 0
    */
   compact (mover: RowMover): number {

@@ -47,15 +47,15 @@ export interface UnconfirmedJump {
 }
 
 /**
- * Returns when a delay that begins now ends. After a clock jump, deliveries follow the old clock for `jump.leftMs`. A
- * shorter delay counts from the old clock, or it would end late; a longer one from the new, or it would end early.
+ * Returns the due time for a delay that begins now. After the wall clock jumps, deliveries follow the old clock for
+ * another `jump.leftMs`. The delay is added to whichever clock will be in use when it ends, so that it ends on time.
  */
 export const dueAfter = (delayMs: number, nowMs: number, jump: UnconfirmedJump | undefined): number =>
   delayMs + (jump !== undefined && delayMs < jump.leftMs ? jump.dateMs : nowMs)
 
 /** Parses a message's headers to decide whether it waits in the pending store, and with which state and due time. */
 export interface Terms {
-  /** The initial state of the message's row. */
+  /** The `RowState` with which the message enters the pending store. */
   readonly state: number
   /** The due time in milliseconds since 1970, or -1 for an ordinary message, which is delivered at once. */
   readonly dueMs: number

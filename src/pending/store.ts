@@ -65,7 +65,7 @@ export class PendingStore {
   #joined: Joined | undefined
   /** The open transactions, by producer id. */
   readonly #open = new Map<number, OpenTransaction>()
-  /** The state that each row gets when its transaction commits. Rows that get the usual `waiting` are left out. */
+  /** The state that each pending message enters when its transaction commits, unless that is the default, `waiting`. */
   readonly #statesAtCommit = new Map<number, RowState>()
   #end: number
 
@@ -81,8 +81,8 @@ export class PendingStore {
   }
 
   /**
-   * The latest offset at which a replay can start. It is never inside an open transaction that has put rows, or between
-   * a batch of entries and the following batch that they take effect with.
+   * The latest offset from which the log can safely be replayed. A replay must not start inside an open transaction
+   * that has added pending messages, or between two batches that take effect only together.
    */
   get settledEnd (): number {
     let end = this.#joined?.offset ?? this.#end
@@ -114,8 +114,8 @@ export class PendingStore {
   }
 
   /**
-   * Advances to `end` without reading batches. The skipped batches must contain no pending-message entries or
-   * transaction markers, and must not follow entries that take effect together with their next batch.
+   * Skips to `end` without reading the batches. They must not affect the store: none may change a pending message or
+   * end a transaction, and the last applied batch must not be one that takes effect only together with its successor.
    */
   passOver (end: number): void {
     this.#end = Math.max(this.#end, end)
@@ -125,7 +125,8 @@ export class PendingStore {
     const joined = this.#joined
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
-      // The previous batch's entries take effect together with this batch, and use its producer id and base offset.
+      // The previous batch was marked to take effect only together with this one. Apply its entries now, with this
+      // batch's producer id and base offset.
       if (joined.term === term && !(joined.type === ControlType.put && isGap(batches, at))) {
         this.#take(
           joined.type,
@@ -150,7 +151,7 @@ export class PendingStore {
     if (!isJoined(batches, valueAt)) {
       return this.#take(type, batches, valueAt, offset, producerIdOf(batches, at), segment, position - at)
     }
-    // Copy the batch, because the next one may arrive in a different buffer.
+    // This batch takes effect only with the next one. Keep a copy, as that one may arrive in a different buffer.
     const batch = batches.slice(at, at + batchBytesOf(batches, at))
     this.#joined = { type, batch, valueAt: valueAt - at, term, offset, segment, position }
   }
@@ -170,7 +171,8 @@ export class PendingStore {
     if (!cursor.open(batchType, bytes, valueAt, baseOffset)) {
       throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
     }
-    // The delivered messages are in the next batch, in the order of their entries.
+    // A `deliver` entry has no offset for its message. The messages follow in the next batch, in the order of their
+    // entries, so the offsets are found by counting.
     let deliveredAt = baseOffset
     while (cursor.next()) {
       const { type } = cursor
@@ -232,12 +234,12 @@ export class PendingStore {
   }
 
   /**
-   * @param row     -1 if the row's `put` was in a deleted file; the outcome is still recorded, unless it is already
-   *   known
+   * @param row -1 if the message was added in a log file that is now deleted. Its outcome is then recorded only if none
+   *   is known yet.
    * @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it
    */
   #ended (row: number, id: number, outcome: PendingStatus, offset: number): void {
-    // A row that ends as `unknown` was an internal signal rather than a message, so no outcome is recorded.
+    // The outcome `unknown` is not recorded: such a row was only a request to cancel or release another message.
     const isRemembered = outcome !== PendingStatus.unknown && (row !== -1 || this.outcomes.of(id) === undefined)
     if (isRemembered) this.outcomes.add(id, outcome, offset)
     if (row === -1) return

@@ -54,7 +54,6 @@ export class Api<Name extends string, Request extends Fields, Response extends F
     assert(this.advertisedFrom <= this.versions[0] && this.versions[0] <= this.versions[1], 'versions ascend')
   }
 
-  /** Whether requests of this version are served. */
   serves (version: number): boolean {
     return version >= this.versions[0] && version <= this.versions[1]
   }

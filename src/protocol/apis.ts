@@ -184,7 +184,6 @@ export type ApiName = keyof Apis
 
 const byKey = new Map<number, AnyApi>(Object.values(apis).map(api => [api.key, api]))
 
-/** Returns the API with this key, or undefined. */
 export function apiOf (key: number): AnyApi | undefined {
   return byKey.get(key)
 }

@@ -50,7 +50,7 @@ export const reservedJob = {
   ttrMs: int64(),
   /** The number of reservations of the job, including this one. */
   attempts: int32(),
-  /** The number of attempts that ended by a TTR timeout or a lost worker. They are counted from feature level 8 on. */
+  /** How many attempts ended because the reservation timed out or the worker was lost; counted from feature level 8. */
   crashes: int32().tagged(0),
   /** The tenant that the job belongs to, or empty. */
   key: string().tagged(2),

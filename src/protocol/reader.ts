@@ -22,7 +22,7 @@ export const stringBytesMax = 0x7fff
 /** The size of the UUID cache, a power of two. The same ids recur in every request, so their hex strings are reused. */
 const internSlots = 1024
 const uuids: (string | undefined)[] = new Array(internSlots).fill(undefined)
-/** The four words of the UUID in the same slot of `uuids`. */
+/** Each cached UUID of `uuids` as four 32-bit integers, in the same order. */
 const uuidWords = new Int32Array(internSlots * 4)
 
 const noBytes = new Uint8Array(0)
@@ -229,7 +229,6 @@ export class Reader {
     return count === -1 ? -1 : this.#elements(count, elementBytesMin)
   }
 
-  /** Skips a section of tagged fields. */
   skipTags (): void {
     let last = -1
     for (let left = this.uvarint(); left > 0; left--) {

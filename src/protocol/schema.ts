@@ -99,7 +99,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     return new Field({ ...this, fallback })
   }
 
-  /** Makes the field a tagged one. Unless `or` sets a default, it has that of its type: an empty array, 0 or false. */
+  /** Makes the field optional on the wire, identified by `tag`. Unless `or` sets a default, it is empty, 0 or false. */
   tagged (tag: number): Field<Read, Write, true> {
     return new Field({ ...this, tag })
   }
@@ -115,7 +115,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
 
 type OptionalKeys<F extends Fields> = { [K in keyof F]: F[K]['types']['optional'] extends true ? K : never }[keyof F]
 
-/** The object that a reader returns for these fields. Every field is present. */
+/** The type of a decoded message with these fields. Every field is present. */
 export type ReadOf<F extends Fields> = { -readonly [K in keyof F]: F[K]['types']['read'] }
 
 /** The object that a writer accepts for these fields. Fields with a default may be left out. */

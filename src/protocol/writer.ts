@@ -42,7 +42,6 @@ export class Writer {
   #start = 0
   #position = 0
   #parts: Uint8Array[] = []
-  /** The total size of `#parts`. */
   #partsBytes = 0
   /**
    * The location of the open frame's length prefix (block and index), and the byte count at which its content starts.
@@ -50,10 +49,7 @@ export class Writer {
   #frameBlock: Buffer
   #framePosition = -1
   #frameStart = 0
-  /**
-   * `#runStart` is where, in the block, the output written since the last {@link finish} starts. `#givenStart` is where
-   * the output that `finish` last returned starts.
-   */
+  /** Where in the block the current output starts, and (below) the output that {@link finish} last returned. */
   #runStart = 0
   #givenStart = 0
   #given: Uint8Array[] | undefined

@@ -39,14 +39,14 @@ import { type Configuration, hasQuorum, votersOnly } from './configuration.ts'
 import { isLonger, type LogEnd } from './log-end.ts'
 
 /**
- * The number of windows that a voter which may have lost entries waits before it votes again, if it hears from all
- * voters. A window lasts two election timeouts, which is enough for every member without a leader to send a pre-vote
- * and receive the responses.
+ * How long a voter that may have lost entries waits before it votes again, if it hears from all voters. The unit is a
+ * *window* of two election timeouts, which is enough for every member without a leader to send a pre-vote and receive
+ * the responses.
  */
 const windowsMax = 5
 /**
- * The number of windows that a voter which may have lost entries waits before it votes again, if it hears from only a
- * majority. By default this is a minute, which is enough for an absent broker to restart.
+ * How long a voter that may have lost log entries refrains from voting if it hears from a majority but not from all, in
+ * units of two election timeouts. By default this is a minute, enough for an absent broker to restart.
  */
 const quorumWindowsMax = 60
 
@@ -56,23 +56,24 @@ export class Amnesia {
   #windows: number
   /** How many more windows (two election timeouts each) to wait before voting, if only a majority is heard from. */
   #quorumWindows = quorumWindowsMax
-  /** The ticks that have passed in the current window. */
+  /** The clock ticks that have passed in the current waiting window, which lasts two election timeouts. */
   #ticks = 0
-  /** The members that were heard in the current window. */
+  /** The members that have sent a message in the current window, a period of two election timeouts. */
   readonly #heard = new Set<MemberId>()
   /**
-   * Whether acknowledged entries may still be missing. If the voting ban (amnesia) merely times out, this stays true
-   * until the voter catches up or hears from a leader.
+   * Whether this voter may still lack entries that it acknowledged. Even if it is allowed to vote again after a
+   * timeout, this stays true until it catches up or hears from a leader.
    */
   #mayLackEntries: boolean
-  /** The ticks left for which this voter does not campaign, in favour of a candidate with a longer log (rule 2). */
+  /** For how many more ticks this voter starts no election, so that a candidate with a longer log can win (rule 2). */
   #yieldTicks = 0
-  /** The campaigning members with their latest log ends, for the current window and for the previous one. */
+  /** Each candidate's log end, as heard in this period of two election timeouts and (below) in the previous one. */
   #candidates = new Map<MemberId, LogEnd>()
   #candidatesBefore = new Map<MemberId, LogEnd>()
   /**
-   * Measures how long a majority has campaigned without a winner. At `quorumWindowsMax`, this voter may vote despite
-   * its possible data loss. Each consecutive window adds 1, or 12 if all members were heard from.
+   * Measures how long a majority has campaigned without a winner. It grows by 1 for every two election timeouts in a
+   * row, or by 12 if all members were heard from. At `quorumWindowsMax`, this voter may vote despite its possible data
+   * loss.
    */
   #campaignTime = 0
 
@@ -98,7 +99,7 @@ export class Amnesia {
   }
 
   /**
-   * Advances the clock, and applies the timeout rules at the end of each window.
+   * Advances the clock. After every two election timeouts, it checks whether this member may vote again.
    * @param configuration    the newest configuration that this voter knows
    * @param intendedMembers  the voters that the controller intends for the group
    * @param own              the end of this voter's log
@@ -111,7 +112,8 @@ export class Amnesia {
     const { voters, outgoing, learners } = configuration
     const allVoters = [...voters, ...outgoing, ...intendedMembers].every(isHeard)
     const isCampaigning = hasQuorum(configuration, voter => this.#candidates.has(voter))
-    // The wait is shortened only if all learners were heard from too, because one may have become a voter by now.
+    // Count how long a majority has been seeking election. The count runs faster if every member was heard from. That
+    // includes the non-voting learners, because one of them may have become a voter by now.
     this.#campaignTime = !isCampaigning
       ? 0
       : this.#campaignTime + (allVoters && learners.every(isHeard) ? quorumWindowsMax / windowsMax : 1)
@@ -127,14 +129,13 @@ export class Amnesia {
     this.#heard.clear()
   }
 
-  /** Records that a message arrived from `member`. */
   heard (member: MemberId): void {
     if (this.lasts) this.#heard.add(member)
   }
 
   /**
-   * Records that the voter may have lost entries, and restarts the wait before it votes again. If it has surely lost
-   * entries, the wait stays infinite.
+   * Records that this voter may have lost log entries, and restarts the period in which it must not vote. If a loss is
+   * already certain, that period still has no time limit.
    */
   begin (): void {
     this.#mayLackEntries = true
@@ -149,7 +150,7 @@ export class Amnesia {
     this.#quorumWindows = quorumWindowsMax
   }
 
-  /** Ends amnesia (the voting ban), because the voter has caught up, or found a leader after the ban timed out. */
+  /** Lets this member vote normally again, because it has caught up, or has found a leader after its wait ran out. */
   end (): void {
     this.#windows = this.#yieldTicks = 0
     this.#mayLackEntries = false
@@ -161,7 +162,7 @@ export class Amnesia {
   }
 
   /**
-   * Records a pre-vote from a campaigning member.
+   * Records a candidate's pre-vote request, which asks whether it could win an election.
    * @param isAhead  whether the candidate's log is longer than this voter's
    */
   heardCandidate (member: MemberId, { lastTerm, endOffset }: LogEnd, isAhead: boolean): void {
@@ -170,8 +171,9 @@ export class Amnesia {
   }
 
   /**
-   * Whether this voter, although it may have lost entries, may vote for a log that ends at `end`: a majority has
-   * campaigned long enough, and no recent candidate has a longer log. Always false if the loss is certain.
+   * Whether this member may vote for a candidate whose log ends at `end`, despite its own possible data loss. That
+   * requires that a majority has tried to elect a leader for long enough, and that no recent candidate has a longer
+   * log. It is always false if the loss is certain.
    */
   prefers (end: LogEnd): boolean {
     const beatsCandidate = (other: LogEnd): boolean => isLonger(other, end)

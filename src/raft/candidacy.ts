@@ -9,8 +9,8 @@ import type { PreVoted, Voted } from './messages.ts'
 import type { Member } from './member.ts'
 
 /**
- * The limit on doublings of the election timeout. It doubles after each election that times out before all live voters
- * have responded.
+ * The election timeout doubles whenever an election times out before all live voters have responded. It doubles at most
+ * this many times.
  */
 const undecidedMax = 3
 /** The largest pre-vote round number that fits into a message. */
@@ -20,8 +20,8 @@ export class Candidacy {
   readonly #raft: Member
   readonly #preVotes = new Tally()
   /**
-   * The current pre-vote round. A grant from an earlier round is ignored, because the voter may have heard a leader
-   * since.
+   * Numbers the pre-votes, the trial polls before an election. A yes from an earlier round is ignored, because that
+   * voter may have heard from a leader since.
    */
   #round = 0
   readonly #votes = new Tally()
@@ -45,8 +45,8 @@ export class Candidacy {
   /**
    * Starts the election for a new term.
    * @param transferred  whether the leader asked for this election
-   * @returns the factor by which to extend the election timeout. The voters' disks may be slower than the default
-   *   timeout, and a newer term would void all votes.
+   * @returns the factor by which to extend the election timeout. Voters with slow disks need longer to save their
+   *   votes, and starting another election too early would void those votes.
    */
   campaign (transferred: boolean): number {
     if (this.#isCampaigning && this.#awaitsVotes) this.#undecided = Math.min(this.#undecided + 1, undecidedMax)
@@ -110,7 +110,7 @@ export class Candidacy {
     )
   }
 
-  /** The result so far: `electable` if the pre-vote is won, undefined if nothing is decided yet. */
+  /** The election's result, or undefined if still open. `electable` means that the trial round (pre-vote) is won. */
   get outcome (): 'elected' | 'electable' | 'lost' | undefined {
     const { role, configurations: { current } } = this.#raft
     if (this.#isCampaigning && this.#votes.isWon(current)) return 'elected'

@@ -74,7 +74,6 @@ export class Configurations {
     }
   }
 
-  /** Whether the current configuration is committed. */
   isCommitted (highWatermark: Offset): boolean {
     return this.offset < highWatermark
   }

@@ -24,12 +24,15 @@ export class Follower {
   #acknowledged = none
   /** The leader's high watermark. */
   #committed = 0 as Offset
-  /** The high watermark to reach before serving reads: the current leader's first, or the one sent with a log reset. */
+  /**
+   * The follower serves no reads until it has committed up to this offset. It is the first high watermark that the
+   * current leader sent, or the one that came with an order to reset the log.
+   */
   #establishedAt = Infinity
   #established = false
   /**
-   * A candidate for `#recoveredAt`: the leader's first high watermark since this follower may have lost entries. It is
-   * accepted if the entry just below it has the current term; otherwise a later high watermark is tried.
+   * After a possible data loss, the first high watermark received from the leader. It becomes `#recoveredAt` if the
+   * entry just below it is from the current term. Otherwise a later high watermark is tried.
    */
   #mark = none
   /** A follower that may have lost entries votes again once its log is durable up to here; {@link none} if unknown. */
@@ -40,9 +43,9 @@ export class Follower {
   }
 
   /**
-   * Whether the high watermark covers everything that earlier terms committed. That holds once an entry of the current
-   * term is committed, because no entry of an earlier term can follow it. It also holds if the log is empty and nothing
-   * is committed. A follower that returns or was reset must also catch up once, or it would serve deleted messages.
+   * Whether this follower knows of everything that earlier terms committed, and so may serve reads. That is certain
+   * once an entry of the current term is committed, or if the log is empty and nothing is committed. A follower that
+   * was away or reset must also catch up with the leader once, or it would serve deleted messages.
    */
   get established (): boolean {
     if (this.#established || this.#raft.highWatermark < this.#establishedAt) return this.#established
@@ -96,8 +99,8 @@ export class Follower {
   heartbeat (message: Heartbeat): boolean {
     const { log } = this.#raft
     if (this.#verified !== none) this.#verify(this.#verified, message.highWatermark)
-    // Entries below the log's start match every leader's log. Uncommitted entries of an older leader may remain after
-    // `verified`. They are harmless until the current leader appends again.
+    // Everything below the log's start matches every leader's log, so it counts as verified. Uncommitted entries of an
+    // older leader may follow `verified`, but they do no harm until the current leader appends again.
     const verified = Math.max(this.#verified, log.startOffset) as Offset
     if (
       message.quiesce && message.sentEnd === verified && log.durableEnd >= verified &&
@@ -129,8 +132,8 @@ export class Follower {
       this.#verify(Math.max(offset, log.startOffset) as Offset, message.highWatermark)
       this.#respond()
     } else {
-      // This log lacks committed entries that precede the leader's log start, so it is discarded. Any conflicting
-      // entries in it were never committed.
+      // This follower lacks committed entries that the leader has already deleted, so replace its log with the leader's
+      // snapshot. That is safe, because any entries that conflict with the leader's were never committed.
       port.reset(offset, previousTerm, message.state)
       this.#establishedAt = message.highWatermark
       this.#established = false
@@ -197,9 +200,9 @@ export class Follower {
   }
 
   /**
-   * Ends amnesia (the voting ban after a possible loss of entries) once the follower holds everything that was
-   * committed when it began to listen to this leader. The goal is the first high watermark received, because under load
-   * the follower would never reach the newest one.
+   * Lets a follower that may have lost entries vote again, once it holds everything that was committed when it began to
+   * follow this leader. It must reach the first high watermark (commit offset) that it received, because under load it
+   * would never reach the newest one.
    *
    * That high watermark covers all committed entries only if the leader had already committed in its own term. The
    * follower checks this by the term of the entry just below it. Heartbeats cannot be used, because their high

@@ -35,7 +35,6 @@ export interface Target {
   readonly settled?: boolean
 }
 
-/** The part of the leader that a membership change needs. */
 interface Leadership {
   readonly termStart: Offset
   readonly transferee: MemberId
@@ -112,8 +111,8 @@ export class Membership {
   }
 
   /**
-   * Whether every new voter in `next` can be promoted. It must be caught up, or commits could stall. It must also be
-   * able to vote: it has no lost entries to recover, and has on disk the configuration that added it.
+   * Whether every member that `next` makes a voter is ready. Each must be caught up, or commits could stall. To be able
+   * to vote, it must also have recovered any lost entries, and have saved the configuration that added it.
    */
   #isReady (present: Configuration, next: Configuration): boolean {
     return next.voters.every(member => present.voters.includes(member) || this.#canPromote(member))
@@ -131,8 +130,8 @@ function from ({ generation }: { readonly generation?: number }, configuration: 
 }
 
 /**
- * Whether the desired membership's version (`generation`) needs no new log entry: `present` already has that version or
- * a newer one, or the membership is marked as reached. A group is created with version 0.
+ * Whether the version (`generation`) of the desired membership is already accounted for, so that it needs no log entry.
+ * It is if `present` is at least as new, or if the membership is marked as reached. Versions start at 0.
  */
 export function isFollowed ({ generation = 0, settled = false }: Target, present: Configuration): boolean {
   return settled || generation <= (present.generation ?? 0)

@@ -14,7 +14,7 @@ interface Between {
 /** Asks whether the receiver would vote for the sender. Changes no term or vote. The response is {@link PreVoted}. */
 export interface PreVote extends Between {
   readonly kind: 'pre-vote'
-  /** The sender's pre-vote round, from 1 to 65535 and then from 1 again; 0 if the sender does not want votes. */
+  /** Numbers the sender's attempts, from 1 to 65535 and then from 1 again; 0 if it only looks for a leader. */
   readonly round: number
   readonly lastTerm: Term
   readonly endOffset: Offset
@@ -22,7 +22,7 @@ export interface PreVote extends Between {
 
 export interface PreVoted extends Between {
   readonly kind: 'pre-voted'
-  /** The round of the request. */
+  /** The `round` of the {@link PreVote} that this message answers. */
   readonly round: number
   readonly granted: boolean
 }
@@ -46,9 +46,9 @@ export interface Voted extends Between {
  * copy that whole part from one version, or it could get a value and miss the tombstone that deletes it.
  */
 export interface Edition {
-  /** The offset below which tombstones may have been removed; above 0. */
+  /** The offset below which compaction may have removed tombstones (records that delete a key). It is never 0. */
   readonly purgeTo: Offset
-  /** The id of this version. A follower may combine batches from different leaders only if their ids are equal. */
+  /** Identifies this version of the compacted log. A follower may mix two leaders' batches only if it is the same. */
   readonly id: number
 }
 
@@ -79,8 +79,8 @@ export interface EntriesAppended extends Between {
   readonly kind: 'entries-appended'
   readonly rejected: boolean
   /**
-   * The follower's log matches the leader's and is durable below this offset. In a rejection, the end of `hintTerm` in
-   * the follower's log.
+   * The offset below which the follower's log is durable and matches the leader's. In a rejection, it is instead the
+   * offset at which the entries of `hintTerm` end in the follower's log.
    */
   readonly endOffset: Offset
   /**
@@ -107,7 +107,7 @@ export interface Heartbeat extends Between {
   readonly highWatermark: Offset
   /** The end of the entries sent to this follower so far. Any that it lacks when the heartbeat arrives were lost. */
   readonly sentEnd: Offset
-  /** The newest ReadIndex round, which a majority must confirm; 0 if there is none. */
+  /** The number of the leader's latest check that a majority still follows it (Raft's ReadIndex); 0 if none. */
   readonly readRound: number
   /**
    * Whether the follower may stop its election timer, because the group is idle and the leader stops its heartbeats.

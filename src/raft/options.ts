@@ -33,7 +33,7 @@ export interface RaftOptions {
    */
   readonly term: Term
   readonly vote: MemberId
-  /** The end of the entries known to be committed. For a single voter this is the durable end. */
+  /** The offset after the last entry known to be committed. With a single voter, all durable entries are committed. */
   readonly highWatermark: Offset
   readonly timing: RaftTiming
   readonly limits: RaftLimits

@@ -1,4 +1,4 @@
-/** The interfaces that the Raft state machine needs from its host: a view of the log, and a port for its effects. */
+/** The interfaces that Raft needs from its host: a view of the log, and a way to send messages and write to disk. */
 import type { MemberId, Offset, Term } from '../base/ids.ts'
 import type { Configuration } from './configuration.ts'
 import type { Edition, RaftMessage } from './messages.ts'
@@ -42,7 +42,7 @@ export interface RaftLog {
 export interface LogSnapshot {
   /** A committed offset at or above the log's start. */
   readonly offset: Offset
-  /** The state that a log needs in order to start at `offset`. */
+  /** The encoded state that replaces the log entries below `offset`. */
   readonly state: Uint8Array
 }
 
@@ -55,8 +55,8 @@ export interface RaftPort {
    */
   persist(term: Term, vote: MemberId): void
   /**
-   * Returns the version of the compacted log that the leader's batches from `offset` on belong to; undefined if no
-   * tombstones can have been removed there.
+   * Identifies which compacted version of the leader's log holds the batches from `offset` on, so that a follower does
+   * not mix versions. Returns undefined if compaction cannot have removed tombstones there.
    */
   edition(offset: Offset): Edition | undefined
   /**
@@ -65,8 +65,8 @@ export interface RaftPort {
    */
   accepts(edition: Edition | undefined): boolean
   /**
-   * Appends the part of the batches at and after `from`, which is the log end. Only a gap batch, which stands for
-   * offsets that compaction removed, can straddle `from`.
+   * Appends the batches, skipping offsets below `from`, which is the log end. `from` can fall inside a batch only if
+   * that batch is a placeholder for offsets that compaction removed.
    */
   append(batches: readonly Uint8Array[], from: Offset): void
   /** Appends one of Raft's own control batches in the current term, and returns its offset. */

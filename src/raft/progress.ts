@@ -21,9 +21,9 @@ export class Progress {
   state: 'probe' | 'replicate' | 'reset' = 'probe'
   /** The exclusive end of the entries that the follower has acknowledged as durable in this term. */
   match = 0 as Offset
-  /** The value of `match` at the previous heartbeat response. */
+  /** The value of `match` at the previous heartbeat response. If it has not moved, an acknowledgement may be lost. */
   matchBefore = 0 as Offset
-  /** The offset at which the next message starts. In `replicate`, everything below it has been sent. */
+  /** The offset of the next entry to send. In the state `replicate`, everything below it has been sent. */
   next: Offset
   /** Whether a probe or reset is in flight. The leader does not repeat it before a heartbeat response arrives. */
   isProbeInFlight = false
@@ -39,12 +39,9 @@ export class Progress {
   behindTicks = 0
   /** Whether the follower has been caught up at least once in this term. */
   wasCaughtUp = false
-  /**
-   * Whether the follower's last acknowledgement said that it has no lost entries to recover, so that it is able to
-   * vote.
-   */
+  /** Whether the follower last reported that it can vote. It cannot while it recovers entries it may have lost. */
   whole = false
-  /** The newest ReadIndex round that the follower has confirmed. */
+  /** The number of the latest leadership check before a read (Raft's ReadIndex) that the follower has confirmed. */
   readRound = 0
 
   constructor (member: MemberId, next: Offset, { inflightBytesMax, inflightMessagesMax }: RaftLimits) {
@@ -53,7 +50,6 @@ export class Progress {
     this.inflights = new Inflights(inflightBytesMax, inflightMessagesMax)
   }
 
-  /** Updates the follower's lag after `ticks` have passed. */
   passed (ticks: number, caughtUp: boolean): void {
     this.behindTicks = caughtUp ? 0 : this.behindTicks + ticks
     this.wasCaughtUp ||= caughtUp
@@ -89,8 +85,8 @@ export class Progress {
   }
 
   /**
-   * Records an acknowledgement.
-   * @returns whether `match` advanced
+   * Records that the follower has acknowledged the log up to `endOffset`.
+   * @returns whether that is further than it had acknowledged before
    */
   holds (endOffset: Offset): boolean {
     this.inflights.freeUpTo(endOffset)

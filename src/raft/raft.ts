@@ -168,8 +168,8 @@ export class Raft implements Member {
     if (message.kind === 'pre-vote') return this.#respondToPreVote(message)
     if (message.kind === 'vote' && this.#hearsFromLeader && !message.transfer && message.from !== this.leader) return
     if (message.term < this.term) return this.#rejectOldTerm(message)
-    // An idle group sleeps: it stops its timers. Any message wakes a leader, but only its leader or a newer term wakes
-    // a follower. One woken by a late vote would get no heartbeats from the sleeping leader, and start an election.
+    // An idle Raft group stops its timers. A leader restarts them on any message, but a follower only on one from its
+    // leader or a newer term. If a late vote woke only the follower, it would get no heartbeats and start an election.
     if (this.#leading !== undefined) this.wake()
     const tentative = message.kind === 'pre-voted' && message.granted
     if (message.term > this.term && !tentative) {
@@ -229,12 +229,12 @@ export class Raft implements Member {
 
   /** Reports that the log was truncated, by {@link RaftPort.truncate} or after a disk failure. */
   cut (): void {
-    // This member now lacks entries. If it was idle, its timers must restart, so that the leader finds out.
+    // An idle group stops its timers. Restart them, so that the leader finds out that this member lacks entries.
     this.wake()
     this.configurations.truncate(this.log.endOffset)
     this.#follower.cut()
-    // A leader must not continue in its term, or two different batches could get the same offset and term. A candidate
-    // must step down too, because its votes were or will be granted for a log that it no longer has.
+    // After losing entries, a leader must step down, or it could write a different batch with the same offset and term.
+    // So must a candidate, because it asked for votes on the basis of a log that it no longer has.
     if (this.#leading !== undefined) this.#leading.stepAside()
     else if (this.role !== 'follower') this.becomeFollower(this.term, noMember)
     // Committed entries may be gone from this log: a leader can commit before its own write is durable, and some flush
@@ -310,8 +310,8 @@ export class Raft implements Member {
   }
 
   /**
-   * Lets this voter vote and campaign again after a possible loss of entries. It now holds everything that was
-   * committed when it began to listen to the leader.
+   * Lets a member that may have lost log entries vote and campaign again. Call it once the member has everything that
+   * was committed when it began to follow the leader.
    */
   caughtUp (): void {
     this.#amnesia.end()
@@ -371,8 +371,8 @@ export class Raft implements Member {
   }
 
   #remember (term: Term, vote: MemberId): void {
-    // Entries verified against an earlier leader may not match the next leader's, even if this member raises the term
-    // itself.
+    // A new term may bring a leader with a different log, so forget how much of this log was verified against the old
+    // leader's. This applies even if this member raises the term itself.
     if (term > this.term) this.#follower.begin()
     this.#hardState.remember(term, vote)
   }
@@ -393,9 +393,9 @@ export class Raft implements Member {
   }
 
   /**
-   * Looks for a leader without campaigning, by sending pre-votes that claim an empty log. A member does this if it
-   * hears no leader and may not lead (it is a learner, may have lost entries, or has a full disk). An idle leader then
-   * resumes its heartbeats, and idle followers of this member learn that it no longer leads.
+   * Looks for a leader on behalf of a member that hears none and may not lead (it is a learner, may have lost entries,
+   * or has a full disk). It sends pre-votes that claim an empty log, merely to wake the others. An idle leader then
+   * resumes its heartbeats and, if this member used to lead, its idle followers learn that it no longer does.
    */
   #pollMembers (): void {
     this.#leaderlessTimeouts++
@@ -405,8 +405,8 @@ export class Raft implements Member {
     const known = membersOf(this.configurations.current)
     const members = known.includes(this.self) ? known : this.intendedMembers
     if (!members.includes(this.self)) return
-    // A member that may have lost entries waits less long to vote again if it hears from every possible voter. So it
-    // also polls the members that the controller has assigned, which may not know it.
+    // After a possible data loss, a member may vote again sooner if it hears from every possible voter. So it also
+    // polls the members that the controller has assigned, which may not know of this member.
     for (const to of this.amnesia ? new Set([...members, ...this.intendedMembers]) : members) {
       if (to !== this.self) {
         this.send({
@@ -427,13 +427,14 @@ export class Raft implements Member {
   }
 
   #respondToPreVote (message: PreVote): void {
-    // A pre-vote that claims an empty log is how a member looks for a leader. Its sender is not a candidate.
+    // A member that only looks for the leader sends a pre-vote with `endOffset` 0. Do not count it as a candidate.
     if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
-    // This leader may have stopped its heartbeats while idle. Resuming them stops the sender's campaign.
+    // An idle leader stops its heartbeats. If a follower then seeks election, resume them so that it backs down.
     if (this.#leading?.progress.has(message.from) === true) this.wake()
     if (message.term > this.term) {
       if (message.from === this.leader) {
-        // A pre-vote from the leader means that it no longer leads, so an idle follower restarts its election timer.
+        // The leader itself is asking for votes, so it no longer leads. Restart the election timer, which is stopped
+        // while the group is idle.
         this.wake()
         this.leader = noMember
       } else if (this.#hearsFromLeader) return

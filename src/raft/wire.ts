@@ -39,8 +39,8 @@ const Code = {
   'timeout-now': 10
 } as const satisfies Record<RaftMessage['kind'], number>
 /**
- * The code of an `append-entries` that has an `edition` field. Only compacted logs send it, so brokers below feature
- * level 9 never see it.
+ * The message code of an `append-entries` that says which version of a compacted log it comes from (`edition`).
+ * Compaction needs feature level 9, so older brokers never see this code.
  */
 const editionCode = 11
 
@@ -48,12 +48,12 @@ const codeOf = (message: RaftMessage): number =>
   message.kind === 'append-entries' && message.edition !== undefined ? editionCode : Code[message.kind]
 
 const headerBytes = 16
-/** Two tables by message code: the size of a message without its batches or snapshot, and its largest valid flag. */
+/** For each message code: its size without batches or snapshot, and the highest valid value of its flag byte. */
 const fixedBytes = [0, 28, 16, 28, 16, 52, 36, 40, 40, 36, 16, 68]
 const flagMax = [0, 0, 1, 1, 1, 0, 2, 1, 0, 0, 0, 0]
 
 /**
- * The limit on byte arrays in the `batches` of one `append-entries`. A leader stays far below it, because it sends a
+ * The maximum length of the array `batches` in one `append-entries`. A leader stays far below it, because it sends a
  * few MiB at a time and a batch takes at least 61 bytes.
  */
 const piecesMax = 1 << 20

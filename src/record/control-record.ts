@@ -29,7 +29,7 @@ interface GroupConfiguration {
 export interface CompactionEntry {
   /** Records that are superseded below this offset may be removed. */
   readonly cleanTo: number
-  /** Tombstones and markers below this offset may be removed. */
+  /** Tombstones, and the commit and abort records of transactions, may be removed below this offset. */
   readonly purgeTo: number
 }
 

@@ -9,9 +9,9 @@ export const ControlType = {
   configuration: 100,
   /** A new log start offset. */
   logStart: 101,
-  /** How far the replicas compact the log and purge its tombstones. */
+  /** Tells the replicas up to which offsets to compact the log and to remove tombstones (records of deleted keys). */
   compaction: 102,
-  /** The oldest version of the slot table (message groups to partitions) that ordered producers may route by. */
+  /** Makes the partition reject batches routed by an outdated mapping of message groups to partitions. */
   slotFence: 103,
   /** The types from `put` to `relocated` record changes to a partition's pending messages. */
   put: 1000,
@@ -23,8 +23,8 @@ export const ControlType = {
   filler: 1005,
   /** Replaces an idempotent producer's batch whose messages were all duplicates. */
   repeated: 1006,
-  /** Replaces consecutive batches that compaction removed. */
+  /** A placeholder that covers the offsets of consecutive batches that compaction has removed. */
   gap: 1007,
-  /** Holds entries of several of the types from `put` to `relocated`, which take effect together. */
+  /** Combines changes to pending messages of several types (`put` to `relocated`), which take effect atomically. */
   step: 1008
 } as const

@@ -9,7 +9,6 @@ export interface BatchHeader {
   readonly timestampMs: number
   readonly maxTimestampMs?: number
   readonly attributes?: number
-  /** Left out for a batch without a producer id. */
   readonly producer?: { readonly id: number, readonly epoch: number, readonly baseSequence: number } | undefined
 }
 

@@ -2,8 +2,8 @@
  * A gap is the control batch that compaction leaves in place of consecutive removed batches, so that the offsets of a
  * log stay contiguous. Clients never see it, and it never crosses a term or a segment.
  *
- * Its value is an i64: the highest id among the removed batches' producers whose state was dropped, or -1. A replica
- * that receives the gap never sees that producer, but must accept any sequence from it.
+ * Its value is an i64: the highest id of a producer that wrote a removed batch and is no longer tracked, or -1. A
+ * replica that receives the gap cannot know such a producer's last sequence number, so it must accept any.
  */
 import { assert } from '../base/assert.ts'
 import { ControlType } from './control-types.ts'
@@ -14,7 +14,7 @@ const valueBytes = 8
 
 export interface Gap {
   readonly offset: number
-  /** Exclusive, and at most 2^31 - 1 above `offset`. */
+  /** The exclusive end of the removed offsets, at most 2^31 - 1 above `offset`. */
   readonly endOffset: number
   readonly term: number
   readonly forgottenMax: number
@@ -36,12 +36,12 @@ export function gapBatch ({ offset, endOffset, term, forgottenMax }: Gap): Uint8
 
 export const isGap = (bytes: Uint8Array, at: number): boolean => hiddenTypeOf(bytes, at) === ControlType.gap
 
-/** Returns the id stored in the gap at `at`: the highest of its producers whose state was dropped, or -1. */
+/** Returns the highest id of a producer that wrote in the gap at `at` and is no longer tracked, or -1. */
 export function forgottenMaxOf (bytes: Uint8Array, at: number): number {
   return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(hiddenValueAt(bytes, at)))
 }
 
-/** Returns the part of the gap at `at` from `offset` on, for a follower whose log ends inside the gap. */
+/** Shortens a placeholder for removed batches to start at `offset`, for a follower whose log ends inside it. */
 export function trimGap (bytes: Uint8Array, at: number, offset: number): Uint8Array {
   assert(isGap(bytes, at) && offset >= baseOffsetOf(bytes, at), 'only a gap is trimmed, and it never grows')
   return gapBatch({

@@ -72,7 +72,7 @@ export function frameHidden (
 }
 
 /**
- * Returns the batch that a client receives in place of hidden batches, so that its fetch position moves past them.
+ * Returns a placeholder that a client gets instead of internal batches, so that its fetch position moves past them.
  *
  * @param offset     the first offset that the client requested
  * @param endOffset  exclusive, and at most 2^31 - 1 above `offset`
@@ -118,7 +118,7 @@ export function controlTypeOf (bytes: Uint8Array, at: number): number {
   return bytes[next + 2]! << 8 | bytes[next + 3]!
 }
 
-/** Returns the start of the value in the hidden batch at `at`. The value ends one byte before the end of the batch. */
+/** Returns where the value of the broker-only batch at `at` starts. It ends one byte before the end of the batch. */
 export function hiddenValueAt (bytes: Uint8Array, at: number): number {
   return hiddenTypeOf(bytes, at) === -1 ? -1 : valueStart
 }

@@ -24,7 +24,7 @@ import {
 import { next, RecordParts, varint } from './record-parts.ts'
 import { RecordError } from './records.ts'
 
-/** Compaction treats a batch above these limits as unreadable. One may date from before compaction was enabled. */
+/** Compaction treats larger batches as unreadable. They can exist if they were written before it was enabled. */
 const unpackedBytesMax = 64 << 20
 const keyBytesMax = 16 << 20
 
@@ -48,8 +48,8 @@ export class KeyedRecords {
   /**
    * Opens a data batch without copying it, so its bytes must not change until the next call.
    * @returns false if its records cannot be read, or their offsets do not ascend within the batch
-   * @throws if the failure may be temporary. If only one round of compaction skipped the batch as unreadable, it would
-   *   keep a value whose tombstone a later round removes.
+   * @throws if the failure may be temporary. Skipping the batch just once would keep a deleted key's old value, which
+   *   would come back when a later compaction removes the record of the deletion (the tombstone).
    */
   open (batch: Uint8Array): boolean {
     const stored = batch.subarray(batchHeaderBytes, batchBytesOf(batch, 0))
@@ -165,7 +165,7 @@ export class KeyedRecords {
     return end
   }
 
-  /** Returns the newest timestamp of the kept records, or the header's if the broker set that for any of them. */
+  /** Returns the kept records' newest timestamp. The header's applies with log-append time, or if one is invalid. */
   #maxTimestamp (): number {
     const stored = maxTimestampOf(this.#batch, 0)
     if (isLogAppendTime(this.#batch, 0)) return stored

@@ -106,7 +106,7 @@ export const isHidden = (bytes: Uint8Array, at: number): boolean => (bytes[at + 
 /** Whether this is an uncompressed client batch with the producer's own timestamps. */
 export const isPlain = (bytes: Uint8Array, at: number): boolean => (bytes[at + 22]! & 0x2f) === 0
 
-/** Writes the two fields that the leader owns. The checksum stays valid. */
+/** Sets the batch's base offset and leader term. The checksum stays valid, because it does not cover them. */
 export function stamp (bytes: Uint8Array, at: number, baseOffset: number, term: number): void {
   setInt64(bytes, at, baseOffset)
   setInt32(bytes, at + 12, term)

@@ -67,7 +67,7 @@ export class RecordParts {
 }
 
 const parts = new RecordParts()
-/** The attribute bits for transactions and for log-append timestamps. */
+/** The attribute bits that a rebuilt batch keeps: whether it is transactional, and its timestamp type. */
 const keptAttributes = 0x18
 
 /**
@@ -88,7 +88,7 @@ export function frameKept (
   const lastEnd = kept.at(-1)!
   let size = batchHeaderBytes
   for (let i = 0; i < kept.length; i += 2) size += kept[i + 1]! - kept[i]!
-  // The last record may get a longer offset delta, and therefore a longer length prefix.
+  // Add 10 spare bytes: the last record gets the batch's last offset, so its offset and length varints may grow.
   const bytes = new Uint8Array(size + 10)
   bytes.set(batch.subarray(0, batchHeaderBytes))
   let at = batchHeaderBytes

@@ -8,8 +8,8 @@
  *  65 key length 4 | version i16 = 0 | 68 type i16: 0 abort, 1 commit
  *  70 value length 14 | version i16 = 0 | 73 coordinator's term i32 | 77 number i64 | 85 headers 0
  * ```
- * Kafka's value ends before the number, which counts the transactions of a transactional id. The number lets a
- * partition tell a late or duplicate marker from the marker of the currently open transaction.
+ * The `number` field is RingMQ's addition to Kafka's format, and counts the transactions of a transactional id. It lets
+ * a partition tell a late or duplicate marker from the marker of the currently open transaction.
  */
 import { ControlType } from './control-types.ts'
 import { writeHeader } from './frame-records.ts'
@@ -31,12 +31,12 @@ const typeAt = 68
 const termAt = 73
 const numberAt = 77
 export const markerBytes = 86
-/** The record's fixed bytes. The lengths are zigzag varints, and therefore doubled. */
+/** The constant bytes of a commit or abort record. Lengths are doubled, because they are zigzag varints. */
 const record = { start: 61, fields: [2 * 24, 0, 0, 0, 2 * 4, 0, 0, 0, 0, 2 * 14] }
 
 export interface Marker {
   readonly producerId: number
-  /** The producer epoch. The marker fences batches with an earlier epoch. */
+  /** The epoch (version) of the producer id. After this record, batches with an earlier epoch are rejected. */
   readonly epoch: number
   /** The number of the transaction among those of its transactional id. */
   readonly number: number
@@ -46,7 +46,7 @@ export interface Marker {
 
 /**
  * @param timestampMs  the leader's wall-clock time
- * @param batch        the memory for the marker: all zeros, or an earlier marker
+ * @param batch  the buffer to write into, which must be zeroed or be the result of an earlier call
  */
 export function markerBatch (
   { producerId, epoch, number, isCommit, coordinatorTerm }: Marker,

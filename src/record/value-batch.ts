@@ -20,7 +20,6 @@ export class ValueBatch {
   #end = batchHeaderBytes
   #count = 0
 
-  /** The size of the batch so far. */
   get bytes (): number {
     return this.#end
   }
@@ -53,7 +52,6 @@ export class ValueBatch {
     return batch
   }
 
-  /** Discards the values that were added. */
   clear (): void {
     if (this.#bytes.length > bytesKeptMax) this.#use(new Uint8Array(bytesMin))
     this.#end = batchHeaderBytes

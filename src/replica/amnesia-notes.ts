@@ -19,7 +19,7 @@ export interface LogDiverged extends Message {
   readonly noted: boolean
 }
 
-/** Reports that {@link AmnesiaNotes.over} has tried to remove the marker files, after the log caught up. */
+/** Reports that {@link AmnesiaNotes.over} has tried to remove the files that flag the log as missing entries. */
 export interface AmnesiaOver extends Message {
   readonly kind: 'amnesia-over'
   /** False if the removal failed, so that a marker file may still exist. */
@@ -30,7 +30,7 @@ export class AmnesiaNotes {
   readonly #disk: Disk
   readonly #directory: string
   readonly #onError: (error: unknown) => void
-  /** Serializes the file operations, so that an earlier removal cannot undo the write of a marker file. */
+  /** The last queued file operation. They run in order, so that a slow removal cannot delete a newly written file. */
   #last: Promise<void> = Promise.resolve()
 
   /**
@@ -50,7 +50,7 @@ export class AmnesiaNotes {
     return undefined
   }
 
-  /** Writes the marker file which says that entries are, or may be, lost. It is durable when the promise resolves. */
+  /** Creates a file that records that log entries are, or may be, lost. It is durable when the promise resolves. */
   async write (note: AmnesiaNote): Promise<void> {
     await this.#last
     await this.#create(this.#path(note))
@@ -66,7 +66,7 @@ export class AmnesiaNotes {
    * Removes all marker files and the kept copy of a damaged log. This becomes durable with the next sync of the folder.
    */
   async remove (): Promise<void> {
-    // The marker files are removed last: as long as the damaged log exists, its replacement must count as incomplete.
+    // Remove the damaged log first. While it exists, the files that flag its replacement as incomplete must stay.
     await this.#disk.removeFolder(this.damagedDirectory)
     await this.#disk.remove(this.#path('surely'))
     await this.#disk.remove(this.#path('maybe'))
@@ -112,7 +112,7 @@ export class AmnesiaNotes {
       }, noted => post({ kind: 'amnesia-over', noted } as AmnesiaOver))
   }
 
-  /** Resolves when no change is in flight. */
+  /** Resolves when all queued file operations have finished. */
   async settled (): Promise<void> {
     await this.#last
   }

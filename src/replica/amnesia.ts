@@ -25,19 +25,19 @@ export class ReplicaAmnesia {
   readonly #notes: AmnesiaEffects | undefined
   /** Whether the replica may have lost acknowledged entries and has not recovered yet. */
   lasts: boolean
-  /** Whether the marker file for lost entries is on disk, or is being removed. */
+  /** Whether the file that flags a possible loss of entries exists. It stays true while the file is being removed. */
   noted: boolean
   /** Why the log is being discarded; undefined if it is not. */
   #discardReason: string | undefined
 
-  /** @param notes  the effects that write and remove the marker files; undefined if this replica keeps none */
+  /** @param notes  the operations that write and remove the files that record data loss; undefined if none are kept */
   constructor (notes: AmnesiaEffects | undefined, lasts: boolean, noted: boolean) {
     this.#notes = notes
     this.lasts = lasts
     this.noted = noted
   }
 
-  /** Records that the replica may vote again, and removes the marker file for lost entries. */
+  /** Records that the replica may vote again, and removes the file which says that it may have lost entries. */
   end (out: Outbox): void {
     this.lasts = false
     if (this.noted) out.effect(this.#notes!.over)

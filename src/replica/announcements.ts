@@ -1,4 +1,4 @@
-/** Reports a leader and the state of its group to the controller, once per term and after every change. */
+/** Tells the controller who leads a partition and which replicas are in sync, once per term and after every change. */
 import type { ActorId, MemberId, PartitionIndex, TopicId } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'

@@ -15,7 +15,7 @@ import type { Decided } from './log-entries.ts'
 import type { Decisions } from './state-machine.ts'
 
 interface KeyQueue<Request> {
-  /** The number of changes to this key that are in flight. A pause counts as one. */
+  /** The number of uncommitted changes to this key, plus one for each pause of the key. */
   steps: number
   /** The time at which the newest change or pause of this key began. */
   busySince: number
@@ -26,7 +26,7 @@ export class BusyKeys<Entry, Request> {
   readonly #decisions: Decisions<Entry>
   readonly #waitingMax: number
   readonly #queues = new Map<string, KeyQueue<Request>>()
-  /** The key of each change or pause that has completed, until {@link next} returns it. */
+  /** The keys whose change or pause has completed, waiting to be returned by {@link next}. */
   readonly #committed: string[] = []
   #waitingCount = 0
 
@@ -41,14 +41,13 @@ export class BusyKeys<Entry, Request> {
     return (this.#queues.get(key)?.steps ?? 0) > 0
   }
 
-  /** Whether any request is waiting for the key. */
   isAwaited (key: string): boolean {
     return (this.#queues.get(key)?.waiting.length ?? 0) > 0
   }
 
   /**
-   * Proposes the entries, and keeps the key busy until they are committed and {@link next} has returned the key. If the
-   * commit fails the key stays busy, which is harmless because the coordinator then stops.
+   * Proposes the entries to the log. Other requests for the key wait until they are committed and {@link next} has
+   * returned the key. A failed commit leaves the key locked, which is harmless because the coordinator then stops.
    */
   decide (key: string, entries: readonly Entry[], decided: Decided, out: Outbox, now: number): void {
     this.pause(key, now)
@@ -58,7 +57,7 @@ export class BusyKeys<Entry, Request> {
     }, out)
   }
 
-  /** Keeps the key busy until {@link resume} is called and {@link next} has returned the key. */
+  /** Makes requests for the key wait, until {@link resume} has been called and {@link next} has returned the key. */
   pause (key: string, now: number): void {
     const queue = this.#queues.get(key) ?? { steps: 0, busySince: now, waiting: [] }
     queue.steps++
@@ -84,7 +83,6 @@ export class BusyKeys<Entry, Request> {
     else waiting.push(request)
   }
 
-  /** Removes a waiting request. */
   forget (key: string, request: Request): void {
     const { waiting } = this.#queues.get(key)!
     waiting.splice(waiting.indexOf(request), 1)
@@ -92,7 +90,7 @@ export class BusyKeys<Entry, Request> {
   }
 
   /**
-   * Takes the oldest change or pause that has completed, so that it no longer keeps its key busy.
+   * Takes the oldest completed change or pause, so that it no longer blocks other requests for its key.
    * @returns its key, whose waiting requests the caller should now {@link take}; undefined if none has completed
    */
   next (): { readonly key: string, readonly busySince: number } | undefined {

@@ -1,6 +1,7 @@
 /**
- * Makes a follower copy the old part of a compacted log from a single version (*edition*) of it. Below `purgeTo`,
- * replicas may have removed (*purged*) tombstones, so pieces of two logs may not fit together:
+ * Keeps a follower from mixing differently compacted versions (*editions*) of a log. Below the offset `purgeTo`,
+ * replicas may have removed (*purged*) the tombstones that delete keys, so copying from two leaders can miss a
+ * deletion:
  *
  * ```
  *  offset        10        20
@@ -24,7 +25,7 @@ import type { Edition } from '../raft/messages.ts'
 /** A follower's decision on the leader's batches. After `wait` it drops them, and the leader sends them again. */
 export type Verdict = 'append' | 'wait' | 'discard-log'
 
-/** Whether the log holds no superseded record below `offset`. Retention may have removed that part altogether. */
+/** Whether the whole log below `offset` has been compacted, or has been deleted by retention. */
 export const isCleanUpTo = (log: Log, offset: number): boolean =>
   Math.max(log.compaction.cleaned.cleanEnd, log.firstOffset) >= offset
 
@@ -32,15 +33,15 @@ export class Editions {
   readonly #log: Log
   readonly #state: { readonly purgeTo: number }
   /**
-   * The log's compaction state before the last attempt to save which version of the leader's log it copies. If the log
-   * still reports this object, the save failed. It may have reached the disk anyway, so even the old version must be
-   * saved again.
+   * The log's compaction state from before the last save of the edition (the version of the leader's log being copied).
+   * If the log still has this object, that save failed. It is then unknown which edition is on disk, so the next one
+   * must be saved even if it seems unchanged.
    */
   #replaced: Cleaned | undefined
 
   /**
-   * @param state  gives the offset below which the log's newest compaction entry, committed or not, allows tombstones
-   *   to be removed
+   * @param state its `purgeTo` is the offset below which compaction may remove deletion records (tombstones). It comes
+   *   from the log's newest compaction entry, committed or not.
    */
   constructor (log: Log, state: { readonly purgeTo: number }) {
     this.#log = log
@@ -48,8 +49,8 @@ export class Editions {
   }
 
   /**
-   * Returns the version of the compacted log that a leader's batches from `offset` on belong to; undefined at or above
-   * `purgeTo`, where no tombstones have been removed.
+   * On the leader, returns the version of the compacted log to send along with the batches from `offset` on. Returns
+   * undefined at or above `purgeTo`, because no tombstones have been removed there.
    */
   at (offset: Offset, term: Term): Edition | undefined {
     const { purgeTo } = this.#state
@@ -78,15 +79,13 @@ export class Editions {
     return isCopying && edition?.id !== saved ? 'discard-log' : 'append'
   }
 
-  /**
-   * Starts saving which version of the leader's log this empty log is about to copy. Returns true once it is durable.
-   */
+  /** Before an empty log copies the leader's, saves which compacted version it copies. Returns true once durable. */
   #adopt (id: number | undefined, out: EffectSink): boolean {
     const { compaction } = this.#log
     if (compaction.isSaving) return false
     const { cleaned } = compaction
     if (cleaned.edition === id && cleaned !== this.#replaced) return true
-    // A positive id means that the leader's log is compacted up to that offset, so the copy will be too.
+    // A positive `id` is the offset up to which the leader's log is compacted. The same will hold for this copy.
     const cleanEnd = Math.max(0, id ?? 0) as Offset
     if (compaction.save({ ...neverCleaned, edition: id, cleanEnd }, out)) this.#replaced = cleaned
     return false

@@ -82,8 +82,8 @@ export function trimmedTo (batches: Uint8Array, offset: Offset): Uint8Array {
 }
 
 /**
- * Joins the pieces into one array, since a batch may span pieces. Pieces from the network are adjacent in memory and
- * are not copied.
+ * Joins the chunks into one array, since a batch may span several. Chunks from the network are already adjacent in
+ * memory, so they are not copied.
  */
 export function joined (pieces: readonly Uint8Array[]): Uint8Array {
   const first = pieces[0]

@@ -16,13 +16,13 @@ import { isJoint, noMember } from '../raft/configuration.ts'
 import type { Raft } from '../raft/raft.ts'
 import type { Outbox } from '../runtime/actor.ts'
 
-/** The thresholds for combining appends to a follower. Simulations lower them, to get by with little traffic. */
+/** The thresholds for batching messages to a follower. Simulations lower them so that light traffic reaches them. */
 export const gatheringPace = {
   /** Below this write rate, combining appends saves little, so every follower gets each batch at once. */
   bytesPerMsMin: 2048,
-  /** Waiting batches are sent at this size. With one more batch, they still fit one socket read or ring frame. */
+  /** Delayed batches are sent at this size. Even with one more, they fit one socket read or inter-thread message. */
   bytesMax: 192 * 1024,
-  /** The longest that batches wait. If the quickest follower stalls, one commit is delayed by this much. */
+  /** How long batches for slower followers may be held back. If the quickest one stalls, a commit waits this long. */
   waitMsMax: 20
 }
 
@@ -34,14 +34,14 @@ const gatheringDue: GatheringDue = { kind: 'gathering-due' }
 interface Follower {
   readonly member: MemberId
   acknowledged: Offset
-  /** The value of `#appendedBytes` when the follower was last sent the log's end; -Infinity to send at once. */
+  /** The value of `#appendedBytes` when this follower had last been sent everything. -Infinity forces a send. */
   sentBytes: number
 }
 
 export class Gathering {
-  /** The copies that an acknowledgement needs, if they are more than a majority: `min.insync.replicas`. */
+  /** The value of `min.insync.replicas`, which matters if a write needs more copies than a majority. */
   copiesMin = 0
-  /** The followers, the quickest to acknowledge first. It is empty while the write rate is too low to delay any. */
+  /** The followers, quickest first. It is empty at low write rates, when each gets every batch at once. */
   #followers: Follower[] = []
   #term = 0
   #version = 0
@@ -53,7 +53,7 @@ export class Gathering {
     this.#appendedBytes += bytes
   }
 
-  /** Starts or stops combining the appends to slower followers, by the write rate since the previous tick. */
+  /** Measures the write rate since the last tick. While it is high, slower followers get fewer, larger messages. */
   tick (raft: Raft, tickMs: number): void {
     const { current, version } = raft.configurations
     const isFast = this.#appendedBytes - this.#bytesAtTick >= gatheringPace.bytesPerMsMin * tickMs
@@ -67,22 +67,22 @@ export class Gathering {
     }
   }
 
-  /** Whether to delay this follower's batches for a larger message. If so, {@link GatheringDue} ends the delay. */
+  /** Whether to delay this follower's batches, to send several together. {@link GatheringDue} ends the delay. */
   holds (member: MemberId, raft: Raft, out: Outbox): boolean {
     const rank = this.#rankOf(member)
     const followersNeeded = Math.max(raft.configurations.current.voters.length >> 1, this.copiesMin - 1)
     if (rank < followersNeeded || !this.#isCurrent(raft)) return false
     if (raft.leading!.transferee !== noMember) return false
     const newBytes = this.#appendedBytes - this.#followers[rank]!.sentBytes
-    // Without new bytes, the leader is repeating a message that was lost.
+    // If nothing new was appended, this is the resend of a lost message, which must not be delayed.
     if (newBytes === 0 || newBytes >= gatheringPace.bytesMax) return false
-    // `out.tick` timers fire together, so the messages of all the thread's partitions share one socket write.
+    // Use `out.tick`, whose timers all fire together, so that the thread's partitions can share one socket write.
     if (!this.#isTimerSet) out.tick(gatheringPace.waitMsMax, gatheringDue)
     this.#isTimerSet = true
     return true
   }
 
-  /** Ends the delay: each follower is sent its waiting batches as soon as its in-flight limit allows. */
+  /** Stops holding batches back. Each follower gets its waiting batches as soon as its in-flight limit allows. */
   due (raft: Raft): void {
     this.#isTimerSet = false
     for (const follower of this.#followers) {
@@ -97,7 +97,7 @@ export class Gathering {
     if (rank >= 0) this.#followers[rank]!.sentBytes = this.#appendedBytes
   }
 
-  /** Moves a follower ahead of those that have acknowledged less. */
+  /** Records a follower's acknowledged offset, and keeps `#followers` sorted by it, highest first. */
   acknowledged (member: MemberId, end: Offset): void {
     const followers = this.#followers
     let rank = this.#rankOf(member)

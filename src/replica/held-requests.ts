@@ -1,30 +1,27 @@
 /**
- * Holds requests while a leader is about to be chosen: before the first election of a single voter, and during a
- * leadership transfer. A client that was rejected then would not find another leader yet.
+ * Queues requests while a leader is about to be chosen: during a leadership transfer, or until a group's only voter has
+ * elected itself. Rejecting them would not help, because clients could not find another leader yet.
  */
 import type { Request } from '../runtime/actor.ts'
 
 /** The longest time for which requests are held during a leadership transfer. A successful election takes far less. */
 const handOverMsMax = 1000
 /**
- * The longest time for which a group's only voter holds requests before its first election, counted from the first
- * request. It is long because the voter must save its vote to disk, and no other replica could serve the requests.
+ * A Raft group's only voter queues requests until it has elected itself, for at most this long after the first request.
+ * The limit is generous because the vote must be saved to disk, and no other replica could serve the requests.
  */
 const firstMsMax = 10_000
 
 export class HeldRequests {
-  /**
-   * The held requests in arrival order. There is no limit here, because flow control bounds what each sender has in
-   * flight.
-   */
+  /** The queued requests, oldest first. They need no limit, as flow control bounds what each sender has in flight. */
   #requests: Request[] = []
   /**
-   * The time until which requests are held; undefined if they are not. Infinity if the replica has held requests since
-   * its start and none has arrived yet.
+   * The deadline until which requests are queued to wait for a leader, or undefined if they are not being queued.
+   * Before a sole voter's first election it is Infinity, until the first request starts the countdown.
    */
   #until: number | undefined
 
-  /** @param holds  whether to hold requests from the start, because no other replica can lead */
+  /** @param holds  whether to queue requests until the first election, because no other replica can become leader */
   constructor (holds: boolean) {
     if (holds) this.#until = Infinity
   }
@@ -43,7 +40,6 @@ export class HeldRequests {
     this.#until ??= now + handOverMsMax
   }
 
-  /** Whether the deadline has passed. */
   isOver (now: number): boolean {
     return this.#until !== undefined && now > this.#until
   }
@@ -53,7 +49,7 @@ export class HeldRequests {
     this.#requests.push(copied(request))
   }
 
-  /** Stops holding, and returns the held requests for handling. */
+  /** Stops queueing requests, and returns the queued ones for the caller to handle. */
   release (): readonly Request[] {
     this.#until = undefined
     return this.#requests.splice(0)

@@ -81,7 +81,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   /** Queues a batch that is replayed at startup or received by a follower. The bytes are valid only during the call. */
   apply (batch: Uint8Array): void {
     const endOffset = nextOffsetOf(batch, 0) as Offset
-    // An applied batch may arrive again after a truncation.
+    // After the log was truncated, a batch that is already applied may arrive again. Do not apply it twice.
     if (endOffset <= this.#appliedEnd) return
     this.add({ endOffset, entries: isControl(batch, 0) ? () => [] : entriesOf(batch), decided: [] })
   }
@@ -102,9 +102,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return true
   }
 
-  /**
-   * Yields the uncommitted entries in order, for estimates that are needed before anything is known to be committed.
-   */
+  /** Yields the uncommitted entries in order. Startup inspects them before it learns which ones are committed. */
   *uncommitted (): Generator<Entry> {
     for (const batch of this.#uncommitted.slice(this.#head)) yield* batch.entries()
   }
@@ -169,8 +167,8 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     // An empty state comes from a log that was created before snapshots existed.
     if (bytes.length === 0) return
     const [form, offset, ...state] = this.#read(bytes)
-    // Keep a state that is newer than the snapshot. Its entries are committed, so any that this log lost will arrive
-    // again.
+    // Ignore a snapshot that is older than the current state. The state holds only committed entries, so it stays valid
+    // even if this log has lost some of them: they will be replicated again.
     if (offset < this.#appliedEnd) return
     this.machine.restore(state, form)
     this.#appliedEnd = offset

@@ -18,7 +18,8 @@ export interface CompactionLimits {
   /** The number of entries between snapshots. */
   readonly changesMax: number
   /**
-   * The number of entries kept below the older snapshot, so that a follower that lags a little needs no full snapshot.
+   * How many entries to keep before the second newest snapshot, so that a slightly lagging follower can catch up from
+   * the log instead of needing a full snapshot.
    */
   readonly overhead: number
 }
@@ -37,13 +38,13 @@ export interface TrimmingOptions {
 /** The default for how much a log must grow between snapshots. Simulations lower it, as their logs are short. */
 export const trimmingLimits = { snapshotBytesMin: 256 << 10 }
 /**
- * An idle log is checked for trimming at once if it holds more than this many times the bytes between two snapshots.
- * Only a burst of writes makes it that large: under steady writes the factor is at most three.
+ * A log normally holds at most three times the bytes that are written between two snapshots. If an idle log exceeds
+ * this factor, it has had a burst of writes, and is checked for trimming at once.
  */
 const burstIntervals = 4
 /**
- * The minimum time between two checks of whether an idle log is far larger than its state, except after a burst of
- * writes. It is multiplied by the state's size in MiB, if above 1, because each check encodes the state.
+ * An idle log is checked at most this often for being far larger than a snapshot, except after a burst of writes. Each
+ * check encodes a snapshot, so the interval is multiplied by its size in MiB if that is above 1.
  */
 const reviewEveryMs = 5 * 60_000
 /**
@@ -66,14 +67,14 @@ export class LogTrimming {
   readonly #bytesMin: number
   readonly #applyAll: (out: Outbox) => void
   /**
-   * A snapshot that is taken but not yet saved. A majority can commit entries before this replica's disk has them, so
-   * saving may have to wait.
+   * A snapshot that cannot be saved until the entries it covers are on this replica's disk. They may have been
+   * committed by the other replicas before that.
    */
   #snapshot: Snapshot | undefined
   /** The number of bytes appended since the last snapshot. */
   #bytesSince: number
   #snapshotBytes: number
-  /** The log end, the time and the size of the state when the log's size was last compared with the state's. */
+  /** The values as of the last check of whether the log has grown far larger than the state it describes. */
   #reviewed = { end: -1, atMs: -Infinity, stateBytes: 0 }
   /** Whether the log was far larger than the state when their sizes were last compared. */
   #isOversized = false
@@ -81,8 +82,8 @@ export class LogTrimming {
   #endSeen = -1
 
   /**
-   * @param applyAll  on the leader, appends an empty batch. This moves the applied end up to the log end when the log
-   *   ends with Raft's control batches, which are never applied.
+   * @param applyAll  on the leader, appends an empty batch. Raft's own batches are never applied to the state, so a log
+   *   that ends with them needs one more batch before a snapshot can cover all of it.
    */
   constructor (options: TrimmingOptions, applyAll: (out: Outbox) => void) {
     this.#options = options
@@ -124,8 +125,8 @@ export class LogTrimming {
     const { logEndOffset: end } = log
     const isQuiet = end === this.#endSeen && end === log.durableEndOffset && end === highWatermark
     this.#endSeen = end
-    // A saved snapshot is kept here only if the whole log below it is still to be removed (`isFinal`). That removal
-    // waits for the log's background jobs, so it is abandoned when it would delay the next snapshot.
+    // Forget the snapshot once it is saved, unless the whole log below it is still to be removed (`isFinal`). That
+    // removal must wait for the log's background jobs, so give it up when the next snapshot is due.
     const isSaved = this.#snapshot !== undefined && this.#snapshot.offset <= log.snapshotOffset
     if (isSaved && (!this.#snapshot!.isFinal || this.#isDue)) this.#snapshot = undefined
     if (this.#snapshot === undefined && isQuiet) this.#maybeTakeFinal(out, now)
@@ -185,21 +186,21 @@ export class LogTrimming {
     this.#snapshotBytes = bytes.length
     this.#bytesSince = 0
     this.#isOversized = false
-    // Snapshots that are triggered by the number of entries can be very frequent, and must not create a segment each.
+    // Start a new segment so the old one can be deleted, but not if it is small: snapshots can be very frequent.
     if (isFinal || log.segments.at(-1)!.size >= this.#bytesMin / 4) log.endSegment(out)
   }
 
   /**
-   * Takes the next step of removing the whole log below a snapshot. This makes the older snapshot useless as a fallback
-   * for a damaged file, so a second copy of the new one replaces it. The copy needs its own file name, so it is saved
-   * under `offset - 1`; its content holds the real offset.
+   * Takes the next step of removing the whole log below a snapshot. The previous snapshot is the fallback if the new
+   * one's file is damaged, but it is useless without that log. So a second copy of the new snapshot replaces it. The
+   * copy needs its own file name, so it is saved under `offset - 1`; its content holds the real offset.
    */
   #removeBelow ({ offset, bytes }: Snapshot, out: Outbox): void {
     const { log } = this.#replica
     if (log.isWorking) return
     if (log.closedEnd < offset) log.endSegment(out)
-    // This checks the log start and not the files, because the first file may remain: a log that was rejecting writes
-    // could not roll its segment at the snapshot's offset.
+    // Judge progress by the log start offset, because the first file may never go away. That happens if the log was
+    // rejecting writes, and so could not start a new segment at the snapshot's offset.
     else if (log.logStartOffset < offset) log.deleteBefore(offset, out)
     else {
       log.checkpoint(out, { offset: offset - 1 as Offset, bytes })

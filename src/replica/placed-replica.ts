@@ -61,8 +61,8 @@ export class PlacedReplica {
   #isStuck = false
   #isConfirmed = false
   /**
-   * The member that is to become leader, while the transfer waits for requests that clients cannot retry; see
-   * {@link PlacedOwner.hasUnrepeatable}.
+   * The target of a postponed leadership transfer. The transfer starts once the requests that clients cannot retry have
+   * finished; see {@link PlacedOwner.hasUnrepeatable}.
    */
   #successor: MemberId | undefined
 
@@ -139,8 +139,8 @@ export class PlacedReplica {
   }
 
   /**
-   * Starts a postponed leadership transfer if it need not wait any longer. Call it after the owner has handled a
-   * message that may have completed a request which clients cannot retry.
+   * A leadership transfer is postponed while requests that clients cannot retry are in flight. This starts it once they
+   * are done or the wait has timed out. Call it after any message that may have completed such a request.
    */
   resumeHandOver (out: Outbox, now: number): void {
     const to = this.#successor
@@ -157,7 +157,7 @@ export class PlacedReplica {
   follow (out: Outbox, now: number, checksInSync = false): void {
     const { role, term } = this.#replica
     const leads = role === 'leader'
-    // During a transfer, fail requests only once the new leader is known, so that their clients can find it.
+    // During a leadership transfer, delay failing the open requests until their clients can look up the new leader.
     if (this.#leads && !leads && this.#held.holds) return
     if (this.#leads && (!leads || term !== this.#announcements.term)) this.#options.owner.deposed(out)
     if (leads !== this.#leads) this.#options.onLeading(leads)
@@ -186,8 +186,8 @@ export class PlacedReplica {
   }
 
   /**
-   * Starts a leadership transfer, and holds requests until it ends, because a client that was rejected now would not
-   * find the new leader yet.
+   * Starts a leadership transfer, and queues requests until it ends. Rejecting them would send clients looking for a
+   * new leader before there is one.
    */
   #handOver ({ to }: TransferLeader, out: Outbox, now: number): void {
     if (this.#mustFinish) this.#successor = to

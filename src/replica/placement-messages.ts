@@ -87,7 +87,7 @@ export interface ForgetTopic extends Message {
   readonly id: TopicId
 }
 
-/** To this broker's controller, which replies with {@link ForgetTopic} for each of these topics that was deleted. */
+/** Asks this broker's controller which of these topics were deleted. It replies with {@link ForgetTopic} for each. */
 export interface CheckTopics extends Message {
   readonly kind: 'check-topics'
   readonly actor: ActorId

@@ -34,10 +34,10 @@ export class ReadIndexQueue<Read> {
   }
 
   /**
-   * Queues the read and starts a ReadIndex round for it. The replica must be a leader that knows all earlier commits.
-   * In a group with one voter the round is confirmed immediately and no response arrives, so the owner must arrange
-   * another event, such as the end of the event loop turn, in which to take the read.
-   * @returns the round
+   * Queues the read, and starts a round of heartbeats to confirm that this replica still leads. It must be a leader
+   * that knows all earlier commits. With only one voter, the read is confirmed at once and no response arrives. The
+   * caller must then arrange to take the read later, for example at the end of the event loop turn.
+   * @returns the number of that round
    */
   add (read: Read, out: Outbox): number {
     const round = this.#replica.readIndex(out)
@@ -47,7 +47,7 @@ export class ReadIndexQueue<Read> {
 
   /**
    * Returns whether the oldest read is ready. Unless the queue is empty, the replica must be the leader.
-   * @param appliedEnd  exclusive; may be left out if the owner's state never lags behind the high watermark
+   * @param appliedEnd  the exclusive end of the applied entries; omit it if entries are applied as they commit
    */
   hasReady (appliedEnd = Infinity): boolean {
     const oldest = this.#waiting[0]

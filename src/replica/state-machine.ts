@@ -44,11 +44,11 @@ export interface Decisions<Entry> {
 export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>> extends TrimmingOptions {
   readonly entries: LogEntries<Entry, Machine>
   /**
-   * Tells whether the host may lead while its disk is full, in order to serve reads. The owner must then check
-   * {@link StateMachineHost.canDecide} before every decision.
+   * Returns whether this replica may lead while its disk is full, in order to serve reads. If so, callers must check
+   * {@link StateMachineHost.canDecide} each time before they propose entries.
    */
   readonly leadsWithFullDisk?: () => boolean
-  /** Called when the replica leads and the machine includes all commits of earlier leaders. */
+  /** Called once this replica is the leader and has applied everything that earlier leaders committed. */
   readonly led: (out: Outbox, now: number) => void
   /** Called when the host has stopped leading, after it has failed all proposals that were waiting to commit. */
   readonly deposed: (out: Outbox) => void
@@ -132,8 +132,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
       this.#gathered.push(entry)
     }
     this.#gatheredFor.push(decided)
-    // A failure to append runs callbacks, and the caller may be in the middle of an operation. So a full batch is
-    // appended now only if that will succeed, and otherwise at the end of the event loop turn.
+    // A failed append runs the callbacks at once, which could re-enter the caller in the middle of its work. So append
+    // a full batch now only if that is sure to succeed, and otherwise wait for the end of the event loop turn.
     if (this.#batch.bytes >= batchBytesMax && this.#replica.canAppend) this.#write(out)
     else out.turnEnd()
   }
@@ -141,7 +141,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   read (current: Decided, out: Outbox): void {
     assert(this.#term !== 0, 'only the leader knows the present state')
     const round = this.#reads.add(current, out)
-    // A single voter gets no response that would complete the read, so the end of the event loop turn does it.
+    // A read normally completes when followers confirm the leader. A group's only voter needs no confirmation, so
+    // complete the read at the end of this event loop turn instead.
     if (round <= this.#replica.confirmedRound) out.turnEnd()
   }
 
@@ -156,7 +157,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     else {
       if (message.kind === 'turn-end' && this.#gathered.length > 0) this.#write(out)
       event = this.#replica.receive(message as ReplicaMessage, out)
-      // A log that rejects appends checks for free space only during maintenance.
+      // A log that rejects appends on a full disk needs maintenance to notice when space is free again.
       if (this.#replica.log.needsMaintenance) this.#scheduleMaintenance(out)
     }
     this.follow(out, now)
@@ -209,8 +210,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   /** Appends the entries that were proposed in this event loop turn to the log as one batch. */
   #write (out: Outbox): void {
-    // After the owner checked `canDecide`, the log may have begun to reject appends, or a leadership transfer may have
-    // started.
+    // Since the entries were proposed, the log may have begun to reject appends or a leadership transfer may have
+    // started, so check again.
     if (!this.#replica.canAppend) return this.#resign(out)
     const batch = this.#batch.finish()
     const entries = this.#gathered
@@ -253,8 +254,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   }
 
   /**
-   * Appends a batch without entries. Replicas of every software version apply it, which moves their applied end past
-   * any Raft control batches before it.
+   * Appends an empty batch in a format that every RingMQ version applies. Raft's own batches are never applied, so if
+   * the log ends with them, this brings the applied offset up to the log's end.
    */
   #appendEmpty (out: Outbox): void {
     if (this.#term === 0 || !this.#replica.canAppend) return

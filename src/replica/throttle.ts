@@ -17,8 +17,8 @@ export interface Quota {
 export type QuotaOf = (follower: MemberId) => Quota | undefined
 
 /**
- * Returns whether a follower may be throttled: it is a learner, or it is an out-of-sync voter and the in-sync voters
- * form a majority without it. Only the leader may call this.
+ * Returns whether a follower may be throttled, which is so if commits do not depend on it. Either it has no vote, or it
+ * lags and the in-sync voters form a majority without it. Only the leader may call this.
  */
 export function mayThrottle (raft: Raft, follower: MemberId, isInSync: (progress: Progress) => boolean): boolean {
   const { progress } = raft.leading!

@@ -19,20 +19,20 @@ import type { Raft } from '../raft/raft.ts'
 export const readsBetweenTries = 64
 const namesMax = 10_000
 /**
- * After a follower fails this many reads (one a second) in one term, it assumes that the leader can read the data. It
- * then forgets which replicas it has offered leadership to, so that it can try them again.
+ * A follower retries unreadable data once a second. After this many failures under the same leader, it assumes that the
+ * leader can read it, and forgets to whom it has offered leadership, so that it can offer it to them again.
  */
 const settledReads = 5
 
 export class UnreadableData {
-  /** The failed reads in the latest term that had any, by the name of the data. */
+  /** For each unreadable item, by name: the last Raft term in which reading it failed, and how often it did. */
   readonly #failures = new Map<string, { term: number, reads: number, isConfirmed: boolean }>()
-  /** For each replica that was offered leadership, the term of the offer. */
+  /** The replicas to which this one has tried to transfer leadership, each with the Raft term of that attempt. */
   readonly #offers = new Map<MemberId, number>()
 
   /**
-   * Records a failed read. The first of a term has no effect: the log may have been truncated meanwhile, and a new
-   * leader needs time to use the data that only it can read.
+   * Records a failed read. The first failure in a Raft term triggers nothing, because a log truncation may have caused
+   * it, and because a new leader needs time to use data that only it can read before it hands leadership on.
    * @returns whether this read has confirmed new damage
    */
   failed (name: string, { term, leading }: Raft): boolean {
@@ -45,7 +45,7 @@ export class UnreadableData {
     if (!wasConfirmed || (leading === undefined && reads >= settledReads)) this.#offers.clear()
     const mayTry = reads % readsBetweenTries === 2 || !this.#offers.values().some(offered => offered === term)
     if (mayTry && leading?.transferee === noMember) {
-      // This replica still leads, so any transfer that it began in this term has failed and may be tried again.
+      // This replica still leads, so any leadership transfer that it began in this term failed and may be retried.
       for (const [member, offered] of this.#offers) if (offered === term) this.#offers.delete(member)
       if (leading.transferToAny(member => !this.#offers.has(member))) this.#offers.set(leading.transferee, term)
     }

@@ -41,7 +41,7 @@ export class ReplicaVotes {
   }
 
   /**
-   * Records the reply to a read.
+   * Records that the vote store has replied with the saved term and vote.
    * @returns whether it is the first reply
    */
   wasRead (): boolean {
@@ -57,7 +57,7 @@ export class ReplicaVotes {
 
   /** @returns whether the newest term and vote are now durable */
   wasSaved ({ correlation, term, vote, saved }: VoteSaved, out: Outbox): boolean {
-    // A reply with another term or vote belongs to an earlier request, or to an earlier incarnation of this actor.
+    // A reply with another term or vote belongs to an earlier request, possibly from before this actor restarted.
     if (saved && this.#unsaved?.term === term && this.#unsaved.vote === vote) {
       this.#unsaved = undefined
       return true

@@ -136,7 +136,7 @@ export class Votes implements Actor<VotesMessage> {
     } catch (error) {
       if (!isDiskFull(error)) throw error
       await this.#spendReserve()
-      // Do not retry after a newer request, which may be on disk by now and would be overwritten.
+      // Do not retry if the group has since asked to save a newer vote, because the retry could overwrite that vote.
       if (this.#inFlight.get(group)?.newest !== request) throw error
       await once()
     }

@@ -48,8 +48,8 @@ export const turnEnd: TurnEnd = { kind: 'turn-end' }
 export type TimerId = number
 
 /**
- * An actor's means to send messages, set timers and start effects. A caller that sends an object literal names its
- * type, so that the compiler checks it: `out.tell<Fetched>(to, { … })`.
+ * Lets an actor send messages, set timers and start side effects such as I/O. When sending an object literal, name its
+ * type so that the compiler checks it: `out.tell<Fetched>(to, { … })`.
  */
 export interface Outbox extends EffectSink {
   readonly self: ActorId

@@ -53,7 +53,7 @@ class Pool {
 export class Credits {
   readonly #limits: CreditLimits
   readonly #pools = new Map<ActorId, Pool>()
-  /** The targets whose waiters must be checked, because credit was returned or their queue has advanced. */
+  /** The actors whose waiting requests may now proceed, because capacity was freed or their queue has advanced. */
   readonly #touched = new Set<ActorId>()
   #resuming = false
 
@@ -89,14 +89,14 @@ export class Credits {
     if (bytes === 0) return
     const pool = this.#poolOf(target)
     pool.give(bytes)
-    // Only targets with waiters are added, because an add and a delete per reply would keep reallocating the set.
+    // Skip the set if no request waits for this target. Adding and deleting on every reply would keep reallocating it.
     if (pool.waiters.length > 0) this.#touched.add(target)
     if (!this.#resuming && this.#touched.size > 0) this.#wake()
   }
 
   /**
-   * Calls `resume` once, when the request can be admitted. The callback must take the credit, which no other caller can
-   * take meanwhile. A connection must wait for only one request at a time, as nothing else bounds the queues.
+   * Calls `resume` once, when all targets have capacity for the request. The callback must reserve that capacity, which
+   * nobody else can take meanwhile. To bound the queues, a connection may wait for only one request at a time.
    */
   waitForAll (wanted: readonly CreditWanted[], resume: () => void): void {
     const waiter = { wanted, resume }
@@ -137,7 +137,7 @@ export class Credits {
     return admitted
   }
 
-  /** Removes a waiter from its queues, which may unblock the waiters behind it at its other targets. */
+  /** Removes a waiting request from the queue of each actor that it needs, which may unblock those behind it. */
   #dequeue (waiter: Waiter): void {
     for (const { target } of waiter.wanted) {
       const { waiters } = this.#poolOf(target)

@@ -13,7 +13,7 @@ export class Deadline<Out = ReplySink> {
   readonly key: string
   /** Infinity while the deadline is not set. */
   dueMs = Infinity
-  /** The time by which the heap orders the deadline. It equals `dueMs`, or is earlier if that was postponed. */
+  /** The sort key in the heap. Postponing a deadline changes only `dueMs`, so this may be earlier. */
   rank = Infinity
   /** The heap's tie-breaker. It is the same for all deadlines, so equal ones expire in no particular order. */
   readonly id = 0

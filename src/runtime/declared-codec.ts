@@ -62,7 +62,7 @@ const either = <T>(
   read: `${flag.read} ? ${yes.read} : ${no.read}`
 })
 
-/** @param isPresent  returns the condition under which a value is sent; other values arrive as undefined */
+/** @param isPresent generates the code that tests whether to send a value; an unsent value arrives as undefined */
 export const optional = <T>(type: FieldType<T>, isPresent = (value: string) => `${value} != null`) =>
   either<T | undefined>(isPresent, type, constant('undefined'))
 

@@ -42,7 +42,8 @@ export class LocalRuntime implements Placer {
   static async start<Init> (options: LocalRuntimeOptions<Init>): Promise<LocalRuntime> {
     const slots = options.actorsMax ?? actorsMax
     const scheduler = options.scheduler ?? nodeScheduler
-    // The callbacks below need these two objects, which are created later. The program may start actors as it opens.
+    // These two objects are created further down, but the callbacks that use them must exist first, because the program
+    // may start actors during `open`.
     const late: { running?: RunningProgram, runtime?: LocalRuntime } = {}
     const system = new ActorSystem({
       thread,
@@ -100,8 +101,7 @@ export class LocalRuntime implements Placer {
   }
 
   /**
-   * Resolves when the actors have done the work that became due because the date was set by hand, as tests do. It polls
-   * all actors until none of them has work left.
+   * Resolves when the actors have finished all work that became due when a test set the clock.
    * @throws Error  the actors are still busy after a minute; they continue their work
    */
   async followDate (): Promise<void> {

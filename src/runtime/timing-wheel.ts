@@ -34,8 +34,8 @@ const ringMask = ringSlots - 1
 const wordsPerRing = ringSlots / 32
 
 /**
- * The array index of the head of the list of entries that have no slot yet. Lower indexes hold the list heads of the
- * slots, and higher ones hold entries.
+ * Entries that have no slot yet are kept in an extra list, whose head is at this array index. Lower indexes hold the
+ * list heads of the slots, and higher ones hold entries.
  */
 const loose = widths.length * ringSlots
 const placesMin = 4096
@@ -53,7 +53,7 @@ export interface TimingWheelStats {
   readonly tasks: number
   readonly slots: number
   readonly tickMs: number
-  /** The current slot of the lowest ring. */
+  /** The index of the current time slot in the wheel's finest level. */
   readonly currentSlot: number
   readonly bytes: number
 }
@@ -71,14 +71,11 @@ export class TimingWheel {
   #count = 0
   /** One bit for each occupied slot. */
   readonly #full = new Int32Array(widths.length * wordsPerRing)
-  /** For each level, one bit for each non-zero word of `#full`. */
+  /** Speeds up the search for an occupied slot. For each level, it has one bit per non-zero element of `#full`. */
   readonly #fullWords = new Int32Array(widths.length)
   /** The time passed to the last {@link advance}. */
   #now: number
-  /**
-   * The time up to which the slots are processed: all earlier slots are empty. It trails `now` while due entries
-   * remain.
-   */
+  /** The time up to which timers have been processed. It lags behind `now` while due timers remain. */
   #position = 0
   /** For each level, the exclusive end of the time range that its ring currently covers. */
   readonly #ends = new Float64Array(widths.length)
@@ -301,7 +298,7 @@ export class TimingWheel {
     if (bits === 0) {
       const words = this.#fullWords[level]!
       if (words === 0) return Infinity
-      // If no later word has entries, the search wraps around to the start of the ring.
+      // Find the next non-zero word of the bitmap. If none follows, wrap around to the first one.
       word = lowestBit(words & -2 << word || words)
       bits = this.#full[ring + word]!
     }

@@ -15,5 +15,5 @@ export class SaslError extends Error {
   override readonly name = 'SaslError'
 }
 
-/** The start of the error message for a SaslAuthenticate sent without a handshake, where a login is mandatory. */
+/** Begins the error that a listener with mandatory logins returns if a client skips the SASL handshake. */
 export const loginRequired = 'this listener requires a login'

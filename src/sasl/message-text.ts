@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { SaslError } from './mechanisms.ts'
 
-/** The header of a client that uses no channel binding and acts as itself. */
+/** The GS2 header of a client that neither binds its login to the TLS channel nor acts as another user. */
 export const plainHeader = 'n,,'
 
 export interface Header {

@@ -46,7 +46,8 @@ export class ScramServer {
     const match = /^(c=([^,]+),r=([^,]+)(?:,[^,]+)*),p=([^,]+)$/.exec(textOf(clientFinal))
     if (match === null) throw new SaslError('the final SCRAM message is malformed')
     const [unproven, binding, nonce, proofText] = match.slice(1) as [string, string, string, string]
-    // `c=` should repeat the first message's header. Kafka never checks it, so the default header is accepted too.
+    // SCRAM requires the `c=` attribute to repeat the header of the client's first message. Kafka never checks that, so
+    // for compatibility the default header is accepted too.
     if (binding !== base64Of(bytesOf(this.#header)) && binding !== btoa(plainHeader)) {
       throw new SaslError('the final SCRAM message repeats another header')
     }

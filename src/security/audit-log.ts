@@ -16,7 +16,7 @@ export const mergeMs = 10_000
 /** The most distinct events of one type, such as failed logins, that are logged per `mergeMs`. */
 export const distinctMax = 1000
 /**
- * Beyond `distinctMax`, a client is still logged until it has this many distinct events in the period, so that one
+ * How many distinct events each client may have logged per period even after `distinctMax` is reached, so that one
  * client's flood cannot hide the others. At twice `distinctMax`, all new events are dropped.
  */
 const distinctPerClient = 10

@@ -40,7 +40,7 @@ export interface Change {
   readonly detail?: string | undefined
   /** The name of the error, if the change failed. */
   readonly failure?: string | undefined
-  /** Whether applications make this change at high rates, as with cancelling jobs. Most are then only counted. */
+  /** Whether this is a frequent change, such as cancelling a job. The audit log mostly just counts those. */
   readonly isRoutine?: boolean | undefined
 }
 
@@ -53,7 +53,7 @@ export interface InsecureConnection {
   readonly listener: string
 }
 
-/** Returns why the security mode `on` would reject a client that this listener accepts in the mode `migrate`. */
+/** The security mode `migrate` tolerates clients without TLS or a login. Returns which of these this client lacks. */
 export function insecureKinds (caller: Caller, { tls, login }: ListenerConfig): Array<InsecureConnection['kind']> {
   return [
     ...tls === 'expected' && !caller.isTls ? ['plaintext-client' as const] : [],
@@ -61,14 +61,14 @@ export function insecureKinds (caller: Caller, { tls, login }: ListenerConfig): 
   ]
 }
 
-/** A tally of like connections or denials that the security mode `migrate` let through. Unused fields are empty. */
+/** Counts insecure connections or ACL violations that the security mode `migrate` allowed. Unused fields are empty. */
 export interface Finding extends AuditedClient, Pick<Denial, 'operation' | 'resource'> {
   readonly kind: InsecureConnection['kind'] | 'would-deny'
   /** The number of connections that are open now. */
   readonly open: number
   /** The number of connections or denials in total. */
   readonly count: number
-  /** The wall-clock time of the last denial, or at which a connection last opened or closed. */
+  /** The wall-clock time of the latest event: a denial, or the opening or closing of a connection. */
   readonly lastMs: number
 }
 

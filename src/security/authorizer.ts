@@ -6,7 +6,7 @@ import { type Acl, anyPrincipal, Operation, PatternType, Permission, wildcard } 
 import { canonicalAddress } from './ip-address.ts'
 import { nameLengthMax } from './tables.ts'
 
-/** The part of a caller that ACLs can name. */
+/** The user and client address against which ACLs are matched. */
 export interface Subject {
   readonly principal: string
   readonly host: string
@@ -31,7 +31,7 @@ interface Rule {
 interface Patterns {
   /** The rules for each resource pattern, keyed by {@link patternKey}. */
   readonly rules: Map<string, Rule[]>
-  /** The number of prefixed ACLs for each prefix length. A lookup tries only a name's prefixes of these lengths. */
+  /** Counts the prefix ACLs by the length of their prefix, so that a lookup tries only the lengths in use. */
   readonly prefixLengths: Map<number, number>
 }
 
@@ -149,7 +149,7 @@ export class Authorizer {
         if (resourceType !== type || !rules.some(rule => isFor(rule, host) && (rule.allowed & bit(operation)) !== 0)) {
           continue
         }
-        // This Allow pattern grants some resource, unless a single Deny ACL covers every name that the pattern matches.
+        // These rules allow the operation on at least one name, unless a single Deny ACL covers all their names.
         const isOneName = patternType === PatternType.Literal && resourceName !== wildcard
         const covering = this.#matching(subject, type, resourceName).filter(({ acl }) =>
           isOneName || isWildcard(acl) || (patternType === PatternType.Prefixed && acl.patternType === patternType)

@@ -42,7 +42,7 @@ export const readDelegation = (header: string): Delegation => JSON.parse(Buffer.
 export interface DialRequest {
   readonly key: string
   readonly caller: Caller
-  /** Identifies the wanted broker by its address on the default listener, which need not be reachable from here. */
+  /** The broker to connect to. Its address on the default listener serves only as its name, and may be unreachable. */
   readonly to: HostPort
 }
 

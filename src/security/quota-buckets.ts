@@ -10,7 +10,7 @@ import type { Limit } from './quota-limits.ts'
 export interface Spending {
   readonly key: string
   readonly name: QuotaName
-  /** The value of the quota. */
+  /** The quota's configured limit. */
   readonly value: number
   readonly amount: number
 }
@@ -48,7 +48,7 @@ export class QuotaBuckets {
     return this.#take(key, limit, amount, nowMs)
   }
 
-  /** Returns the spending since the last call, for the other threads. */
+  /** Returns the quota usage since the last call, which the other threads subtract from their own buckets. */
   report (): Spending[] {
     const report = Array.from(this.#spent, ([key, amount]) => {
       const { name, value } = this.#buckets.get(key)!
@@ -89,7 +89,8 @@ export class QuotaBuckets {
     bucket.value = quota.value
     refill(bucket, nowMs)
     bucket.balance -= amount
-    // This quota delays a request by 1 s at most, so its debt can keep growing. Cap it, or it could last for hours.
+    // `request_percentage` delays each request by 1 s at most, so a busy client's balance can keep falling. Limit the
+    // deficit, so that the client does not stay throttled for hours.
     if (bucket.name === 'request_percentage') bucket.balance = Math.max(bucket.balance, -10 * capacityOf(bucket))
     return Math.max(0, -bucket.balance / ratePerMs(bucket))
   }

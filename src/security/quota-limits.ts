@@ -18,7 +18,7 @@ export interface QuotaClient {
 
 type Quotas = ReadonlyMap<string, Quota>
 
-/** Clients choose their ids, so longer ones are cut to bound the size of a key. */
+/** Client ids are cut to this length in quota keys, so that a client cannot make a key arbitrarily large. */
 export const clientIdLengthMax = 256
 
 /** Returns the entities that cover a client, the most specific first. */
@@ -48,7 +48,7 @@ export function addressLimits (quotas: Quotas, ip: string): Map<QuotaName, Limit
   return limitsOf(quotas, [{ ip }, { ip: null }], { ip: null }, () => ({ ip }))
 }
 
-/** @param sharers  maps a quota's entity, which may be a default, to the actual clients that share one allowance */
+/** @param sharers  returns the actual user, client id or IP address to which a (possibly default) quota is charged */
 function limitsOf (
   quotas: Quotas,
   entities: readonly QuotaEntity[],

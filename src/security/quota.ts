@@ -44,7 +44,7 @@ export function quotaProblem (entity: QuotaEntity, name: string, value: number):
   return Number.isInteger(value) && value <= wholeMax ? undefined : `${name} must be a whole number up to ${wholeMax}`
 }
 
-/** Returns a text that differs for any two entities. */
+/** Returns a string that uniquely identifies a quota entity, for use as a map key. */
 export function entityKey (entity: QuotaEntity): string {
   return JSON.stringify(entityTypes.map(type => entity[type] === undefined ? 0 : entity[type]))
 }

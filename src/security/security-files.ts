@@ -40,11 +40,10 @@ export interface RevocationSummary {
   readonly digests: readonly string[]
 }
 
-/** The certificates, keys and revocation lists that the listeners use for TLS. */
 export interface TlsFiles extends KeyPair {
   /** The listeners that have a certificate of their own. */
   readonly listeners?: ReadonlyArray<KeyPair & { readonly name: string }>
-  /** The authorities that sign client certificates, one certificate for each element. */
+  /** The certificates of the CAs that sign client certificates. Each string holds exactly one. */
   readonly ca: readonly string[]
   readonly crl: readonly Revocations[]
   readonly revocations?: readonly RevocationSummary[]
@@ -62,7 +61,7 @@ export interface ProviderAccess {
 
 /** The faults of the TLS files that keep every client out. */
 export interface TlsLockouts {
-  /** The listeners whose own certificate no client accepts. */
+  /** The listeners that serve a certificate which every client would reject, and the reason. */
   readonly listeners: ReadonlyArray<{ readonly listener: string, readonly fault: string }>
   /** Why no client certificate is accepted. */
   readonly certificates: string | undefined
@@ -99,7 +98,7 @@ export interface FileContents {
 
 export type FilesListener = (current: FileContents, previous: FileContents) => void
 
-/** A thread's copy of the files. */
+/** One thread's copy of the broker's certificates, keys and secrets. */
 export class SecurityFiles {
   #current: FileContents
   readonly #listeners = new Set<FilesListener>()

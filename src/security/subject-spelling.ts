@@ -29,7 +29,7 @@ export function respelled (principal: string, listeners: Listeners): string {
   const subject = name.startsWith('/') ? name.split(/\/(?=[\w.]+=)/).slice(1).reverse().join() : name
   return principalOf(subject.replaceAll(attribute, (_, type: string, given: string, separator: string = '') => {
     const value = given.replace(/^"(.*)"$/s, '$1').replaceAll(/\\.|[,+;<>]/gs, text => text.padStart(2, '\\'))
-    // Keep the attribute's type as written, since mapping rules may change its case or use Java's name for it.
+    // Keep an attribute name such as `CN` as written: mapping rules may change its case or use Java's name for it.
     if (rules.length > 0) return `${type}=${value}${separator}`
     return type === emailOid && value.startsWith('#16')
       ? `emailAddress=${Buffer.from(value.slice(5), 'hex').toString()}${separator}`

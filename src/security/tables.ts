@@ -14,7 +14,7 @@ export const securityLimits = {
   quotas: 10_000,
   /** The size of all tables together. A metadata snapshot, with topics, must fit a 32 MiB inter-broker message. */
   bytes: 16 << 20,
-  /** The limits for one request, whose records form one metadata log batch. Kafka allows as many entries. */
+  /** The limits for one request, which is written as one metadata log batch. Kafka has the same limit on entries. */
   requestEntries: 10_000,
   requestBytes: 4 << 20
 } as const
@@ -25,8 +25,8 @@ export const nameLengthMax = 1024
 export interface User {
   readonly name: string
   /**
-   * The tables' version when the user was created, or when a change last asked to close its connections. A thread that
-   * has missed records compares this number to tell whether the user's connections may stay open.
+   * Changes whenever the user's connections must close: it is the tables' version at the user's creation or last forced
+   * disconnect. A thread that has missed updates compares it to tell whether those connections may stay open.
    */
   readonly epoch: number
   /** The user's password hash for each SCRAM mechanism, in the order they were set. Snapshots keep that order. */
@@ -115,7 +115,6 @@ export class SecurityTables {
     }
   }
 
-  /** Sets an entry, or removes it if `entry` is undefined. */
   #put<Entry> (table: Map<string, Entry>, key: string, entry: Entry | undefined, size: (entry: Entry) => number): void {
     const before = table.get(key)
     this.bytes += (entry === undefined ? 0 : size(entry)) - (before === undefined ? 0 : size(before))
@@ -124,10 +123,10 @@ export class SecurityTables {
   }
 }
 
-/** Returns a text that differs for any two ACLs. */
+/** Returns a string that uniquely identifies an ACL, for use as a map key. */
 export const aclKey = (acl: Acl): string => JSON.stringify(packAcl(acl))
 
-// These functions bound an entry's size in a snapshot. Their constants cover field names, numbers and lengths.
+// These functions give an upper bound for an entry's size in a snapshot. The constants are the encoding overhead.
 export const aclBytes = ({ resourceName, principal, host }: Acl): number =>
   16 + textBytes(resourceName, principal, host)
 

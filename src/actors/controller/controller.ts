@@ -143,10 +143,10 @@ export class Controller implements Actor<ControllerMessage> {
     this.#broker = new SelfRegistration(options, state)
     this.#rejoin = new Rejoin(options, state)
     this.#host = new StateMachineHost({
-      // A broker with a full disk may lead the metadata log. Files of deleted topics may be what fills the disk, and
-      // they are removed only after a leader confirms the deletion. The exception is a standalone broker whose feature
-      // level still keeps consumer groups in memory. It raises the level on becoming leader, and if that write failed,
-      // its groups would stay in memory until it stops.
+      // A broker with a full disk may lead the metadata log, because it takes a leader to confirm topic deletions and
+      // so free space. The exception is a standalone broker that still keeps consumer groups in memory. On becoming
+      // leader, it writes a higher feature level in order to store them on disk. If a full disk failed that write, the
+      // groups would stay in memory until the broker stops.
       leadsWithFullDisk: () => this.#isClustered || state.featureLevel >= internalTopicsLevel,
       replica,
       entries,

@@ -22,7 +22,7 @@ interface Open {
   readonly respond: Respond
   readonly to: MemberId
   readonly deadline: number
-  /** The reply, while it is held until this broker has replayed the log up to `endOffset`. */
+  /** The reply, which is withheld until this broker's own copy of the metadata has reached `endOffset`. */
   reply: { readonly reply: PlainReply, readonly endOffset: Offset } | undefined
 }
 
@@ -95,8 +95,8 @@ export class Forwards {
   expire (now: number, out: Outbox): void {
     for (const [number, open] of this.#inFlight) {
       if (open.deadline > now) continue
-      // If the reply has arrived and only waits for this broker to replay the log, it is still correct, so send it. The
-      // exception is a metadata read, whose reply promises that this broker has replayed that far.
+      // A reply may have arrived in time, and only be waiting for this broker's metadata to catch up. Send it instead
+      // of a timeout error, except for `read-metadata`, whose reply promises that this broker has caught up.
       const reply = open.request.kind === 'read-metadata' ? undefined : open.reply?.reply
       this.#finish(
         number,

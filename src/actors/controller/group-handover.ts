@@ -23,10 +23,10 @@ import type { LeadersTable } from './leaders-table.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import type { MetadataState, TopicState } from './metadata/state.ts'
 
-/** Tells the active controller that all groups have been written to their topic. The reply is {@link GroupsOpened}. */
+/** Tells the active controller that all consumer groups are in `__consumer_offsets`; see {@link GroupsOpened}. */
 export interface OpenGroups {
   readonly kind: 'open-groups'
-  /** Whether the groups are lost and the topic is unusable, so that it must be recreated. */
+  /** Whether the consumer groups were lost on their way into `__consumer_offsets`, which must then be recreated. */
   readonly isLost: boolean
 }
 

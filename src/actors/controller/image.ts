@@ -50,7 +50,7 @@ function partitionImage (
     // Report the term even if the leader of that term has left the cluster, because clients ignore updates with an
     // older term.
     term: leaders.get(topic.id, partition)?.term ?? 0 as PartitionImage['term'],
-    // Clients know only live brokers, so a leader on a fenced broker is reported as no leader.
+    // Clients are told only about live brokers, so report no leader if the leader's broker is considered down.
     leader: isLive(leader) ? leader : noNode,
     thread: leadership?.thread,
     ...nodes,
@@ -85,8 +85,8 @@ export interface Nodes {
 }
 
 /**
- * Converts an assignment from Raft member ids to broker ids. A broker whose replica only moves to its new data folder
- * is listed as neither added nor removed.
+ * Converts a partition's replicas from Raft member ids to broker ids. A broker gets a new member id with a new data
+ * folder, so it can be in both `adding` and `removing`. It is then listed in neither.
  */
 export function nodesOf (
   { replicas, adding, removing }: Pick<Assignment, 'replicas' | 'adding' | 'removing'>,
@@ -121,7 +121,7 @@ export interface Self {
 }
 
 /**
- * @param controller   the member of the active controller, or 0 if none is known
+ * @param controller the Raft member id of the active controller, or 0 if none is known
  * @param threadPorts the client port of each thread, by broker; see {@link BrokerImage}
  */
 export function clusterImage (

@@ -61,7 +61,7 @@ export class LeadersTable {
     return this.#leaders.get(topicId)?.[partition]
   }
 
-  /** Records that the topic is now in the metadata, so that its leaders are not evicted with unknown topics. */
+  /** Records that the topic is now in the metadata. Only entries of unknown topics may be evicted from this table. */
   markKnown (topicId: TopicId): void {
     this.#unknownTopics.delete(topicId)
   }

@@ -80,9 +80,9 @@ export class LocalReplicas {
   readonly #obsolete = new Map<TopicId, Set<number>>()
   #running = false
   /**
-   * Whether this broker has caught up with the committed metadata log since startup. Until then the metadata may be
-   * very stale, so nothing is removed and no new log is created: this member may have deleted a log for the same
-   * partition, and must not vote as if it had never had one.
+   * Whether this broker has caught up with the committed metadata since startup. Until then, no log is removed or
+   * created. Stale metadata could make the broker recreate a log that it has deleted, and then vote in that partition's
+   * elections as if it had never stored anything.
    */
   #trusted: boolean
   /** Whether a request is in flight to confirm that this broker has caught up with the committed metadata. */
@@ -192,8 +192,8 @@ export class LocalReplicas {
   }
 
   /**
-   * Deletes the files of the partitions that were already unassigned at startup. No further metadata read is needed:
-   * none of these replicas has run since startup, and the metadata has since been confirmed as current.
+   * Deletes the files of partitions that were no longer assigned to this broker at startup. That is safe without
+   * reading the metadata again: it has been confirmed as current, and none of these replicas has run since startup.
    */
   #removeObsolete (out: Outbox): void {
     for (const [topicId, partitions] of this.#obsolete) {
@@ -219,8 +219,8 @@ export class LocalReplicas {
     }
     this.#tellLinks(placed, [], out)
     this.#reconcile(topicId, partitions, out)
-    // The controller ignores a leader's announcement until the replica's start is confirmed, which is only now. Ask
-    // each replica to repeat it, in case it has been elected already.
+    // A replica may have become leader before its start was confirmed here, and the controller ignores announcements
+    // that come so early. So ask each replica to announce its leadership again.
     for (const { actor } of placed) out.tell(actor, announceLeader)
   }
 
@@ -399,8 +399,8 @@ function begin (stage: Local['stage']): Local {
 }
 
 /**
- * Returns the voters that this member assumes while its log is empty. A member that is added later, or returns after
- * leaving, starts with no configuration and learns it from the group.
+ * Returns the Raft voters that a replica starts with while its log is empty. The list is empty for a replica that was
+ * added later, or has left and returned, because it learns the voters from the other replicas.
  */
 function initialFor (self: MemberId, { initial, departed }: Assignment): readonly MemberId[] {
   return initial.includes(self) && !departed.includes(self) ? initial : []

@@ -100,17 +100,17 @@ export interface AssignSlots extends Request {
   /** The slots to assign. An empty list assigns nothing, and returns the partition of every slot of the topic. */
   readonly slots: readonly number[]
   /**
-   * Whether the client stamps its batches with the version (generation) of the slot assignment. A client that does not
-   * would miss a change, so its request blocks the topic's slots from being redistributed.
+   * Whether the client sends the version (generation) of the slot assignment with its batches. Other clients would not
+   * notice a new assignment, so once one of them has asked, the topic's slots may not be redistributed.
    */
   readonly namesGeneration?: boolean
 }
 
 export interface SlotsAssigned extends Reply, Outcome {
   readonly kind: 'slots-assigned'
-  /** The partition of each slot in the request. */
+  /** The partition that each requested slot (a hash bucket of message groups) is assigned to. */
   readonly partitions: readonly number[]
-  /** The version of the topic's slot-to-partition assignment. Absent below feature level 13, where it is 0. */
+  /** The version of the table that maps slots to partitions. Below feature level 13 it is omitted, and counts as 0. */
   readonly generation?: number
 }
 
@@ -121,16 +121,16 @@ export interface SlotsAssigned extends Reply, Outcome {
 export interface ReleaseSlots extends Request {
   readonly kind: 'release-slots'
   readonly topicId: TopicId
-  /** The generation that was returned when the release began, to finish that release. Omit it to begin a new one. */
+  /** To finish freeing the slots, pass the `generation` from the reply to the first request. Omit it to begin. */
   readonly finishes?: number
-  /** Confirms that producers which would not notice the release have stopped; see {@link SlotRelease.isPinned}. */
+  /** Confirms that old producers, which never refresh their slots, have stopped; see {@link SlotRelease.isPinned}. */
   readonly oldProducersStopped?: boolean
 }
 
 export interface SlotsReleased extends Reply, Outcome {
   readonly kind: 'slots-released'
   readonly generation: number
-  /** `partitions` is the topic's partition count, and `slots` is the number of slots assigned to a partition. */
+  /** The topic's number of partitions, and the total number of its hash slots that are assigned to any of them. */
   readonly partitions: number
   readonly slots: number
 }
@@ -591,7 +591,7 @@ export interface PartitionImage {
   /** `adding` and `removing` list the replicas that a reassignment in progress adds and removes. */
   readonly adding: readonly NodeId[]
   readonly removing: readonly NodeId[]
-  /** The replicas on fenced brokers. */
+  /** The replicas on fenced brokers, which the cluster counts as down. */
   readonly offline: readonly NodeId[]
 }
 

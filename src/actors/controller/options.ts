@@ -34,7 +34,7 @@ export interface ControllerTiming {
   readonly beatMs: number
   /** A broker that is silent for this long is fenced. */
   readonly sessionMs: number
-  /** How long a preferred leader must have been able to lead before it gets its partition back. */
+  /** How long a partition's preferred leader must have been available before leadership moves back to it. */
   readonly balanceMs: number
   /** A broker that finds no active controller for this long serves clients with the metadata that it has. */
   readonly controllerWaitMs: number
@@ -54,7 +54,7 @@ export function timingFor (sessionMs: number): ControllerTiming {
 
 export interface ControllerOptions {
   readonly replica: Replica
-  /** The entries of the replica's log, already opened. */
+  /** The records of the metadata log, which must already be open. */
   readonly entries: LogEntries<MetadataRecord, Metadata>
   readonly compaction: CompactionLimits
   readonly placer: Placer
@@ -77,7 +77,7 @@ export interface ControllerOptions {
   readonly founders: readonly Founder[]
   /** The last known addresses of the other brokers, used until the metadata log provides them. */
   readonly knownPeers: readonly PeerAddress[]
-  /** Whether this broker has only just joined, so that the others know its address. */
+  /** Whether this broker has just joined the cluster. If so, the other brokers already know its current address. */
   readonly isFresh: boolean
   /** Sends a join request to these peers and to any that discovery finds, and posts `join-attempted`. */
   readonly comeBack: (peers: readonly PeerAddress[], yields: boolean) => Effect

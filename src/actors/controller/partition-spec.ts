@@ -7,8 +7,8 @@ export interface PartitionSpec {
   readonly partition: PartitionIndex
   readonly config: Readonly<Record<string, string>>
   /**
-   * The voters until the partition's log holds a configuration. Empty if this replica was added after the partition was
-   * created, or was removed and added again.
+   * The Raft voters to assume until the partition's log records its own membership. It is empty if this replica was
+   * added after the partition was created, or was removed and added again.
    */
   readonly initial: readonly MemberId[]
   /**

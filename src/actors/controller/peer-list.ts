@@ -96,8 +96,8 @@ export class PeerList {
   }
 
   /**
-   * Drops each reported address that the metadata log now has too, so that the report cannot override a later change in
-   * the log.
+   * Forgets each address learned from another broker once the metadata log has the same one. If it were kept, it could
+   * override a later change of that address in the log.
    */
   #forgetKnown (): void {
     for (const { member, raftHost, raftPort } of this.#options.state.brokers.values()) {

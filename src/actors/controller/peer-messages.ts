@@ -9,10 +9,10 @@ import type { LeaderReport } from './leaders-table.ts'
 /** A request that an inactive controller forwards to the active one. The reply is {@link ForwardReply}. */
 export interface Forward extends Message {
   readonly kind: 'forward'
-  /** Differs at each start of the forwarding controller, so that it can ignore replies from before a restart. */
+  /** An id that changes whenever the forwarding controller restarts, so that it can ignore replies to old requests. */
   readonly life: number
   readonly number: number
-  /** A request without `replyTo` and `correlation`. */
+  /** The original request, with its fields `replyTo` and `correlation` removed. */
   readonly request: Message
 }
 
@@ -20,7 +20,7 @@ export interface ForwardReply extends Message {
   readonly kind: 'forward-answered'
   readonly life: number
   readonly number: number
-  /** A reply without `correlation`. */
+  /** The active controller's reply to the forwarded request, with its field `correlation` removed. */
   readonly reply: Message
   /** The forwarding broker must apply the metadata log up to this offset before it passes the reply on. */
   readonly endOffset: Offset

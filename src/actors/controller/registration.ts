@@ -63,7 +63,7 @@ export function decideJoin (
           'to return to this folder, stop the other broker and then start this one again'
       )
     }
-    // A join request has no listeners, so the stored ones stay until the broker registers.
+    // A join request does not list the broker's client listeners, so keep the stored ones until it sends new ones.
     const { listeners } = state.brokers.get(nodeId) ?? {}
     return decideRegistration(
       { kind: 'register-broker', nodeId, member, body: { ...body, listeners } },
@@ -76,7 +76,7 @@ export function decideJoin (
   return registered(atLevel(body, state.featureLevel), nodeId, state.memberNext, undefined)
 }
 
-/** Decides the registration of a broker that already has its ids and reports its current address. */
+/** Accepts or rejects the registration of a broker that already has its ids and reports its current address. */
 export function decideRegistration (
   { body, nodeId, member }: RegisterBroker,
   { state, isReachable }: RegistrationContext
@@ -99,11 +99,11 @@ export function decideRegistration (
   const broker = state.brokers.get(nodeId)
   const stored = atLevel(body, state.featureLevel)
   if (broker === undefined || broker.member === member) return registered(stored, nodeId, member, broker)
-  // The broker was started on a data folder that has since been replaced. Reject it while the replacement runs.
+  // This node has since registered with another data folder. Reject the old folder while the new one's broker runs.
   return isReachable(broker) ? collision(body) : registered(stored, nodeId, member, undefined)
 }
 
-/** Whether the node is registered with another data folder than that of `member`. */
+/** Whether the broker is now registered under a different member id, because its data folder was replaced. */
 export function isReplaced (nodeId: NodeId, member: MemberId, { brokers }: MetadataState): boolean {
   return (brokers.get(nodeId)?.member ?? member) !== member
 }
@@ -183,7 +183,7 @@ export function memberWith (directoryId: string, state: MetadataState): MemberId
   return undefined
 }
 
-/** Accepts a registration. No record is needed if it equals `broker`, the same member's stored registration. */
+/** Accepts a broker's registration. It needs a new metadata record only if it differs from the stored `broker`. */
 function registered (
   body: BrokerRegistration,
   nodeId: NodeId,
@@ -211,8 +211,7 @@ function registered (
       rack,
       features: { min: features.min, max: features.max },
       ...listeners === undefined ? {} : { listeners },
-      // A new member starts fenced, because it runs nothing yet. It is unfenced by its first heartbeat that reports it
-      // as ready.
+      // A new broker runs nothing yet, so it starts out of service (fenced), until a heartbeat reports it as ready.
       fenced: broker?.fenced ?? true
     }
   return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, member, record }

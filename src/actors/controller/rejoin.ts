@@ -81,15 +81,15 @@ export class Rejoin {
   onAttempted ({ peers, rejection, isRemoved }: JoinAttempted, isServing: boolean, out: Outbox, now: number): void {
     this.#isInFlight = false
     this.#dueAt = now + backOffMs(joinBackOff, ++this.#attempts)
-    // Measure for how long another running broker has been using this node id. Only the active controller reports such
-    // a collision, so time without a controller must not count towards giving up the id.
+    // This broker gives up its node id if another running broker keeps using it, so measure how long that lasts. Only
+    // the active controller can report such a collision, so any other outcome restarts the measurement.
     const collides = rejection === collision(this.#options.registration).errorMessage
     this.#collidingSince = collides ? Math.min(this.#collidingSince, now) : Infinity
     this.#hasClaimExpired ||= now - this.#collidingSince > claimSessions * this.#options.timing.sessionMs
-    // If no broker gave a definite response, the previous outcome stands.
+    // No broker accepted or rejected the join request, so keep the result of the previous attempt.
     if (peers.length === 0 && rejection === undefined) return
-    // After a rejection, keep asking until the active controller accepts this broker or says that it was removed. That
-    // is safe only with `yields`. Otherwise a request could take the node id from this broker's replacement.
+    // After a rejection, keep asking until the active controller accepts this broker or says that it was removed. Do so
+    // only with `yields`, the request flag that keeps this broker from taking its node id back from a replacement.
     this.#wasAbsent = rejection !== undefined && isRemoved !== true && this.yields
     if (rejection !== undefined) this.#inTouchAt = Infinity
     if (rejection !== undefined && rejection !== this.#rejection) {

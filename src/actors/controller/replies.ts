@@ -27,8 +27,8 @@ export type ActiveRequest =
   OpenGroups
 
 /**
- * The reply to a request kind that this version does not know. The forwarding controller converts it into the proper
- * rejection.
+ * The active controller's reply to a kind of request that its version does not know. The controller that forwarded the
+ * request turns this into an error reply of the type that the requester expects.
  */
 export interface NotKnown {
   readonly kind: 'not-known'

@@ -10,13 +10,13 @@ import type { SecurityChanged, SecuritySynced, SyncSecurity } from './messages.t
 import type { Metadata } from './metadata/metadata.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 
-/** The limit on unpublished changes. If catching up exceeds it, the network actors fetch a full copy instead. */
+/** The most changes to buffer for the network actors. Beyond it, they fetch all users, ACLs and quotas anew. */
 const recordsMax = 10_000
 
 export class SecurityFeed {
   readonly #entries: LogEntries<MetadataRecord, Metadata>
   readonly #metadata: CurrentMetadata
-  /** The newest unpublished records. Undefined if nothing has changed. */
+  /** The latest changes to users, ACLs and quotas not yet sent to the network actors. Undefined if there are none. */
   #records: SecurityRecord[] | undefined
   #isCurrent = false
 
@@ -31,7 +31,7 @@ export class SecurityFeed {
     out.turnEnd()
   }
 
-  /** Called when a snapshot was loaded. A new version with no records makes the network actors fetch a full copy. */
+  /** Called after a snapshot is loaded. Publishes an empty change, which makes network actors fetch a full copy. */
   replaced (): void {
     this.#records = []
   }

@@ -36,9 +36,9 @@ export class SelfRegistration {
   }
 
   /**
-   * Whether the registration shows this broker's highest feature level. The active controller must know of an upgrade
-   * before it unfences the broker; see `Active.beat`. Also true if there is no registration yet, as for an initial
-   * voter of a new cluster.
+   * Whether the cluster's metadata has the highest feature level that this broker supports. After an upgrade, the
+   * active controller must learn that level before it puts the broker back in service; see `Active.beat`. Also true if
+   * the broker is not registered yet, as in a new cluster.
    */
   get #isLevelKnown (): boolean {
     const { nodeId, registration } = this.#options

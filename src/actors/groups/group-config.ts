@@ -13,9 +13,9 @@ export interface GroupConfig {
    */
   readonly newMemberJoinTimeoutMs: number
   /**
-   * How long a rebalance waits for a client that was told its member id (MEMBER_ID_REQUIRED) to join with it. Apache
-   * Kafka waits for the whole session, during which no member consumes. That wait is wasted if the client asked for an
-   * id twice and uses only the second, as librdkafka may.
+   * How long a rebalance waits for a new client to join again with the member id it was given (MEMBER_ID_REQUIRED).
+   * Some ids are never used, as librdkafka may ask twice and use only the second. Apache Kafka then waits for the whole
+   * session timeout, during which no member consumes.
    */
   readonly newcomerAwaitedMs: number
   readonly groupsMax: number
@@ -40,8 +40,8 @@ export interface GroupConfig {
   /** The maximum number of partitions with a committed offset, over all groups. */
   readonly committedPartitionsMax: number
   /**
-   * The maximum number of requests that are queued because their group has uncommitted log entries. The same limit
-   * applies separately to the offset fetches, and to the offset commits, that wait for transactions.
+   * The limit for each of three queues: requests that wait for their group's log entries to commit, offset fetches that
+   * wait for transactions, and offset commits that wait for transactions.
    */
   readonly waitingMax: number
   /**

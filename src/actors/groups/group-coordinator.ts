@@ -68,7 +68,10 @@ export interface GroupCoordinatorOptions {
   readonly place?: GroupsPlace
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
-  /** When an earlier coordinator's last log entry arrived (monotonic). Older connections may hold stale requests. */
+  /**
+   * The monotonic time when the previous coordinator's last log entry arrived here. A request on a connection that was
+   * opened before then may be stale.
+   */
   readonly inheritedAtMs?: number
   readonly config?: Partial<GroupConfig>
 }
@@ -84,7 +87,7 @@ interface LiveGroup {
    * limit.
    */
   isUnsaved: boolean
-  /** The number of bytes that the group is charged in `Budget.live`, in addition to the size of its committed state. */
+  /** The bytes that the group currently counts against the memory limit, on top of the size of its committed state. */
   countedBytes: number
 }
 
@@ -143,10 +146,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.settle(out, now)
   }
 
-  /**
-   * Rejects the waiting requests when the replica has lost leadership. Requests that were waiting for a commit have
-   * already been answered by the state machine host.
-   */
+  /** Rejects the waiting requests after leadership is lost. `StateMachineHost` has failed those awaiting a commit. */
   deposed (out: Outbox): void {
     for (const { group } of this.#live.values()) group.abandon(out)
     for (const request of this.#busy.waiting()) reject(request, out)
@@ -169,7 +169,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return true
   }
 
-  /** Expires the groups and offsets that are due after a manual clock was moved. See {@link Actor.followDate}. */
+  /** Expires groups and offsets after a program has moved the broker's clock by hand; see {@link Actor.followDate}. */
   followDate (out: Outbox, now: number): boolean {
     const wallMs = this.#options.wallMs(now)
     if (this.#removing > 0 || wallMs === this.#followedMs) return this.#removing > 0
@@ -300,7 +300,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         continue
       }
       const live = this.#live.get(deadline.key)
-      // The deadline belongs to an offset fetch, and not to a group.
+      // If no group has this key, the deadline belongs to a waiting request for committed offsets.
       if (live === undefined) deadline.pass(out, now)
       // Skip a group that waits for its entries to be committed. It sets its deadlines again when it resumes.
       else if (!this.#busy.isBusy(deadline.key)) this.#step(live, replies => deadline.pass(replies, now), out, now)
@@ -322,8 +322,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   /**
-   * Updates how many bytes the group counts against the memory limit. Its committed members are already counted, so
-   * only the amount by which its current members exceed them is added.
+   * Updates how many bytes the group counts against the memory limit. The size of its state in the log is counted
+   * elsewhere, so only the amount by which the group in memory is larger is added here.
    */
   #count (live: LiveGroup): void {
     const { groupId, protocolType, members } = live.group
@@ -505,8 +505,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   /**
-   * Removes empty groups that have been inactive for their retention time. Each entry names the last activity that this
-   * check saw, so a group that becomes active before the entry is committed stays.
+   * Removes empty groups that have been inactive for their retention time. Each removal is logged with the time of the
+   * group's last activity, so that it has no effect if the group becomes active again before it is committed.
    * @returns false if the limit per check was reached, so that expired groups may remain
    */
   #expire (out: Outbox, now: number): boolean {

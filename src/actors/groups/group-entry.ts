@@ -66,7 +66,7 @@ export interface OffsetsStaged {
   readonly topics: OffsetsSaved['topics']
 }
 
-/** A transaction marker. It commits or discards the transaction's pending offsets in this partition's groups. */
+/** Ends a transaction in this partition, by applying or discarding the consumer offsets that it has written. */
 export interface OffsetsEnded {
   readonly kind: 'offsets-ended'
   readonly producerId: number
@@ -103,8 +103,8 @@ export interface GroupGone {
   readonly kind: 'gone'
   readonly id: string
   /**
-   * The last activity that the expiry check saw. A group that has been active since then stays. If null, the group is
-   * deleted unconditionally.
+   * The time of the group's last activity when it was found to be expired. The group is not deleted if it has been
+   * active since then. If null, it is deleted unconditionally.
    */
   readonly at: number | null
 }

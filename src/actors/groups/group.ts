@@ -216,8 +216,8 @@ export class Group {
   }
 
   /**
-   * A restarted static member, which has lost its member id, takes over its old place. A process that still uses the
-   * old id is fenced.
+   * Handles the restart of a static member, which is a consumer with a fixed instance id. It takes over its old place
+   * under a new member id, and any process that still uses the old id is rejected.
    */
   #replaceStatic (request: JoinGroup, old: Member, memberId: string, out: ReplySink, now: number): void {
     const oldLeader = this.members.leader
@@ -250,7 +250,7 @@ export class Group {
     )
   }
 
-  /** Whether the members subscribe to different topics. Other metadata is ignored, as any restart may change it. */
+  /** Whether a restarted member has changed its topics. Other metadata is ignored, as any restart may change it. */
   #readsOtherTopics (member: Member, old: Member): boolean {
     if (this.protocolType !== 'consumer') return false
     const [topics, before] = [member, old].map(({ protocols }) => subscribedTopics(protocols.get(this.protocolName!)!))
@@ -355,8 +355,8 @@ export class Group {
       this.members.change(member, () => {
         member.assignment = noBytes
       })
-      // A static member that has not joined gets no response, and no SyncGroup is expected from it. It stays until its
-      // session expires.
+      // A static member (one with an instance id) stays in the group until its session expires, even if it has not
+      // rejoined. In that case there is no JoinGroup to answer, and no SyncGroup to wait for.
       if (member.joining === null) continue
       this.#awaitedSyncs.add(member.memberId)
       this.#respondToJoin(member, member.joining, out)
@@ -520,10 +520,10 @@ export class Group {
     const rejection = this.members.check(memberId, instanceId)
     if (rejection !== ErrorCode.NONE) return rejection
     if (generation !== this.generation) return ErrorCode.ILLEGAL_GENERATION
-    // The member has joined this generation but does not know its partitions yet, so its offsets are for the previous
-    // assignment, and are rejected. A transactional commit is allowed, because REBALANCE_IN_PROGRESS is fatal to a
-    // producer. That is safe: the next owner of the partitions fetches their offsets later, and waits for the
-    // transaction.
+    // The member has rejoined but has not received its new partitions yet, so these offsets are for its old ones.
+    // Reject them, except in a transaction, because a producer treats REBALANCE_IN_PROGRESS as fatal. The exception is
+    // safe: the partitions' next owner has yet to fetch their offsets, and that fetch waits until the transaction has
+    // ended.
     if (this.state === 'CompletingRebalance' && !isTransactional) return ErrorCode.REBALANCE_IN_PROGRESS
     this.#keepSession(memberId, now)
     return ErrorCode.NONE

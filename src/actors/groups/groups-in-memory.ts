@@ -23,7 +23,7 @@ import type {
   OffsetsCommitted
 } from './messages.ts'
 
-/** The maximum number of migration requests in flight to the partitions. */
+/** The maximum number of requests in flight while the groups are copied to `__consumer_offsets`. */
 const inFlightMax = 100
 /** The maximum number of offsets in one of the commit requests that migrate a group to `__consumer_offsets`. */
 const offsetsMax = 1000
@@ -39,7 +39,6 @@ type Move =
 export interface GroupsInMemoryOptions extends Omit<GroupCoordinatorOptions, 'table' | 'decisions'> {
   /** The maximum size in bytes of the groups in one partition of `__consumer_offsets`. */
   readonly partitionBytesMax?: number
-  /** Writes a warning to the broker's log. */
   readonly warn: (fields: Readonly<Record<string, unknown>>, text: string) => void
 }
 
@@ -59,8 +58,8 @@ export class GroupsInMemory implements Actor {
   /** The migration requests that are still to be sent to the partitions of `__consumer_offsets`. */
   #left: Move[] = []
   /**
-   * The requests that restore the members. They are sent last, because a group with members rejects commits from
-   * non-members.
+   * The migration requests that restore the groups' members. They are sent after the offsets, because once a group has
+   * members, it rejects offset commits from anyone else.
    */
   #last: Move[] = []
   /** The migration requests that were rejected. They are retried when the controller next asks for the migration. */
@@ -166,7 +165,7 @@ export class GroupsInMemory implements Actor {
       this.#warnOnce({ commits: this.#rejected.length, groups: [...groups].slice(0, 10) }, text)
     }
     if (!isOver) return
-    // Give up on the rejected commits. Clients will soon commit newer offsets, which a retry must not overwrite.
+    // Drop the offsets that could not be migrated. A later retry could overwrite newer offsets from the clients.
     this.#rejected = []
     if (this.#last.length > 0) {
       this.#left = this.#last.splice(0)

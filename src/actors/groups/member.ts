@@ -72,8 +72,8 @@ export class Member {
   }
 
   /**
-   * Whether the session is suspended because the member is waiting for the coordinator's response. A new member's first
-   * JoinGroup does not suspend it, because that request has its own timeout.
+   * Whether the session timeout is paused because the member is waiting for the coordinator's response. A new member's
+   * first JoinGroup does not pause it, because that request has its own timeout.
    */
   get isHeld (): boolean {
     return this.syncing !== null || (this.joining !== null && !this.isNew)

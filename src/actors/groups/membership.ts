@@ -16,11 +16,11 @@ export class Membership {
   /** Protocol name → how many members support it. */
   readonly #supporters = new Map<string, number>()
   readonly #invited = new Map<string, Deadline>()
-  /** The member ids given out with MEMBER_ID_REQUIRED whose second JoinGroup a rebalance still waits for. */
+  /** The new members that were told their id and must now join again with it. A rebalance waits for them. */
   readonly #awaited = new Set<string>()
   readonly #usage: Usage
 
-  /** The member that makes the assignment; empty if there are no members. */
+  /** The id of the member that assigns partitions to the group's members; empty if there are no members. */
   leader = ''
   #joinBytes = 0
   #assignmentBytes = 0
@@ -53,7 +53,7 @@ export class Membership {
     return this.#static.get(instanceId)
   }
 
-  /** Returns the member that sent a JoinGroup, or the static member that the sender replaces. */
+  /** Finds the sender of a JoinGroup by its member id or, if it has none yet, by its configured instance id. */
   presentOf ({ memberId, instanceId }: Pick<JoinGroup, 'memberId' | 'instanceId'>): Member | undefined {
     return this.#members.get(memberId === '' && instanceId !== null ? this.#static.get(instanceId) ?? '' : memberId)
   }
@@ -87,8 +87,8 @@ export class Membership {
   }
 
   /**
-   * Stops rebalances from waiting for a client that was told this member id and has not joined. Returns false if they
-   * were not waiting for it.
+   * A rebalance waits for clients that were given a member id but have not joined with it yet. This ends the wait for
+   * one such client, and returns false if it was not awaited.
    */
   stopAwaiting (memberId: string): boolean {
     return this.#awaited.delete(memberId)
@@ -141,7 +141,7 @@ export class Membership {
     return false
   }
 
-  /** Whether all members have joined the rebalance, and no client that was just given a member id is awaited. */
+  /** Whether everyone has joined the rebalance, including new clients that were told to rejoin with a member id. */
   get haveAllJoined (): boolean {
     if (this.#awaited.size > 0) return false
     for (const member of this) if (member.joining === null) return false

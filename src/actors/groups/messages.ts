@@ -23,7 +23,7 @@ export interface JoinGroup extends Request {
   readonly groupId: string
   /** Empty for a new member. */
   readonly memberId: string
-  /** `group.instance.id` of a static member, else null. */
+  /** The consumer's `group.instance.id`, which identifies it across restarts, or null if it has none. */
   readonly instanceId: string | null
   readonly clientId: string
   /** The client's address as users see it, for example `/127.0.0.1`. */
@@ -36,7 +36,7 @@ export interface JoinGroup extends Request {
   readonly protocols: readonly { readonly name: string, readonly metadata: Uint8Array }[]
   /** True from JoinGroup version 4: a new member is told its id first, and must join again with it. */
   readonly memberIdRequired: boolean
-  /** True from JoinGroup version 9: a returning static leader may be told to keep the current assignment. */
+  /** Whether a restarted group leader may be told to keep the current partition assignment (JoinGroup 9 and later). */
   readonly canSkipAssignment: boolean
 }
 
@@ -109,8 +109,8 @@ export interface LeaveGroup extends Request {
 export interface Left extends Reply {
   readonly kind: 'left'
   /**
-   * The error of the whole request. If it is 0, older response versions, which have no member list, report the error of
-   * their single member in its place.
+   * The error of the whole request. Older response versions have no list of members, so if this is 0, they report the
+   * error of the one leaving member instead.
    */
   readonly errorCode: number
   readonly members: readonly {
@@ -154,8 +154,8 @@ export interface TransactionOffsetCommit extends Omit<OffsetCommit, 'kind'> {
    */
   readonly connection: number
   /**
-   * Whether this request adds the group's partition to the transaction. If false, the partition must already be a
-   * participant.
+   * Whether this request also adds the partition that stores the group's offsets to the transaction. If false, an
+   * earlier request must have added it.
    */
   readonly adds: boolean
 }
@@ -177,8 +177,8 @@ export interface OffsetFetch extends Request {
     readonly isPartial: boolean
   }[]
   /**
-   * Whether an offset that an open transaction may change is reported as unstable. The default is false. In both cases
-   * the fetch first waits briefly for the transaction to end.
+   * An open transaction may be about to change an offset, so the fetch waits briefly for it to end. If it stays open
+   * and this flag is set, the offset is reported as unstable. The default is false.
    */
   readonly requiresStable?: boolean
 }
@@ -203,9 +203,9 @@ export interface FetchedGroup {
     }[]
   }[]
   /**
-   * The topics, other than those in `topics`, in which the group has offsets. Filled only if the request was partial
-   * (`isPartial`), or some requested partition has no offset. If the requesting network actor does not know one of
-   * these ids, its metadata may be stale, and the client may have meant that topic.
+   * The other topics in which the group has offsets. The requester uses them to detect that its metadata may be stale:
+   * an id that it does not know could be the topic that the client meant. The list is filled only if the request had
+   * `isPartial` set, or some requested partition has no offset.
    */
   readonly others: readonly TopicId[]
 }
@@ -337,16 +337,16 @@ export interface GroupsDeleted extends Reply {
 export interface HandOverGroups extends Request {
   readonly kind: 'hand-over-groups'
   /**
-   * The actors of all partitions of `__consumer_offsets`, in order. An empty list means that some partition has long
-   * had no leader on this broker. The coordinator then keeps running if it can and has groups, and otherwise replies
-   * with `isLost`.
+   * The actors of all partitions of `__consumer_offsets`, in order. The list is empty if the controller has timed out
+   * waiting for this broker to lead them all. In that case, a coordinator that is still serving groups carries on, and
+   * one that is not replies with `isLost`.
    */
   readonly to: readonly ActorId[]
 }
 
 export interface GroupsHandedOver extends Reply {
   readonly kind: 'groups-handed-over'
-  /** Whether no groups run in memory and the partitions are unusable, so that the topic must be recreated. */
+  /** Whether `__consumer_offsets` must be recreated: its partitions are unusable, and no groups remain in memory. */
   readonly isLost: boolean
 }
 

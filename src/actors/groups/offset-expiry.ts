@@ -1,7 +1,7 @@
 /**
- * Finds expired offsets: those of topics that the group no longer subscribes to, once the retention time has passed
- * since their last commit. Subscriptions hold topic names and the table holds ids, so the coordinator asks the
- * controller for the names between `candidates` and `expired`.
+ * Finds expired offsets. A group's offsets for a topic expire if it no longer subscribes to the topic, and has not
+ * committed to it for the retention time. Offsets are stored by topic id, but subscriptions use names. So the
+ * coordinator calls `candidates`, asks the controller for the names of those topics, and passes them to `expired`.
  */
 import type { TopicId } from '../../base/ids.ts'
 import type { OffsetsExpired } from './group-entry.ts'
@@ -42,8 +42,8 @@ export class OffsetExpiry {
   }
 
   /**
-   * Returns the group's topics without a commit since `moment`. Returns none for a group that is rebalancing, or that
-   * became empty after `moment`, because its last member may have consumed any topic until it left.
+   * Returns the topics for which the group has committed no offset since `moment`. Returns none if the group is
+   * rebalancing, or if its last member left after `moment`, as that member may have been reading any of them.
    */
   #idle (
     groupId: string,

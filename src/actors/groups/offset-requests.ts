@@ -68,8 +68,8 @@ export class OffsetRequests {
     if (transaction === undefined) {
       return this.#decide([{ kind: 'offsets', ...fields }], added, request, () => reply, out)
     }
-    // If the transaction's marker reached the log first, the offsets are ignored. The producer's retry then learns the
-    // state of the transaction.
+    // If the transaction ends before these offsets reach the log, they are ignored. Reply with a retriable error in
+    // that case, so that the producer learns the transaction's state when it retries.
     const ended: GroupReply = { ...reply, errorCodes: errorCodes.map(() => ErrorCode.CONCURRENT_TRANSACTIONS) }
     const { producerId, number } = transaction
     this.#decide(
@@ -99,8 +99,8 @@ export class OffsetRequests {
     }
     const growth = isNew ? offsetBytes + metadataBytes : Math.max(metadataBytes - present, 0)
     if (growth > 0 && bytes + added.bytes + growth > config.bytesMax) return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
-    // A transactional offset takes extra space until its transaction ends. So that transactions work at the memory
-    // limit, they may exceed it by the size of the largest commit. Beyond that, the producer is told to retry.
+    // An offset committed in a transaction needs extra memory until the transaction ends. To keep transactions working
+    // at the memory limit, allow them one maximum-size commit above it. Beyond that, tell the producer to retry.
     const stored = isStaged ? offsetBytes + metadataBytes : growth
     if (isStaged && bytes + added.bytes + stored > config.bytesMax + config.entryBytesMax) {
       return ErrorCode.CONCURRENT_TRANSACTIONS

@@ -6,8 +6,8 @@
  *   offsets-pending ──▶ staged ── offsets-ended ──▶ commit: takes effect, unless a newer offset was committed
  *                                             └──▶ abort: discarded
  * ```
- * The offset that was written to the log last wins, whichever transaction ends first. Transactions are identified by
- * their numbers, so a late marker cannot end a later transaction.
+ * The offset that was written to the log last wins, whichever transaction ends first. Transactions are numbered, so a
+ * commit or abort that arrives late cannot end the producer's next transaction.
  */
 import type { TopicId } from '../../base/ids.ts'
 import type { OpenTransactions } from '../participants/outcomes.ts'
@@ -19,7 +19,7 @@ import type { OffsetsEnded, OffsetsStaged, OffsetsSaved, SavedOffset } from './g
  * Beyond that the oldest is evicted, and only the transaction coordinator rejects its late requests.
  */
 const endedMax = 50_000
-/** How long an ended transaction is remembered to ignore its late requests. Transactional ids last as long. */
+/** How long an ended transaction is remembered, to ignore late requests. It matches a transactional id's expiry. */
 const endedMsMax = 7 * 24 * 3_600_000
 /** The estimated memory cost of an offset that waits for its transaction to end, excluding its metadata. */
 export const stagedOffsetBytes = 128
@@ -83,7 +83,7 @@ export class StagedOffsets implements OpenTransactions {
     }
   }
 
-  /** Whether no transaction is open or remembered. */
+  /** Whether there is no open transaction, and no record of an ended one. */
   get isUnused (): boolean {
     return this.#transactions.size === 0 && this.#ended.size === 0
   }
@@ -121,7 +121,7 @@ export class StagedOffsets implements OpenTransactions {
     return this.#transactions.get(producerId)?.number
   }
 
-  /** Returns the producers whose open transactions last staged offsets at or before `moment`. */
+  /** Returns the producers whose transaction is still open, but has written no offsets after `moment`. */
   openSince (moment: number): number[] {
     return Array.from(this.#transactions).filter(([, { at }]) => at <= moment).map(([producerId]) => producerId)
   }
@@ -140,8 +140,8 @@ export class StagedOffsets implements OpenTransactions {
   add ({ id, at, producerId, epoch, number, topics }: OffsetsStaged): boolean {
     const open = this.#transactions.get(producerId)
     if (this.hasEnded(producerId, number) || (open !== undefined && open.number > number)) return false
-    // The producer has begun a later transaction, so the marker of the open one was lost. Its outcome is unknown, so
-    // abort it.
+    // If the producer has begun a later transaction, the commit or abort record of the open one was lost. Its outcome
+    // is unknown, so abort it.
     if (open !== undefined && open.number < number) this.#close(producerId, false)
     const { groups } = this.#transactions.get(producerId) ?? { groups: new Set<string>() }
     this.#transactions.set(producerId, { epoch, number, at, groups: groups.add(id) })
@@ -219,8 +219,7 @@ export class StagedOffsets implements OpenTransactions {
         const staged = producers.get(producerId)
         if (staged === undefined) continue
         if (isCommit) committed.push({ id, topic: staged.topic, committed: staged.offset })
-        // A commit also discards the offsets that other producers staged earlier for the partition, because they are
-        // older.
+        // The newest offset wins, so a commit also drops those that other open transactions wrote here before it.
         for (const other of isCommit ? [...producers.keys()] : [producerId]) {
           this.#remove(id, key, other)
           if (other === producerId) break

@@ -1,7 +1,7 @@
 /**
- * Handles the offsets that producers commit inside transactions. Before the group sees such a commit, the transaction
- * coordinator must confirm that this partition of `__consumer_offsets` is a participant. Otherwise the partition would
- * never get the transaction's marker.
+ * Handles the offsets that producers commit inside transactions. When a transaction ends, its coordinator sends a
+ * commit or abort record (a marker) only to the partitions registered with it. So before the consumer group sees the
+ * offsets, the coordinator must confirm that this partition of `__consumer_offsets` is registered.
  *
  * ```
  *   transaction-offset-commit ──▶ join-transaction ── ok ──▶ the group checks member and generation ──▶ offsets-pending
@@ -29,9 +29,9 @@ import type { GroupTable } from './group-table.ts'
 import type { OffsetCommit, OffsetsCommitted, TransactionOffsetCommit } from './messages.ts'
 
 /**
- * The longest time that an offset commit waits for the transaction coordinator to confirm this partition as a
- * participant. The two timeouts below, for routing the request and for the coordinator itself, are shorter so that the
- * reply arrives in time.
+ * The longest time that an offset commit waits for the transaction coordinator to confirm that the transaction includes
+ * this partition. The two timeouts below, for routing the request and for the coordinator itself, are shorter so that
+ * the reply arrives in time.
  */
 const heldMsMax = 6000
 const joinTimeoutMs = 5000
@@ -47,7 +47,7 @@ export interface GroupsPlace {
   readonly network: ActorId
 }
 
-/** An offset commit whose transaction is confirmed to have this partition as a participant. */
+/** An offset commit in a transaction, once the coordinator has confirmed that the transaction covers this partition. */
 export interface JoinedCommit extends OffsetCommit {
   readonly transaction: Pick<OffsetsStaged, 'producerId' | 'epoch' | 'number'>
 }
@@ -72,7 +72,7 @@ export class TransactionOffsets {
   readonly #options: TransactionOffsetsOptions
   /** The waiting commits, by the correlation id of their `join-transaction` request. */
   readonly #inFlight = new Map<number, TransactionOffsetCommit>()
-  /** By producer id, the latest epoch and when the newest connection was opened. Used to reject stale requests. */
+  /** For rejecting stale requests: each producer's latest epoch, and when it opened its newest connection. */
   readonly #connections = new Map<number, { readonly epoch: number, readonly connection: number }>()
   readonly #outcomes: Outcomes | undefined
 
@@ -129,8 +129,8 @@ export class TransactionOffsets {
       ? ErrorCode.TRANSACTION_ABORTABLE
       : errorForProducer(errorCode)
     if (rejection !== ErrorCode.NONE) respondToAll(request, rejection, out)
-    // Older producers keep their epoch between transactions, so this may be a late request from an earlier transaction.
-    // Its offsets must not become part of the current one.
+    // A request on an abandoned connection may belong to an earlier transaction, and must not join the current one. The
+    // epoch does not reveal this, because older producers use the same epoch for many transactions.
     else if (!this.#acceptConnection(request)) respondToAll(request, ErrorCode.NETWORK_EXCEPTION, out)
     else {
       const { producerId, epoch } = request
@@ -140,14 +140,14 @@ export class TransactionOffsets {
   }
 
   /**
-   * Guards against delayed requests from a connection that the producer has abandoned. Returns false if the producer
-   * has since used a newer connection, or may have used one with an earlier coordinator.
+   * A request may arrive late on a connection that the producer has abandoned. Returns false if the producer has since
+   * used a newer connection, or if that cannot be ruled out because the connection predates this coordinator.
    */
   #acceptConnection ({ producerId, epoch, connection, adds }: TransactionOffsetCommit): boolean {
-    // If the request has `adds`, the producer gets a new epoch with each transaction. That fences its late requests, so
-    // a connection from before this coordinator took over is acceptable.
+    // A producer that sets `adds` gets a new epoch with each transaction, so its late requests are already rejected for
+    // their old epoch. It may therefore use a connection from before this coordinator took over.
     const seen = this.#connections.get(producerId) ?? { epoch, connection: adds ? 0 : this.#options.inheritedAtMs }
-    // A new epoch may belong to another instance of the producer, whose connection can have any age.
+    // Accept an older connection if the epoch is higher, because it may belong to another instance of the producer.
     if (epoch <= seen.epoch && connection < seen.connection) return false
     this.#connections.delete(producerId)
     this.#connections.set(producerId, { epoch, connection })
@@ -155,9 +155,7 @@ export class TransactionOffsets {
     return true
   }
 
-  /**
-   * Writes the markers, skipping those of transactions that have already ended. Replies once all of them are committed.
-   */
+  /** Logs the commit or abort of each transaction that has not ended yet. Replies once those entries are committed. */
   end (request: WriteMarkers, at: number, out: Outbox): void {
     const { decisions, table: { staged } } = this.#options
     const { correlation, markers, replyTo } = request
@@ -184,8 +182,8 @@ export class TransactionOffsets {
   }
 
   /**
-   * Looks for hanging transactions, which their coordinator has forgotten or whose marker this partition has missed.
-   * Call it periodically.
+   * Looks for transactions that have stayed open too long, because their coordinator has forgotten them or this
+   * partition has missed their commit or abort. Call it periodically.
    */
   checkHanging (timeoutMsMax: number, out: Outbox, now: number): void {
     const { table: { staged }, wallMs } = this.#options
@@ -195,15 +193,15 @@ export class TransactionOffsets {
   }
 
   /**
-   * Ends a transaction whose marker never arrived, unless its coordinator says that it is still open. `outcome`
-   * describes the producer's newest transaction, and is undefined if no coordinator knows of one.
+   * Ends a transaction whose commit or abort never reached this partition, unless its coordinator says it is still
+   * open. `outcome` describes the producer's newest transaction, and is undefined if no coordinator knows of one.
    */
   #found (producerId: number, outcome: OutcomeKnown | undefined, at: number, out: Outbox): void {
     const { decisions, table: { staged } } = this.#options
     const number = staged.openFrom(producerId)!
     const isSameTransaction = outcome?.number === number
     if (isSameTransaction && outcome.outcome === 'open') return
-    // If the producer has had a later transaction, the outcome of this one is unknown, so it is aborted.
+    // The coordinator knows only the producer's newest transaction. Any other has an unknown outcome, so abort it.
     decisions.decide(
       [{
         kind: 'offsets-ended',

@@ -1,6 +1,6 @@
 /**
- * The ring buffer encodings of the messages that put, claim and finish jobs, and of those that carry the result of each
- * awaited job. The other job messages are rare or only list ids, and use MessagePack.
+ * Binary encodings for passing the frequent job messages between threads: those that put, reserve and finish jobs, or
+ * carry their results. The other job messages are rare or only list ids, and use MessagePack.
  */
 import type { JobOptions } from '../../domain/job-options.ts'
 import {

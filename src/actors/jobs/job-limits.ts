@@ -27,7 +27,7 @@ export interface JobLimits {
   /** The maximum memory for stack traces, and for trace contexts. Further ones are dropped. */
   readonly stacksBytesMax: number
   readonly tracesBytesMax: number
-  /** The maximum number of debounce ids with jobs. Each takes about 400 bytes. */
+  /** The most debounce ids (by which a new job replaces a waiting one) in use at once, at about 400 bytes each. */
   readonly debounceIdsMax: number
   /**
    * The maximum number of receipts, which record a request's outcome so that its retry is not applied twice. Only the

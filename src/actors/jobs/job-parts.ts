@@ -15,7 +15,7 @@ import type { Progress } from './flows/progress.ts'
 import type { Reservations } from './queue/reservations.ts'
 import type { Tubes } from './queue/tubes.ts'
 
-/** The shared parts that a component needs. */
+/** Selects the fields of the job queue's shared state that one component needs. */
 export type JobParts<Name extends keyof AllParts> = Pick<AllParts, Name>
 
 interface AllParts extends QueueHost {
@@ -53,6 +53,6 @@ export interface QueueHost {
   readonly isDiskFull: () => boolean
   /** Whether disk space is so low that the rest must be saved for reserving jobs and freeing old log segments. */
   readonly isDiskLow: () => boolean
-  /** Returns the wall-clock time, ignoring a forward jump until confirmed, so that results do not expire early. */
+  /** Returns the wall-clock time. A forward jump counts only once it has lasted, so that no result expires early. */
   readonly guardedDateMs: (now: number) => number
 }

@@ -258,7 +258,7 @@ export class JobQueue {
   get isIdle (): boolean {
     return this.#responses.open.size === 0
   }
-  /** Whether a put or a kick is in flight, whose outcome would be unknown after a change of leader. */
+  /** Whether a request is in flight that is unsafe to resend after a leader change, such as a put or a kick. */
   get hasUnrepeatable (): boolean {
     return !this.#responses.open.all.every(isRepeatable)
   }
@@ -272,7 +272,7 @@ export class JobQueue {
     this.#time.dateMs = dateMs
   }
 
-  // ---- leadership: begins once the leader is established and its store has applied the earlier entries
+  // ---- leadership: begins once a new leader has applied the log entries of all earlier leaders
 
   begin (store: PendingStore, out: Outbox): void {
     this.#tables.store = store
@@ -424,8 +424,8 @@ export class JobQueue {
       next !== undefined && next.rank <= this.#time.now && left-- > 0;
       next = this.#reservations.next
     ) {
-      // Put off the deadline first, so that the reservation is checked again soon if it cannot be ended now: the job
-      // may have a log entry in flight, or its claim may have no response yet.
+      // The expired reservation cannot be ended while the job has an uncommitted change, or its worker awaits the
+      // response. So extend the deadline a little first, which makes this loop try again soon.
       this.#reservations.extend(next, this.#time.now + busyMs)
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }

@@ -40,7 +40,7 @@ export class JobResponses {
     out.turnEnd()
   }
 
-  /** Sends the responses whose leadership check has passed, given that the log is applied up to offset `end`. */
+  /** Sends the responses for which a majority has now confirmed this leader. `end` is how far the log is applied. */
   serveConfirmed (end: number): void {
     while (this.#reads.hasReady(end)) this.#reads.take()()
   }
@@ -59,7 +59,7 @@ export class JobResponses {
   done (request: JobRequest, isDone: boolean, out: Outbox, isRepeated = false): void {
     const { correlation } = request
     const reply: JobDone = { kind: 'job-done', correlation, errorCode: ErrorCode.NONE, isDone, isRepeated }
-    // A deposed leader may have stale state, so confirm leadership before reporting failure.
+    // This leader may have been replaced without knowing it, so confirm that it still leads before reporting failure.
     if (isDone) this.send(request, reply, out)
     else this.confirm(out, () => this.send(request, reply, out))
   }

@@ -99,7 +99,7 @@ const isNewJob = shapeOf({
   parent: optional(isCount),
   /** What a failed child does to its parent, `fail` by default. All jobs of a flow must have the same value. */
   onChildFailure: optional(isOnChildFailure),
-  /** How long the job may stay buried before it is cancelled. It is never 0. */
+  /** How long the job may stay buried (set aside as failed) before it is cancelled. It is never 0. */
   keepFailedMs: optional(isId),
   debounceId: optional(isText),
   /** The producer's trace context. The leader drops it if the memory for traces is used up. */
@@ -148,8 +148,9 @@ const isSeenJob = shapeOf({
    */
   remainingMs: isAmount,
   /**
-   * The total number of times that the job was reserved. Reservations that `attempts` leaves out (postponed ones, and
-   * those before the buried job was kicked) are counted in memory only, so a change of leader loses them.
+   * The total number of times that the job was reserved. Unlike `attempts`, it includes postponed reservations and
+   * those from before the job was buried and kicked. These extra ones are kept only in memory, so a new leader loses
+   * them.
    */
   reserves: isCount,
   /** How often the job timed out. Like the next three counts, it restarts from 0 when the leader changes. */
@@ -273,8 +274,8 @@ const isTubeCounts = shapeOf({
 type Right = Operation | 'by-leader' | 'internal'
 
 /**
- * Declares a request. It is `repeatable` if it is safe to send it again when its outcome is unknown. A repeated put
- * would store its jobs twice, and a repeated kick would go on from the buried jobs to the delayed ones.
+ * Declares a request. It is `repeatable` if it is safe to resend when its outcome is unknown. A put is not, as it would
+ * store its jobs twice. Nor is a kick: after reviving all buried jobs, a second one would make delayed jobs ready.
  */
 function request<K extends keyof typeof jobReplies, R extends Right, G extends Guards> (
   reply: K,
@@ -387,7 +388,7 @@ export const jobRequests = {
   }),
   /** Makes a tube's buried jobs ready, oldest first, or its delayed jobs if none is buried. */
   'kick-jobs': request('jobs-kicked', Operation.Alter, 'once', {
-    /** If set, delayed jobs are never kicked. Only requests from the broker that leads the job queue set it. */
+    /** If set, only buried jobs are made ready, never delayed ones. Requests from other brokers never set it. */
     buriedOnly: optional(isBoolean),
     tube: isTube,
     limit: isCount
@@ -422,7 +423,7 @@ export const jobRequests = {
    */
   'list-children': request('children-listed', 'by-leader', 'repeatable', {
     parents: ids,
-    /** For paging: the children of the first parent are listed only if their id is greater than this one. */
+    /** The last child id of the previous page. The first parent's children are listed from after this id. */
     after: isCount,
     /** The maximum number of children in the response. */
     limit: isId,
@@ -441,7 +442,7 @@ export const jobRequests = {
    */
   'wait-jobs': request('job-statuses', 'by-leader', 'repeatable', {
     token: isId,
-    /** Whether this is the first request with the token. */
+    /** Whether this request starts a new wait, rather than continuing the one that `token` identifies. */
     isNew: isBoolean,
     /** The ids to stop waiting for. They are removed before those of `add` are added. */
     remove: ids,
@@ -455,7 +456,7 @@ export const jobRequests = {
   'pause-tube': request('job-done', Operation.Alter, 'repeatable', {
     tube: isTube,
     pauseMs: isAmount,
-    /** Set if the pause lasts until it is ended. The tube then need not exist. */
+    /** Set to pause the tube until a later request resumes it. The tube then need not exist. */
     isEndless: optional(isBoolean),
     retry
   }),
@@ -549,7 +550,7 @@ export const jobReplies = {
     { jobs: [], counts: [], hasMore: false },
     {
       ...statuses,
-      /** How many of `jobs` belong to each parent. With `hasMore`, the list ends at the first parent that has more. */
+      /** How many of `jobs` are children of each parent. With `hasMore`, the last parent's children are incomplete. */
       counts: listOf(isCount, listMax)
     }
   ),

@@ -108,7 +108,7 @@ export class PendingJobs extends Pending {
   }
 
   protected compact (out: Outbox): void {
-    // Compaction renumbers the jobs' rows. Skip it during a leadership transfer, when the queue gets no updates.
+    // Compacting renumbers the stored jobs. Skip it during a leadership transfer, when the queue would not be told.
     if (this.isReady && !this.#isServing) return
     const { placement } = this.#queue
     this.moveRows({ canMove: row => placement.canMove(row), moved: (from, to) => placement.moved(from, to) }, out)
@@ -125,8 +125,8 @@ export class PendingJobs extends Pending {
   }
 
   /**
-   * Whether the queue may serve requests, which needs a leader for Raft's ReadIndex. The role is checked as well as
-   * `isReady`, because in a leadership transfer the replica steps down before this object is notified.
+   * Whether the queue may serve requests, which only a leader can do. `isReady` alone is not enough, because in a
+   * leadership transfer the replica steps down before this object is notified.
    */
   get #isServing (): boolean {
     return this.isReady && this.replica.role === 'leader'
@@ -137,7 +137,7 @@ export class PendingJobs extends Pending {
   }
 
   #handle (message: JobMessage, out: Outbox): void {
-    // A nearly full disk rejects reservations. Their log entries could use up the space needed to delete jobs.
+    // Reserving a job writes to the log. Refuse that on a nearly full disk, to leave space for logging deletions.
     const lacksSpace = this.space.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
     if (!this.#isServing) reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     else if (lacksSpace) reject(message, ErrorCode.KAFKA_STORAGE_ERROR, out)

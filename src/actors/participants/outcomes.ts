@@ -1,7 +1,7 @@
 /**
  * Finds the outcome of a transaction that stays open in a partition (of a user topic or of `__consumer_offsets`)
- * because its marker does not arrive. Either the marker was lost, or the coordinator has forgotten the transaction. The
- * partition does not know the transactional id, so it asks all coordinators about the producer id and epoch.
+ * because no commit or abort record arrives. Either that was lost, or the coordinator has forgotten the transaction.
+ * The partition does not know the transactional id, so it asks all coordinators about the producer id and epoch.
  *
  * ```
  *  find-outcome --> 16 coordinators --> one knows it: open, committed or aborted
@@ -16,7 +16,7 @@ import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { OutcomeKnown } from '../transactions/messages.ts'
 
-/** The maximum number of concurrent searches per partition. Each search sends a request to every coordinator. */
+/** How many transactions a partition may ask about at once. Each takes one request to every coordinator. */
 const searchesMax = 100
 const replyTimeoutMs = 5000
 
@@ -34,8 +34,8 @@ interface Search {
   readonly producerId: number
   readonly epoch: number
   /**
-   * The value of {@link OpenTransactions.openFrom} when the search began. It reveals whether the producer has another
-   * transaction open by the time the replies arrive.
+   * Identifies the transaction that was open when the search began; see {@link OpenTransactions.openFrom}. If the value
+   * has changed when the replies arrive, the producer has moved on to another transaction.
    */
   readonly first: number
   repliesLeft: number
@@ -50,7 +50,7 @@ export type OutcomeFound = (
   out: Outbox,
   now: number
 ) => void
-/** Called when a search has no result: the transaction has ended meanwhile, or some coordinators did not reply. */
+/** Called if a transaction's outcome was not found, because it ended meanwhile or some coordinators did not reply. */
 export type NothingFound = (producerId: number, hasEnded: boolean, out: Outbox) => void
 
 export class Outcomes {

@@ -31,11 +31,11 @@ const snapshotBytes = 64 * 1024 * 1024
  */
 const producerIdleMsMax = 24 * 3600 * 1000
 /**
- * A producer stays known for one to two times this long after its last batch arrived, however old the batch's
- * timestamps are. That is longer than clients retry by default.
+ * To detect retries, a producer is remembered for at least this long after its last batch arrived, and up to twice as
+ * long, even if the batch has old timestamps. By default, clients stop retrying sooner.
  */
 const retryPeriodMs = 10 * 60_000
-/** The intervals of retention checks and of the first producer retry period. Simulations shorten both. */
+/** How often retention is checked, and the value of `retryPeriodMs` for the first period. Simulations shorten both. */
 export const retentionPace = { checkMs: 30_000, firstRetryPeriodMs: retryPeriodMs }
 
 interface MaintenanceDue extends Message {
@@ -84,8 +84,8 @@ export class Maintenance {
   /** The log end offset when {@link watchLog} last ran, to detect that the log has grown. */
   #endSeen: Offset
   /**
-   * Tracks which batches are recent enough that their producers may still retry them: the log end offsets at the start
-   * of the previous and the current period of {@link retryPeriodMs}, and when the current period ends.
+   * Estimates which batches producers may still retry. Time is divided into periods of {@link retryPeriodMs}. The log
+   * ended at `from` when the previous period began, and at `nextFrom` when this one did, which lasts until `untilMs`.
    */
   #recent: { readonly from: number, readonly nextFrom: number, untilMs?: number }
 
@@ -108,8 +108,8 @@ export class Maintenance {
   }
 
   /**
-   * The interval between retention checks. For a compacted topic it follows a short `segment.ms`, because only this
-   * check rolls segments by age, and only closed segments are compacted.
+   * The interval between retention checks. A compacted topic with a short `segment.ms` is checked more often, because
+   * only this check closes segments by age, and only closed segments can be compacted.
    */
   get #checkMs (): number {
     const { compaction, segmentMs } = this.#options.limits()
@@ -142,20 +142,17 @@ export class Maintenance {
     if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
   }
 
-  /** Discards the waiting snapshot after a truncation, because it may cover removed batches. */
+  /** Discards the unsaved snapshot after the log was truncated, because it may reflect batches that are now gone. */
   truncated (): void {
     this.#snapshot = undefined
   }
 
-  /** Takes a snapshot when the Raft configuration has changed, because retention may remove the batch that holds it. */
+  /** Takes a snapshot if the Raft membership has changed, because retention may delete the change from the log. */
   noteGroup (): void {
     if (this.#replica.state.configurations.version !== this.#snapshotVersion) this.#takeSnapshot()
   }
 
-  /**
-   * Schedules a maintenance round if the log has grown, through clients or replication, or if other work is waiting,
-   * for example for the disk to recover.
-   */
+  /** Schedules maintenance if the log has grown or other work is waiting, such as recovery from a disk failure. */
   watchLog (out: Outbox): void {
     const { log } = this.#replica
     if (log.logEndOffset !== this.#endSeen) {
@@ -223,8 +220,8 @@ export class Maintenance {
   }
 
   /**
-   * Whether the log start has passed whole segments that no saved snapshot covers. Their files cannot be removed until
-   * a snapshot holds their producers, transactions and deduplication entries.
+   * Whether deleted segments are waiting for a snapshot. Their files cannot be removed until a saved snapshot holds the
+   * state derived from them: producers, transactions and deduplication entries.
    */
   get #isDeletedUnsaved (): boolean {
     const { savedEnd } = this.#options.state
@@ -246,7 +243,7 @@ export class Maintenance {
       this.#snapshot.offset <= highWatermark
   }
 
-  /** Returns and clears the waiting snapshot if it can be saved now. A restart replays only the batches after it. */
+  /** Removes and returns the unsaved snapshot if it can be saved now. A restart replays only the batches after it. */
   #takeSavableSnapshot (): Snapshot | undefined {
     if (!this.#canSaveSnapshot) return undefined
     const snapshot = this.#snapshot
@@ -254,7 +251,7 @@ export class Maintenance {
     return snapshot
   }
 
-  /** Returns the offset from which batches may be recent enough for a retry, so that their producers are kept. */
+  /** Returns the offset from which batches may still be retried. The state of their producers must not expire. */
   #recentFrom (now: number): number {
     this.#recent.untilMs ??= now + retentionPace.firstRetryPeriodMs
     const { nextFrom, untilMs } = this.#recent
@@ -282,8 +279,8 @@ export class Maintenance {
 
   /**
    * Whether retention may delete records. The topic may have become compacted while this broker was down, so retention
-   * waits until the topic's settings are known to be current. It does not wait on a full disk, where the broker may be
-   * unable to store new settings, on a nearly full disk with pending messages, or in a partition of jobs.
+   * waits until the topic's settings are known to be current. There are three exceptions: a full disk, which may be
+   * unable to store new settings; a nearly full disk with pending messages; and a partition of jobs.
    */
   mayExpire (): boolean {
     return this.#options.hasCurrentSettings() || this.#replica.log.rejection === 'full' ||
@@ -305,8 +302,8 @@ export class Maintenance {
 }
 
 /**
- * Returns an upper bound on the bytes replayed at startup. They count towards the next snapshot, because otherwise each
- * crash would make the next startup longer.
+ * Returns an upper bound on the bytes after the last snapshot, which a startup replays. They count towards the size
+ * that triggers the next snapshot, so that repeated crashes do not make each startup longer.
  */
 function bytesBehindSnapshot ({ segments, snapshotOffset, logEndOffset }: Log): number {
   return segments

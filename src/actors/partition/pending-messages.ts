@@ -1,4 +1,4 @@
-/** The requests and replies for messages that a partition has not delivered yet: delayed and half (prepared) ones. */
+/** The requests and replies for undelivered messages, which are delayed or await their producer's commit. */
 import type { PendingStatus } from '../../domain/pending-status.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
@@ -10,9 +10,9 @@ export interface PendingName {
 }
 
 /**
- * Queries pending messages, cancels, reschedules or releases delayed ones, or commits or rolls back half messages. The
- * reply, {@link PendingReply}, has the resulting state of each message in request order. It is sent after a ReadIndex
- * round for a query, and after the commit for the other actions.
+ * Queries or changes undelivered messages: delayed ones, or those that await their producer's commit or rollback. The
+ * reply, {@link PendingReply}, has the resulting state of each message in request order. A query is answered once a
+ * majority has confirmed the leader (ReadIndex), and a change once it is committed.
  */
 export interface PendingCommand extends Request {
   readonly kind: 'pending-command'
@@ -41,7 +41,7 @@ export interface PendingMessage {
   /** The idempotency key of the message that this one cancels or releases when it is delivered. */
   readonly cancels?: string
   readonly releases?: string
-  /** Whether a cancel or release signal targets this message, but cannot take effect until a transaction ends. */
+  /** Whether a request to cancel or release this message must wait for a transaction to end. */
   readonly awaitsTransaction?: boolean
   /** For a query `withContent`, a batch with only this message. If it is missing, `contentError` says why. */
   readonly content?: Uint8Array
@@ -84,7 +84,7 @@ export interface PendingListed extends Reply, PendingTotals {
   readonly messages: readonly PendingMessage[]
 }
 
-/** Lists the half messages that await a commit or rollback, in offset order. The reply is {@link HalfListed}. */
+/** Lists the messages that await their producer's commit or rollback, by offset. The reply is {@link HalfListed}. */
 export interface HalfList extends Request {
   readonly kind: 'half-list'
   readonly afterOffset: number

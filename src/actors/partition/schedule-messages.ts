@@ -4,7 +4,10 @@ import type { Timing } from '../../base/timing/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { FromClient, NewJob } from '../jobs/messages.ts'
 
-/** What a schedule sends on each run: a message (no tube) or a job (no key or headers). Copy bytes to keep them. */
+/**
+ * The message or job that a schedule creates each time it runs. A message has no `tube`, and a job has no `key` or
+ * `headers`. A receiver that keeps the byte fields must copy them.
+ */
 export interface RunTemplate {
   readonly value: Uint8Array | null
   readonly key: Uint8Array | null
@@ -53,7 +56,7 @@ export interface DeleteSchedule extends ScheduleCall {
   readonly tube: string
 }
 
-/** Shows, pauses, resumes or triggers a schedule. The reply has the schedule, or none if there is none. */
+/** Shows, pauses, resumes or triggers a schedule. The reply contains the schedule if it exists. */
 export interface ControlSchedule extends ScheduleCall {
   readonly kind: 'control-schedule'
   readonly action: 'show' | 'pause' | 'resume' | 'trigger'

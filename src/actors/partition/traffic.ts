@@ -2,19 +2,19 @@
  * Counts which threads a partition's requests come from, and decides whether the partition should move. A request that
  * stays on its thread costs a fraction of one that wakes another thread.
  *
- * Connections also move to their partitions' threads, but after far fewer requests. A partition therefore follows only
- * the connections that stay, and the two do not chase each other.
+ * Connections can also move to their partitions' threads. They decide after far fewer requests, so a partition moves
+ * only toward connections that have chosen to stay, and the two never chase each other.
  */
 import type { ThreadIndex } from '../../base/ids.ts'
 
-/** Requests are counted in windows. A window ends at a multiple of this many requests, once it is `windowMs` old. */
+/** Requests are counted in time windows of at least `windowMs`. The clock is checked after this many requests. */
 const requestsPerCheck = 128
 const windowMs = 200
 /** Below this request rate, moving a partition to another thread would cost more than it saves. */
 const requestsPerSecondMin = 200
-/** The share of a window's requests that must come from one other thread for the partition to move there. */
+/** A partition moves to another thread only if at least this fraction of its recent requests comes from there. */
 const shareMin = 0.9
-/** The number of consecutive windows in which the same thread must reach `shareMin` before the partition moves. */
+/** The partition moves once one thread has sent `shareMin` of its requests in this many time windows in a row. */
 const windowsMin = 2
 /** The minimum time that a partition stays on its first thread, and on a thread that it has moved to. */
 const firstStayMs = 500

@@ -41,7 +41,7 @@ export class Alarms {
   #dueTimes: number[] = []
   /** The approximate number of stale timing wheel entries, whose messages have ended or were rescheduled. */
   #stale = 0
-  /** The correlation id of the open request that detects a crash of the timing wheel, or 0 if there is none. */
+  /** The id of a request that the timing wheel never answers, so that its failure reveals a crash; 0 if none. */
   #watch = 0
 
   constructor (wheel: ActorId, rows: () => Rows) {
@@ -65,13 +65,13 @@ export class Alarms {
     else if (!this.#isScanScheduled) this.#scheduleNextScan()
   }
 
-  /** Notes that a message has ended or changed, so its timing wheel entry may be stale. Too many cause a rebuild. */
+  /** Counts a timer whose message has ended or changed. With too many such timers, all are registered anew. */
   outdated (): void {
     this.#stale++
   }
 
   /**
-   * Handles the items that the timing wheel reports as due, and runs the scan if it is among them.
+   * Handles the timing wheel's due items. One of them may be the trigger to scan the store for messages due soon.
    * @returns false if no scan had run since {@link begin}. The caller must then discard these and all earlier items,
    *   because the scan registers their rows again.
    */
@@ -104,12 +104,12 @@ export class Alarms {
     this.#isScanScheduled = false
   }
 
-  /** Watches for a crash of the timing wheel by sending a request that it never answers, and that a crash fails. */
+  /** Detects a crash of the timing wheel: the wheel never answers this request, but the request fails if it crashes. */
   watch (out: Outbox): void {
     this.#watch = out.ask<WheelWatch>(this.#wheel, { kind: 'wheel-watch' }, watchMs)
   }
 
-  /** Handles a failed request. Returns true if it came from {@link watch}, so that the wheel is now unwatched. */
+  /** Returns whether the failed request is the one that {@link watch} sent to detect a crash of the timing wheel. */
   onUndeliverable (correlation: number): boolean {
     if (correlation !== this.#watch) return false
     this.#watch = 0
@@ -135,7 +135,8 @@ export class Alarms {
     this.#isScanScheduled = false
     const rows = this.#rows()
     const scheduledUntil = this.#until
-    // Never lower `#until`, even if the wall clock was set back, or messages would be registered twice.
+    // Messages due by `#until` are already in the wheel. Never lower it, even if the wall clock was set back, or a
+    // later scan would add them again.
     const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
     let isMore = false
     for (let row = 0; row < rows.end; row++) {

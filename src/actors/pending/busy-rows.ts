@@ -8,7 +8,7 @@ import { NumberMap } from '../../base/collections/number-map.ts'
 import type { PendingStatus } from '../../domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
-/** Called once when a message or job has no write in flight any more: with how it ended, or undefined if it exists. */
+/** Called once when the write to a message or job is done. `outcome` says how it ended; undefined if it remains. */
 export type RowFree = (outcome: PendingStatus | undefined, out: Outbox) => void
 
 const noWaiters: RowFree[] = []
@@ -25,15 +25,15 @@ export class BusyRows {
   }
 
   /**
-   * Marks a row as having a log entry in flight. It must not have one already: applying the first entry would clear the
-   * mark, and applying the second could then clear a mark that a later operation has set.
+   * Locks a row while a log entry for it is in flight. It must not be locked already. Each applied entry unlocks the
+   * row, so a second entry could release a lock that a later operation has taken.
    */
   add (row: number): void {
     assert(!this.has(row), 'a row has one entry in flight at most')
     this.#rows.set(row, noWaiters)
   }
 
-  /** Calls `free` once the row's write in flight is applied or given up. Also marks the row busy if it is not. */
+  /** Calls `free` when the row is unlocked, as its write is applied or abandoned. Locks the row if it is unlocked. */
   wait (row: number, free: RowFree): void {
     const waiting = this.#rows.get(row) ?? noWaiters
     if (waiting === noWaiters) this.#rows.set(row, [free])

@@ -39,7 +39,7 @@ export class Contents {
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
   readonly #store: () => PendingStore
-  /** The replies that wait for message contents; the first is being read. The limit on open queries bounds them. */
+  /** The replies whose message contents must still be read, one at a time. The limit on open queries bounds it. */
   #queue: Wanted[] = []
 
   constructor (replica: PendingReplica, reads: PendingReads, store: () => PendingStore) {
@@ -55,7 +55,7 @@ export class Contents {
   }
 
   bodiesRead ({ wanted, sources, bodies }: ContentsRead, out: Outbox): void {
-    // The read belongs to an earlier term, and the query has already been rejected.
+    // Ignore a read that began before a leader change. The query that asked for it has already been rejected.
     if (wanted !== this.#queue[0]) return
     const { rows } = this.#store()
     for (const [i, { index, segment }] of sources.entries()) {

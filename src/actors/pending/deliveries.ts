@@ -7,9 +7,9 @@
  *           ^            |                     |
  *           +--- unreadable body               +--- deposed or truncated: the next leader starts from its own rows
  * ```
- * A row is marked busy from the moment it is picked. Up to two deliveries are in flight, and they are appended in the
- * order in which they were picked. A held message (one that waits to be released) expires through the same queue, so
- * that after an outage it does not expire before the earlier message that releases it is delivered.
+ * A message is locked (busy) once it is picked. Up to two deliveries are in flight, and are appended in the order of
+ * picking. Some messages wait for another message to release them, and expire otherwise. Expiries share the delivery
+ * queue, so that after an outage a release that was due earlier still comes first.
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { Message } from '../../base/effect.ts'
@@ -44,7 +44,7 @@ export const deliveryLimits = { busyRowsMax: 65_536 }
 /** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
 const waitMs = 5
 
-/** A queued due message. Its sort keys are copied because they may change: `rank` is priority, `subrank` due time. */
+/** A due message in the queue. Its priority and due time may change, so `rank` and `subrank` hold copies to sort by. */
 interface DueRow extends HeapItem {
   readonly row: number
 }
@@ -102,7 +102,7 @@ export class Deliveries {
   #hasTimer = false
   readonly #metrics: PendingMetrics
   readonly #due = new Heap<DueRow>()
-  /** Whether the timing wheel has reported only some of the due messages. The unreported ones may be due earlier. */
+  /** Whether the timing wheel has more due messages to report, which may have to go before those already queued. */
   #isPartial = false
   #committed: number[] = []
   #open: Delivery[] = []
@@ -136,13 +136,14 @@ export class Deliveries {
       const due = table.due(row)
       const state = table.state(row)
       if (!isDelayed(state) || due > nowMs) continue
-      // A message that still awaits its release is due to expire. Ignore its priority, which applies only to delivery.
+      // A `held` message waits for a client to release it, so being due means that it expires. Ignore its priority,
+      // which applies only to delivery.
       const rank = state === RowState.held ? defaultMessagePriority : priorityOf(table, row)
       this.#due.add({ row, rank, subrank: due, id: table.id(row) })
     }
   }
 
-  /** Records whether the timing wheel has more due rows to report. Deliveries wait for them, to keep due-time order. */
+  /** Records whether more due messages are about to be reported. Delivery waits for them, to keep due-time order. */
   expectMore (isPartial: boolean): void {
     this.#isPartial = isPartial
   }
@@ -152,14 +153,17 @@ export class Deliveries {
     this.#due.clear()
   }
 
-  /** Queues a committed half message ahead of all due ones. Its row must be busy, and is freed if delivery fails. */
+  /**
+   * Queues a message that its producer has just committed, ahead of all due messages. The caller must have marked its
+   * row as busy (locked), and the mark is removed if the delivery fails.
+   */
   commit (row: number): void {
     this.#committed.push(row)
   }
 
   /**
-   * Fails the queued commits of half messages because the disk is too full. While queued, these messages could not be
-   * copied out of old segments, which may be the only way to free space.
+   * Fails the producers' queued requests to commit messages, because the disk is too full to deliver them. A queued
+   * message cannot be copied out of its old segment, and that may be the only way to free space.
    */
   rejectCommits (out: Outbox): void {
     while (this.hasCommits) this.#release(this.#committed.splice(0), out)
@@ -170,8 +174,8 @@ export class Deliveries {
     if (this.#space.isShortForDeliveries) return
     while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax) {
       if (!this.#replica.canAppend) return
-      // Half messages queued for commit are not counted against the limit. They are already marked busy and stay so
-      // until they are delivered, so counting them could block deliveries forever.
+      // Messages that their producer has just committed are already locked, and only their delivery unlocks them. Leave
+      // them out of the limit on locked rows, or they could block their own delivery forever.
       if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
       if (!this.window.isOpen || !this.#space.allowsDelivery) return this.#wait(waitMs, out)
@@ -197,7 +201,7 @@ export class Deliveries {
   }
 
   bodiesRead ({ delivery }: PendingBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
-    // Ignore a read from an earlier term. The current leader delivers these messages itself.
+    // Ignore the read if leadership was lost after it began. The current leader delivers these messages itself.
     if (!this.#open.includes(delivery)) return
     delivery.isRead = true
     while (this.#open[0]?.isRead === true) this.#append(this.#open.shift()!, store, wallMs, out)
@@ -223,7 +227,7 @@ export class Deliveries {
       this.#share.spend(table.bodyBytes(row), rows.length > 0 && table.id(row) === table.id(rows.at(-1)!) + 1)
       rows.push(row)
     }
-    // The byte budget of one event loop turn is below the size limit of a batch, so it bounds the batch too.
+    // Take messages until this event loop turn's byte budget is spent. That budget always fits into one batch.
     while (!this.#share.isSpent) {
       const committed = this.#committed.shift()
       if (committed !== undefined) {
@@ -233,12 +237,12 @@ export class Deliveries {
       const due = this.#due.first
       if (due === undefined || this.#isPartial) break
       const { row, id } = due
-      // Skip a message that has ended, was rescheduled, or is queued twice. Also skip one with an unresolved cancel or
-      // release signal, as that may await an open transaction. It is queued again once the signal is resolved.
+      // Skip a message that has ended, was rescheduled, or is queued twice. Also skip it while a request to cancel or
+      // release it is unprocessed, as that request may wait for a transaction. The message is queued again afterwards.
       const isStale = !isDelayed(table.state(row)) || table.id(row) !== id || table.due(row) !== due.subrank ||
         rows.at(-1) === row || this.#signals.blocks(row)
-      // Wait for a row that has a log entry in flight. It may still be due afterwards, for example if the entry only
-      // moves its body, and later rows must not overtake it.
+      // If a change to this message is being written, stop here so that later messages cannot overtake it. It may still
+      // be due afterwards, for example if the change only moves its body.
       if (!isStale && this.#busy.has(row)) break
       this.#due.remove(due)
       if (isStale) continue
@@ -282,11 +286,13 @@ export class Deliveries {
       const signal = carriedSignalOf(table, row)
       if (signal !== undefined) {
         putSignal(entries, count, signal, wallMs)
-        // Register the cancel or release signal now, under its record's offset, so it blocks targets in this batch too.
+        // This message cancels or releases another one. Register that now, under the offset that this message will get,
+        // because the other message may come later in the same batch and must then be held back.
         this.#signals.add(this.#replica.log.logEndOffset + 1 + count, signal)
       }
       at = writeRecord(body, count++, this.#messages, at)
-      // For the lateness metric, a half message is due now, and no message is due before it was created.
+      // Record how late the delivery is. For a delayed message, count from its due time, or from its creation if that
+      // is later. A message that waited for its producer's commit is never late.
       const dueMs = table.state(row) === RowState.waiting ? Math.max(table.due(row), createdMsOf(body)) : wallMs
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
@@ -301,8 +307,8 @@ export class Deliveries {
   }
 
   /**
-   * Requeues the rows of deliveries that cannot be appended now, as during a leadership transfer. They keep their
-   * order, because this replica stays the leader if the transfer fails.
+   * Requeues due messages that cannot be appended now, as during a leadership transfer. They keep their order, because
+   * this replica must still deliver them if the transfer fails.
    */
   #putBack (deliveries: readonly Delivery[], store: PendingStore, out: Outbox): void {
     for (const { rows, bytes } of deliveries) {

@@ -17,15 +17,15 @@ import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { TurnShare } from './turn-share.ts'
 
-/** The minimum free space below which a partition with pending messages rejects new ones. Simulations lower it. */
+/** A partition with pending messages needs at least this much free disk space for new ones. Simulations lower it. */
 export const spaceLimits = { floorBytesMin: 64 << 20 }
 /** The interval for measuring free disk space while it is short or the partition is being written to. */
 const checkIntervalMs = 1000
-/** The minimum interval for measuring free space. A burst can fill much of a disk within {@link checkIntervalMs}. */
+/** In a write burst, free space is measured up to this often, as the disk may fill within {@link checkIntervalMs}. */
 const checkIntervalMsMin = 5
-/** Messages are delivered or copied out of old segments only if free space was measured within this time. */
+/** How long a measurement of free space stays valid. Messages are not delivered or copied without a valid one. */
 const validMs = 2000
-/** A thread uses at most `1 / parts` of the measured space before it measures again, as other threads write too. */
+/** All threads write to the same disk, so each measures the free space again after using `1 / parts` of it. */
 const parts = 16
 /**
  * The time after which the space of deleted segments is assumed to be free. A deleted file keeps its space until the
@@ -37,8 +37,8 @@ export interface PendingSpaceRead extends Message {
   readonly kind: 'pending-space-read'
   readonly freeBytes: number
   /**
-   * The total number of bytes that this thread had durably written to deliver or relocate pending messages when the
-   * measurement began. `freeBytes` already accounts for them.
+   * How many bytes this thread had durably written in total when the measurement began, to deliver pending messages or
+   * to copy them out of old segments. `freeBytes` already accounts for them.
    */
   readonly writtenBytes: number
 }
@@ -64,8 +64,8 @@ export class DiskSpace {
   #measuredAt = -Infinity
   #isValid = false
   /**
-   * When the leader last began to copy pending messages out of old segments, and the number of free bytes from which on
-   * it may conclude that those segments have been deleted.
+   * Describes the last pass that copied pending messages out of old segments. `at` is when it began. Once the disk has
+   * `freeBytes` free again, those segments are assumed to be deleted.
    */
   #round = { at: -Infinity, freeBytes: 0 }
   /** The total number of bytes that had been appended to the log when {@link watch} last measured free space. */
@@ -90,8 +90,8 @@ export class DiskSpace {
     return this.#free < this.#floor / 8
   }
   /**
-   * The number of free bytes that may be used to copy pending messages out of old segments. The rest is left for the
-   * log entries that end messages.
+   * The number of free bytes that may be used to copy pending messages out of old segments. Some space is always kept
+   * for the log entries that mark messages as finished.
    */
   get relocationBytes (): number {
     return this.#free - spaceLimits.floorBytesMin / 16
@@ -118,8 +118,8 @@ export class DiskSpace {
   }
 
   /**
-   * Records that live records of `bytes` bytes are about to be copied to the end of the log, and the free space that is
-   * expected once their old segments are deleted.
+   * Called before `bytes` bytes of pending messages are copied out of old segments. Notes how much free space to expect
+   * once those segments are deleted.
    */
   roundBegun (bytes: number): void {
     const slack = Math.max(bytes / 2, spaceLimits.floorBytesMin / 256)
@@ -134,7 +134,7 @@ export class DiskSpace {
   /**
    * Measures free space sooner than {@link check} if the last result is outdated. Call it before each write.
    * @param appendedBytes  the total bytes appended to the log so far
-   * @param isWriting      whether deliveries or a relocation are waiting to write
+   * @param isWriting      whether messages are waiting to be delivered, or to be copied out of old segments
    */
   watch (store: PendingStore, appendedBytes: number, isWriting: boolean, now: number, out: Outbox): void {
     this.#isValid = now - this.#measuredAt <= validMs

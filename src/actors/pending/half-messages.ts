@@ -30,13 +30,12 @@ import { describeRow } from './describe-row.ts'
 import type { PendingReads } from './reads.ts'
 import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
 
-/** The maximum number of polls that wait at one partition. */
 const pollsMax = 1000
 /** The limits of one poll response. A single message may exceed the byte limit. */
 const checksMax = 100
 const checkedBytesMax = 1 << 20
 
-/** A producer group, with its waiting long polls and the overdue half messages that it must be asked about. */
+/** A producer group, with its waiting long polls and the overdue messages that it has yet to commit or roll back. */
 interface Group {
   readonly name: string
   readonly polls: HalfPoll[]
@@ -52,7 +51,7 @@ export interface HalfBodiesRead extends Message {
 }
 
 export interface HalfLimits {
-  /** The time after which a half message that is still undecided is sent to a producer for another check. */
+  /** How long to wait before asking a producer again whether to commit or roll back a prepared message. */
   readonly halfCheckMs: number
   readonly halfChecksMax: number
 }
@@ -99,14 +98,15 @@ export class HalfMessages {
     this.#leave(group!)
   }
 
-  /** Queues overdue half messages, so that producers are asked about them. Row numbers may be outdated or repeated. */
+  /** Queues messages whose commit is overdue, to ask their producers. `rows` may have stale or repeated entries. */
   due (rows: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
     const { rows: table } = store
     const { halfChecksMax } = this.#options.limits()
     const late = new Set<number>()
     const groups = new Set<Group>()
     for (const row of rows) {
-      // Skip a message with a write in flight. If it is still undecided afterwards, the timing wheel reports it again.
+      // Skip a message while a change to it is being written. If it is still neither committed nor rolled back
+      // afterwards, the timing wheel reports it as due again.
       if (table.state(row) !== RowState.prepared || table.due(row) > nowMs || this.#busy.has(row)) continue
       const { attempts, idempotencyKey } = table.rare(row)
       if (attempts >= halfChecksMax) {
@@ -124,7 +124,7 @@ export class HalfMessages {
   }
 
   bodiesRead ({ check }: HalfBodiesRead, store: PendingStore, wallMs: number, out: Outbox): void {
-    // The read belongs to an earlier term, and the poll has already been rejected.
+    // If leadership was lost while the bodies were being read, the producer's request has already been rejected.
     if (!this.#checks.delete(check)) return
     const { halfCheckMs } = this.#options.limits()
     const unread: number[] = []
@@ -148,14 +148,15 @@ export class HalfMessages {
       retryLater(unread, this.#replica, out)
       if (takes) reportUnread(unread, store.rows, this.#replica, out)
     }
-    // The client may have ended the poll during the read, so the poll gets an empty response instead of waiting again.
+    // There is nothing to send. Respond anyway instead of waiting for more messages, because the client may have ended
+    // its long poll while the bodies were being read.
     if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)
     this.#append(wallMs, out)
-    // Respond before the new check count is committed. If it is lost, the producers only get one extra check.
+    // Do not wait for the new `attempts` count to commit. If it is lost, producers are just asked one extra time.
     this.#respond(check.poll, messages, messageBatch(bodies, wallMs), out)
   }
 
-  /** Removes a half message from those that producers must be asked about, as it is decided or left to an operator. */
+  /** Stops asking producers to commit or roll back this message, because it is decided or left to an operator. */
   forget (row: number): void {
     const group = this.#due.get(row)
     if (group === undefined) return
@@ -186,7 +187,7 @@ export class HalfMessages {
     if (group.polls.length + group.due.size === 0) this.#groups.delete(group.name)
   }
 
-  /** Hands the group's due messages to its waiting polls. */
+  /** Hands a producer group's overdue, undecided messages to its polling producers, to commit or roll back. */
   #serve (group: Group, store: PendingStore, out: Outbox): void {
     while (group.polls.length > 0 && this.#replica.canAppend) {
       const rows = this.#pick(group, Math.min(group.polls[0]!.limit, checksMax), store)
@@ -215,7 +216,7 @@ export class HalfMessages {
     return rows
   }
 
-  /** Marks half messages as in doubt, for an operator to decide, because producers never committed or rolled back. */
+  /** Marks messages that their producers never committed or rolled back as in doubt, so that an operator decides. */
   #markInDoubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
     for (const row of rows) {

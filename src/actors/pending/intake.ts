@@ -42,15 +42,14 @@ export const unpackedBytesMax = 32 * 1024 * 1024
  */
 const writtenBytesMax = 24 * 1024 * 1024
 
-/** Cancel and release signals may exceed the limit on pending messages by this many, as they help to drain them. */
+/** Stored cancels and releases count as pending messages, but may exceed the limit by this many, as they free room. */
 const extraSignalsMax = 65_536
 
 export interface IntakeLimits {
-  /** The longest allowed delay. */
   readonly delayMsMax: number
   /** The maximum number of pending messages. */
   readonly pendingRowsMax: number
-  /** The default time after which producers are first asked to commit or roll back an undecided half message. */
+  /** How long a prepared message waits by default before producers are asked whether to commit or roll it back. */
   readonly halfTimeoutMs: number
   /** The compression codec for storing delayed messages until they are due. The default is that of the producer. */
   readonly waitingCodec?: Codec | undefined
@@ -64,7 +63,7 @@ export interface Taken extends AppendRejection {
   readonly endOffset: Offset
 }
 
-/** A batch that the store has not applied yet. */
+/** A batch of delayed messages that is in the log, but not yet in the table of pending messages. */
 interface InFlight {
   readonly end: number
   readonly rows: number
@@ -99,7 +98,7 @@ export class Intake {
     this.#state = state
   }
 
-  /** Sets a wall clock jump that the timing wheel has not accepted yet. Delays then count from the time before it. */
+  /** Reports a jump of the wall clock that may still be corrected. Meanwhile, new delays ignore the jump. */
   setClockJump (clockJump: ClockJump | undefined): void {
     this.#batch.schedule.clockJump = clockJump
   }
@@ -107,7 +106,7 @@ export class Intake {
   /**
    * Appends a client's batch if it contains delayed messages.
    *
-   * @param prepares  whether all messages of the batch are half messages
+   * @param prepares whether all messages of the batch must wait for their producer's commit (half messages)
    * @param store     undefined if the partition has no store yet
    * @param isReady   whether the store has applied everything that was in the log when this replica became the leader
    * @returns undefined if no message is delayed, in which case nothing was appended
@@ -165,7 +164,7 @@ export class Intake {
       return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooManySignals)
     }
     if (batch.idempotencyKeys.length + batch.signals.length > 0) {
-      // Unapplied entries of an earlier leader may use the same idempotency keys, so make the client retry.
+      // A new leader cannot check idempotency keys until it has replayed its log, so make the client retry.
       if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
       const rejected = (prepares ? undefined : this.#checkSignals(records, store)) ??
         this.#checkKeys(records, prepares, store)
@@ -176,9 +175,9 @@ export class Intake {
   }
 
   /**
-   * Rejects a batch with an idempotency key that an unresolved cancel or release signal targets, as it is unknown
-   * whether the key will be free. The error is retriable, unless the signal is the client's own and waiting cannot
-   * help.
+   * Rejects a batch that reuses the idempotency key of a message whose cancellation or release is still in progress, as
+   * the key may or may not become free. The client may retry, unless the conflict comes from its own batch or open
+   * transaction, where waiting cannot help.
    */
   #checkSignals (records: Uint8Array, store: PendingStore | undefined): Taken | undefined {
     const { idempotencyKeys, idempotencyKeyRecords, signals } = this.#batch
@@ -208,7 +207,7 @@ export class Intake {
       (store !== undefined && (prepares ? store.rows.findHalf(id) : store.rows.findByKey(id)) !== -1)
     )
     if (taken === -1) return undefined
-    // The retry of an aborted transaction may arrive before the store has applied the abort. The client retries.
+    // The key may belong to an aborted transaction whose abort the store has not applied yet, so let the client retry.
     if (isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {
       return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
     }

@@ -7,7 +7,7 @@ import type { PendingStore } from '../../pending/store.ts'
 import type { PendingLog } from './ports.ts'
 import type { PendingReads } from './reads.ts'
 
-/** Files before `from` are not needed once the log is synced up to `end`. */
+/** A planned release of the segment files below offset `from`, which waits until the log is fsynced up to `end`. */
 interface Release {
   readonly from: number
   readonly end: number
@@ -18,7 +18,7 @@ export class KeptFiles {
   readonly #reads: PendingReads
   readonly #state: { bodiesFrom: number }
   #waiting: Release | undefined
-  /** The log's first offset and start offset, and the store's end, at the last {@link release}. */
+  /** These three offsets are saved by {@link release}, so that {@link isOutdated} can tell if any has moved since. */
   #seenFirst: number
   #seenStart = 0
   #seenEnd = 0
@@ -46,7 +46,7 @@ export class KeptFiles {
   }
 
   /**
-   * Advances the offset below which pending messages need no segment files.
+   * Lets the log delete the oldest segment files once no pending message needs them.
    * @param isCompacted  whether the log is compacted, so that files above the log start offset are worth releasing too
    */
   release (store: PendingStore, isCompacted = false): void {
@@ -71,7 +71,7 @@ export class KeptFiles {
     if ((oldestKeptEnd ?? Infinity) <= wantedEnd) this.#waiting = { from, end: store.end }
   }
 
-  /** Cancels a release of files that awaits an fsync, as a truncation may have removed the entries that allow it. */
+  /** Keeps the files that were to be freed after the next fsync, because a truncation may revive their messages. */
   stop (): void {
     this.#waiting = undefined
   }

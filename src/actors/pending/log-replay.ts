@@ -31,7 +31,7 @@ import type { TurnShare } from './turn-share.ts'
 const readBytes = 1 << 20
 /** The delay before a failed read is retried. */
 const retryMs = 1000
-/** Limits how much of the log a start has to replay. Simulations lower the limits, because their logs are short. */
+/** Limits how much of the log must be replayed at startup. Simulations lower the limits, as their logs are short. */
 export const replayLimits = {
   /**
    * A snapshot of the store (a rows file) is written each time the log has grown by this many bytes, or by `fileTimes`
@@ -96,7 +96,7 @@ export class LogReplay {
   readonly #holdsJobs: boolean
 
   /**
-   * @param from       the offset of the log's first pending-store entry
+   * @param from the offset of the log's first entry about pending messages or jobs
    * @param holdsJobs  see {@link PendingStore}
    */
   constructor (replica: PendingReplica, reads: PendingReads, from: number, holdsJobs: boolean, out: Outbox) {
@@ -180,7 +180,7 @@ export class LogReplay {
    * snapshot from an earlier burst is replaced, so that a start does not have to load it.
    */
   compact (mover: RowMover, out: Outbox): number {
-    // Rows are not renumbered while a snapshot is being written, as the writer would miss those that move behind it.
+    // A snapshot is written in row order and would miss rows that move to lower numbers, so do not renumber now.
     if (this.#isLoading || this.#writer !== undefined) return 0
     const { rows } = this.store
     const moves = rows.compact(mover)

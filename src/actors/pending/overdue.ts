@@ -10,10 +10,10 @@ const rowsPerCallMin = 64
 
 export class OverdueWatch {
   #next = 0
-  /** The overdue message being watched. Lateness counts from its discovery, as producers may give past due times. */
+  /** The overdue message and when it was found. Lateness counts from then, as a producer may set a past due time. */
   #found: { readonly row: number, readonly id: number, readonly atMs: number } | undefined
 
-  /** Returns how long a due message has been seen waiting. Call it once a second. */
+  /** Returns the time since an overdue, still undelivered message was found, or 0 if none. Call it once a second. */
   measure (rows: Rows, dateMs: number): number {
     const isDue = (row: number): boolean => rows.state(row) === RowState.waiting && rows.due(row) <= dateMs
     const found = this.#found

@@ -56,16 +56,16 @@ export type PendingEvent =
   PendingSpaceRead |
   WheelDue
 
-/** The time to wait for a crashed timing wheel to restart, before the rows are registered with it again. */
+/** After the timing wheel has crashed, how long to wait before registering the messages' due times with it again. */
 const wheelRestartMs = 1000
 const nextTurnMs = 1
 
 export interface PendingSize {
   readonly messages: number
-  /** The number of half (prepared) messages that no producer has decided, so an operator must commit or roll back. */
+  /** The number of prepared messages that no producer committed or rolled back, so that an operator must decide. */
   readonly inDoubt: number
   readonly held: number
-  /** The number of committed cancel and release signals that have not yet been applied to their target messages. */
+  /** How many requests to cancel or release a message are committed to the log, but not carried out yet. */
   readonly signals: number
   readonly bytes: number
   /** The size of the segments that are kept only for pending messages. */
@@ -112,7 +112,7 @@ export class PendingMessages extends Pending {
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
     this.#contents = new Contents(options.replica, options.reads, () => this.store!)
     this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, row => {
-      // The half message is being committed, so the timing wheel's entry for its next check is now stale.
+      // A prepared message is being committed, so the timer for asking its producer about it is no longer needed.
       this.#alarms.outdated()
       this.#deliveries.commit(row)
     })
@@ -264,7 +264,8 @@ export class PendingMessages extends Pending {
   }
 
   aborted (row: number): void {
-    // No `isReady` check here: a leader accepts cancel and release signals earlier if it had no pending messages yet.
+    // Do not check `isReady` here. A leader that had no pending messages accepts cancels and releases before it is
+    // ready, and their transaction may be aborted in that time.
     this.#signals.aborted(row)
   }
 
@@ -343,7 +344,7 @@ export class PendingMessages extends Pending {
     const isWriting = this.relocation.isRunning || (this.#deliveries.isBusy && !this.space.isShortForDeliveries)
     this.relocation.window.advance()
     this.#deliveries.window.advance()
-    // Measure again before the queued commits of half messages are rejected for lack of disk space.
+    // Producers' commits are about to be rejected for lack of disk space, so check that space is still short.
     if (this.#deliveries.hasCommits && this.space.isShortForDeliveries) this.space.measure(store, now, out)
     this.space.watch(store, appendedBytes, isWriting, now, out)
     this.#deliveries.advance(store, out)

@@ -116,7 +116,7 @@ export abstract class Pending implements RowsWatcher {
     return this.replay?.store
   }
 
-  /** The total size of the pending messages that are stored in segments which consumers can still read. */
+  /** The total size of the undelivered messages, not counting segments that retention has closed to consumers. */
   get hiddenBytes (): number {
     const rows = this.store?.rows
     return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base)
@@ -147,7 +147,7 @@ export abstract class Pending implements RowsWatcher {
   get isShortOfSpace (): boolean {
     return this.space.isShort
   }
-  /** The free disk space below which new messages are rejected, because the pending ones need it. */
+  /** The disk space reserved for delivering the waiting messages. If less is free, new messages are rejected. */
   get floorBytes (): number {
     return this.space.floorBytes
   }
@@ -259,13 +259,13 @@ export abstract class Pending implements RowsWatcher {
   }
 
   async close (): Promise<void> {
-    // Stop copying messages out of old segments, to give back that work's share of the thread's write budget.
+    // Stop copying messages out of old segments, to free the write budget that the thread's partitions share.
     this.relocation.stop()
     this.#schedules?.close()
     await this.replay?.close(this.#options.share)
   }
 
-  /** The offset at which the replay begins; undefined while there is nothing to replay. */
+  /** The offset from which the log is replayed to rebuild pending messages or jobs; undefined if it has none. */
   protected get replayFrom (): Offset | undefined {
     return this.#options.state.pendingFrom
   }
@@ -290,7 +290,7 @@ export abstract class Pending implements RowsWatcher {
     this.busy.clear()
   }
 
-  /** Renumbers some idle rows downwards, so that a nearly empty table can shrink. Returns whether any has moved. */
+  /** Moves idle rows to the front of a nearly empty table, so that it can shrink. Returns whether any has moved. */
   protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
     this.#isCompacting = this.replay!.compact({ canMove: row => !this.busy.has(row) && canMove(row), moved }, out) > 0
     return this.#isCompacting
@@ -301,7 +301,7 @@ export abstract class Pending implements RowsWatcher {
     return Math.floor(this.#options.wallMs(now))
   }
 
-  /** Returns the time for irreversible actions such as running a schedule, ignoring unconfirmed forward jumps. */
+  /** Returns the wall-clock time for irreversible actions. A big forward jump of the clock counts only if it lasts. */
   protected guardedDateMs (now: number): number {
     return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
   }
@@ -312,7 +312,7 @@ export abstract class Pending implements RowsWatcher {
     const schedules = this.#openSchedules(out)
     if (schedules === undefined) return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     if (!schedules.request(request, out) || request.kind !== 'set-schedule') return
-    // If this log never had a pending message or schedule, its store does not exist yet. Start it from here.
+    // A partition's first schedule or delayed message creates its pending store, which reads the log from here on.
     this.#options.state.pendingFrom ??= this.replica.log.logEndOffset
     this.advance(out, now)
   }
@@ -325,8 +325,8 @@ export abstract class Pending implements RowsWatcher {
   }
 
   /**
-   * Returns the scheduler, or undefined unless this replica is an established leader and has imported the code.
-   * Followers import it too, because an upgrade may have replaced the files by the time they lead.
+   * Returns the scheduler, or undefined until its module is imported and this replica is ready to lead. Followers start
+   * the import too, because an upgrade may replace the program's files before they become the leader.
    */
   #openSchedules (out: Outbox): Schedules | undefined {
     const { replica, busy, space } = this

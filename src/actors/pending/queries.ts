@@ -83,7 +83,7 @@ export class Queries {
   readonly #ends = new EntryWriter()
   readonly #changes = new EntryWriter()
 
-  /** @param deliver delivers the message in a row that the caller has marked busy, regardless of its due time */
+  /** @param deliver delivers a message at once, even if it is not due; its row must first be locked in `busy` */
   constructor (
     replica: PendingReplica,
     busy: BusyRows,
@@ -118,7 +118,7 @@ export class Queries {
     out.turnEnd()
   }
 
-  /** Whether {@link respond} has work: the oldest request can be served, or collected entries can be appended. */
+  /** Whether {@link respond} has work: it can serve the oldest request, or write queued changes to the log. */
   isDue (store: PendingStore): boolean {
     return (this.#ends.count + this.#changes.count > 0 && this.#replica.canAppend) || this.#waiting.hasReady(store.end)
   }
@@ -136,7 +136,7 @@ export class Queries {
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
       else this.#begin(request, store, out)
     }
-    // The leader cannot append during a leadership transfer. It will soon either resume or be deposed.
+    // Appends are blocked during a leadership transfer. Keep the entries, as this replica still leads if that fails.
     if (!this.#replica.canAppend) return
     if (this.#ends.count > 0) this.#append(this.#ends, ControlType.end, nowMs, out)
     if (this.#changes.count > 0) this.#append(this.#changes, ControlType.change, nowMs, out)
@@ -163,7 +163,7 @@ export class Queries {
     if (request.messages.length === 0) this.#settle(open, out)
   }
 
-  /** Handles one message of a request, after the cancel and release signals below offset `signalsEnd` take effect. */
+  /** Handles one message of a request, once cancellations and releases logged before `signalsEnd` have applied. */
   #one (open: Open, index: number, signalsEnd: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
     const { offset, ownId } = messages[index]!
@@ -172,7 +172,8 @@ export class Queries {
     const isGone = statusOf(rows, row) === undefined
     const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : describeRow(row, store)
     const key = isHalf(rows, row) ? '' : ownId ?? (isGone ? '' : rows.rare(row).idempotencyKey)
-    // Wait for earlier signals for this key. If the message itself replaces another one, wait for later ones too.
+    // Earlier cancels, releases and replacements for this idempotency key must take effect first. If this message is
+    // itself waiting to replace another, wait for the later ones too.
     if (this.#signals.names(key, rows.state(row) === RowState.signal ? Infinity : signalsEnd)) {
       if (this.#signals.awaitsTransaction(key)) {
         const errorCode = action === 'query' ? ErrorCode.NONE : ErrorCode.CONCURRENT_TRANSACTIONS
@@ -227,7 +228,7 @@ export class Queries {
     this.#busy.wait(row, (outcome, out) => {
       if (!this.#open.has(open)) return
       if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
-      // If a half message is still pending after its `commit`, its body was unreadable or could not be appended.
+      // The message is still pending. After a `commit`, that means its body could not be read or appended.
       const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
       this.#respondOne(open, index, { ...describeRow(row, store), errorCode }, out)
     })
@@ -287,7 +288,7 @@ export class Queries {
 
 const isHalf = (rows: Rows, row: number): boolean => statesOf.commit.includes(rows.state(row))
 
-/** Finds a row by idempotency key. If a delayed and a half message share the key, the action says which is meant. */
+/** Finds a message by idempotency key. Commits and rollbacks prefer a prepared one, other actions a delayed one. */
 function findByKey (rows: Rows, key: string, action: PendingCommand['action']): number {
   const [message, half] = [rows.findByKey(key), rows.findHalf(key)]
   return message === -1 || (half !== -1 && (action === 'commit' || action === 'roll-back')) ? half : message

@@ -1,4 +1,4 @@
-/** Lets the store of pending messages read the log's files. The owner of the thread's segment reader creates it. */
+/** Gives the store of pending messages read access to a log's files, through the thread's segment reader. */
 import type { ReadPlan } from '../../log/reading/read-plan.ts'
 import type { Piece, SegmentReader } from '../../log/reading/segment-reader.ts'
 

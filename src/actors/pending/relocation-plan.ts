@@ -18,11 +18,11 @@ import type { DiskSpace } from './disk-space.ts'
  */
 export const slackLimits = { bytesMax: 32 << 20, segmentsMax: 4 } // lower in simulations
 /**
- * For the space that deleting it gains, even a tiny segment counts as `1 / slackFilesMax` of the required gain (the
- * slack). A few pending messages can therefore keep only about this many small files from being deleted.
+ * When estimating the space gained by deleting a segment, even a tiny one counts as `1 / slackFilesMax` of the slack
+ * defined above. So a few pending messages can keep only about this many small files from being deleted.
  */
 const slackFilesMax = 4
-/** When disk space is short, old segments are emptied even if that frees only one byte per this many copied bytes. */
+/** When disk space is short, it is worth copying this many bytes out of old segments for each byte that is freed. */
 const livePerDeadMax = 32
 
 export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundBytes'>
@@ -44,7 +44,8 @@ export function planRelocation (
   const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
-  // In a compacted topic, move schedules out of all closed segments. They never end, and would block compaction.
+  // Compaction stops at the oldest pending entry, and a schedule stays pending for ever. So in a compacted topic, move
+  // schedules out of all closed segments.
   const movableEnd = isCompacted && rows.countIn(RowState.schedule) > 0 ? segments.at(-1)!.base : logStartOffset
   // If the oldest file has no pending messages, wait for its deletion, which may free enough space.
   if (space.isShort && oldestSegment !== segments[0]!.base) return []
@@ -54,7 +55,7 @@ export function planRelocation (
   for (const [index, { base, size }] of segments.entries()) {
     const end = segments[index + 1]?.base ?? Infinity
     if (end > movableEnd) break
-    // This file has no pending messages, and is deleted without a relocation.
+    // This file has no pending messages, so it can be deleted without copying anything.
     if (base < oldestSegment) continue
     const usage = rows.usageOf(base)
     const bytes = usage === undefined ? 0 : usage.bytes + usage.rows * entryBytes
@@ -62,7 +63,7 @@ export function planRelocation (
     liveBytes += bytes
     gain += Math.max(size, slack / slackFilesMax) - liveWeight * bytes
     if (gain > bestGain) [bestGain, bestCount] = [gain, ends.length]
-    // Limit the copies to the free space: no file is deleted until the messages of all chosen files are copied.
+    // All copies must fit in the free disk space, because the old files are deleted only after the last copy is made.
     if (liveBytes <= space.roundBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
   }
   return ends.slice(0, Math.min(bestCount, affordableCount))

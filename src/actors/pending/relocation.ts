@@ -1,14 +1,14 @@
 /**
- * Reclaims the disk space of dead messages, on the leader. Segments below the log start offset are kept as long as they
- * hold pending messages. When those messages are a small part of the segments, the leader writes them again at the end
- * of the log, and the segments can be deleted.
+ * Frees the disk space of old segments, on the leader. A segment below the log start offset is kept as long as it holds
+ * undelivered (pending) messages. When those are only a small part of such segments, the leader copies them to the end
+ * of the log, so that the segments can be deleted.
  *
  * ```
  *  kept files  [ m . . . . . ] [ . . m . . m ] [ . m . . . . ] | what readers see       m: pending; the rest is dead
  *                |                   |     |                                relocated [ m m m ]
  *                +-------------------+-----+--------------------------------------------^
  * ```
- * A round visits each row once, and empties all the files that {@link planRelocation} chose.
+ * One pass visits each pending message once, and empties all the files that {@link planRelocation} chose.
  */
 import type { Message } from '../../base/effect.ts'
 import { packBodies } from '../../pending/body-packer.ts'
@@ -32,7 +32,7 @@ const batchBytesMax = 1 << 20
 const batchRowsMax = 8192
 /** The maximum number of segment files that one batch reads from. All of them are open during the read. */
 const batchFilesMax = 32
-/** The most packs (bodies compressed together) that one batch reads from, since each must be decompressed whole. */
+/** Limits how many compressed blocks of message bodies one batch reads from, as each must be decompressed whole. */
 const batchPacksMax = 2 * batchBytesMax / packContentBytesMax
 /** The maximum number of stored rows that one step scans for messages to copy, before it yields to other work. */
 const stepRows = 65_536
@@ -45,12 +45,12 @@ const typicalEntryBytes = 56
 interface Round {
   /** This pass copies the pending messages out of all segments below this offset. */
   readonly end: number
-  /** The first row number that the round has not examined yet. */
+  /** The row of the table of pending messages at which the scan continues. */
   next: number
 }
 interface Batch extends RowBodies {
   bytes: number
-  /** The codec for the new batch: that of one of the bodies which were stored compressed, or none. */
+  /** The compression of the new batch. If any of the copied bodies were compressed, it is the codec of one of them. */
   readonly codec: Codec
 }
 
@@ -81,14 +81,13 @@ export class Relocation {
   readonly #entries: EntryWriter
   #round: Round | undefined
   #reading: Batch | undefined
-  /** The end offset of the last batch of copied messages. No new pass starts until the store has applied it. */
+  /** The end offset of the last batch of copied messages. Copying starts anew only after the store has applied it. */
   #appendedEnd = 0
   /** The base offset of the oldest segment with pending messages when the previous copying pass began. */
   #oldest = -1
   /**
-   * The estimated size of a message's log entry without its body: the largest average of any batch so far. With too low
-   * an estimate, long idempotency keys would count as reclaimable space, and their messages would be copied again and
-   * again.
+   * The estimated size of a message's log entry without its body. It rises to the highest average seen in a copied
+   * batch. If it were too low, long idempotency keys would look like wasted space, and be copied again and again.
    */
   #entryBytes = typicalEntryBytes
 
@@ -125,7 +124,7 @@ export class Relocation {
     } else if (message.relocated === this.#reading) this.#append(message.relocated, store, dateMs, out)
   }
 
-  /** Releases the write buffer that an earlier copying pass has left. */
+  /** Frees the buffer that was used to copy pending messages to the end of the log. */
   shrink (): void {
     this.#entries.shrink()
   }
@@ -138,8 +137,8 @@ export class Relocation {
   }
 
   /**
-   * Picks the next messages to copy, and starts reading their bodies. It skips rows with an entry in flight or in an
-   * open transaction: they either end soon, or the next round finds them.
+   * Picks the next messages to copy, and starts reading their bodies. It skips messages that are being changed or are
+   * in an open transaction, because either they are soon gone or the next pass copies them.
    */
   #step (round: Round, store: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend || this.#space.relocationBytes <= 0) {
@@ -168,7 +167,7 @@ export class Relocation {
       if (packed !== undefined) packs.add(`${segment}/${position}`)
       codec = packed?.codec ?? codec
       bytes += table.bodyBytes(row) + this.#entryBytes
-      // Count a job's stack trace too. `#entryBytes` may omit it, and the batch could become too large to replicate.
+      // `#entryBytes` may not cover a job's stack trace, so add it to keep the batch small enough to replicate.
       bytes += table.optional.text(row, 'stack').length
     }
     if (rows.length === 0) return this.#resume(store, pauseMs, out)

@@ -12,7 +12,10 @@ import type { PendingReads } from './reads.ts'
 
 /** Two bodies that are at most this many bytes apart in a file are fetched with one read. */
 const gapBytesMax = 8192
-/** Limits the unwanted bytes that are read between bodies. They use memory too, and could be 100 times the bodies. */
+/**
+ * Reading nearby bodies in one go also loads the bytes between them, which could take 100 times as much memory as the
+ * bodies. This limits the total size of those gaps.
+ */
 const gapsBytesMax = 1 << 20
 const pieceBytesMax = 1 << 20
 const retryMs = 1000
@@ -52,7 +55,7 @@ interface FilePieces {
 }
 /** The range that must be read for one body. */
 interface Part extends BodyPlace {
-  /** The body's index among the wanted ones, and where its range begins in the bytes that were read. */
+  /** `index` is the body's index in `RowBodies.rows`, and `start` is where its range begins in the read buffer. */
   readonly index: number
   start: number
   /** Set if the body was compressed together with others. The range then covers that whole block (a pack). */
@@ -63,7 +66,7 @@ interface Packed extends PackShare {
 }
 
 export interface BodiesRead extends Effect {
-  /** The extra bytes that are read and so take memory: the gaps between the bodies, and their compressed blocks. */
+  /** The memory that the read needs beyond the bodies: for the gaps between them, and for compressed blocks. */
   readonly gapsBytes: number
 }
 
@@ -144,7 +147,7 @@ function piecesOf (rows: readonly number[], { rows: table }: PendingStore): { fi
     if (file?.segment !== segment) files.push(file = { segment, pieces: [], parts: [], bytes: 0 })
     const last = file.pieces.at(-1)
     const gap = last === undefined ? Infinity : position - last.position - last.bytes
-    // A negative gap means the same body or compressed block as before, which the last range already covers.
+    // The gap is negative if this body lies in the same bytes as the previous one. Those need no second read.
     if (gap >= 0) {
       if (gap <= Math.min(gapBytesMax, gapsBytesMax - gapsBytes) && last!.bytes + gap + bytes <= pieceBytesMax) {
         gapsBytes += gap

@@ -9,22 +9,22 @@ import type { Outbox } from '../../runtime/actor.ts'
 
 export class SignalQueue {
   readonly target: string
-  /** The action of each signal (cancel, release or replace), by the signal's id and in offset order. */
+  /** The cancels, releases and replacements that are queued for the target message, by their ids and in log order. */
   readonly actions = new Map<number, SignalAction>()
   /** How many of `actions` are cancels or replacements, both of which remove the target message. */
   endings = 0
-  /** Whether these signals wait for another operation on a row of the store, and are retried when it ends. */
+  /** Whether `actions` must wait for another operation on the stored data. They are retried when it ends. */
   isWaiting = false
-  /** Whether these signals kept a due message from being delivered, so that it must be queued again afterwards. */
+  /** Whether the target message fell due but had to wait for these actions, and so must be queued again after them. */
   hasBlocked = false
-  /** Callbacks that retry waiting requests the next time that the leader tries to carry out these signals. */
+  /** Callbacks that retry blocked requests. They run the next time that the leader tries to carry out `actions`. */
   waiters: Array<(out: Outbox) => void> = []
 
   constructor (target: string) {
     this.target = target
   }
 
-  /** The id of the oldest signal, or Infinity if there is none. */
+  /** The id of the oldest queued cancel, release or replacement, or Infinity if there is none. */
   get firstId (): number {
     return this.actions.keys().next().value ?? Infinity
   }
@@ -38,7 +38,7 @@ export class SignalQueue {
 export class SignalQueues {
   readonly #byTarget = new Map<string, SignalQueue>()
   readonly #byId = new Map<number, SignalQueue>()
-  /** The queues that have changed since the leader last tried to carry out their signals. */
+  /** The queues that have changed since the leader last tried to apply their cancels, releases and replacements. */
   readonly changed = new Set<SignalQueue>()
 
   get isEmpty (): boolean {

@@ -1,6 +1,6 @@
 /**
- * Applies the signals (cancel, release, replace) for one idempotency key in offset order, and writes one log entry per
- * affected row, however many signals act on it. In this example, message A has the key at first:
+ * Applies the cancel, release and replace requests ("signals") for one idempotency key in offset order. Each affected
+ * message gets only one log entry, however many requests act on it. In this example, message A has the key at first:
  *
  * ```
  *  owner A    replace B    replace C    release      ->   end A, end B, end the release, change C
@@ -23,7 +23,7 @@ export interface StepParts {
 
 export class SignalStep {
   readonly #parts: StepParts
-  /** The row of the message that has the idempotency key so far, or -1. `#state` and `#due` are its new values. */
+  /** The row of the message that now holds the idempotency key, or -1. It will be saved with `#state` and `#due`. */
   #owner = -1
   #state = 0
   #due = 0
@@ -34,7 +34,7 @@ export class SignalStep {
     if (owner !== -1) this.#own(owner, parts.rows.state(owner))
   }
 
-  /** Applies the signal stored in `row`, which must not be in use. Returns whether it found a message to act on. */
+  /** Applies the cancel, release or replacement in `row`, which must not be in use. Returns whether it had a target. */
   apply (row: number, action: SignalAction): boolean {
     const { rows, dueAfter } = this.#parts
     const owner = this.#owner
@@ -55,7 +55,7 @@ export class SignalStep {
     return true
   }
 
-  /** Writes a log entry for the message that has the idempotency key after all signals, if its state has changed. */
+  /** Writes a log entry for the message that ends up owning the idempotency key, if its state has changed. */
   finish (): void {
     const { rows, entries, busy } = this.#parts
     if (this.#owner === -1 || this.#state === rows.state(this.#owner)) return

@@ -1,8 +1,8 @@
 /**
- * Carries out signals on the leader: records that cancel, release or replace the pending message with a given
- * idempotency key. Each is first stored as a row, because a client's batch cannot wait for a locked row or a
- * transaction. One atomic write (a step) then removes a key's signals and changes their target, so a new leader finds
- * both or neither.
+ * Carries out *signals* on the leader: records that cancel, release or replace the pending message with a given
+ * idempotency key. That message may be locked or in a transaction, and the client's batch cannot wait, so a signal is
+ * stored first. A later atomic write (a *step*) removes it and changes the message, so a new leader sees both effects
+ * or neither.
  *
  * ```
  *  appended ---------> applied, committed ---------> step appended ---------> applied
@@ -23,7 +23,7 @@ import type { PendingReplica } from './ports.ts'
 import { type SignalQueue, SignalQueues } from './signal-queues.ts'
 import { SignalStep, type StepParts } from './signal-step.ts'
 
-/** The most signals and keys handled per event loop turn, which takes a few milliseconds. Tests lower it. */
+/** Limits the cancel, release and replace requests and their keys per event loop turn, to a few ms. Tests lower it. */
 export const signalLimits = { turnMax: 4096 }
 
 export interface SignalMetrics {
@@ -35,15 +35,15 @@ export interface SignalsOptions {
   readonly replica: PendingReplica
   readonly metrics: SignalMetrics
   readonly busy: BusyRows
-  /** Returns the store of pending messages. It is created lazily, but exists once a signal has been applied. */
+  /** Returns the lazily created store of pending messages. It exists once a cancel, release or replace is stored. */
   readonly store: () => PendingStore
-  /** Queues a due message for delivery again, after an unprocessed signal for it had delayed the delivery. */
+  /** Queues a due message again, after its delivery had to wait for a cancel, release or replacement. */
   readonly unblocked: (row: number) => void
 }
 
 export class Signals {
   readonly #options: SignalsOptions
-  /** Undefined while there are no signals, so that partitions without them pay one comparison. */
+  /** The waiting cancels, releases and replacements. Undefined if there are none, which keeps the common case cheap. */
   #queues: SignalQueues | undefined
   #entries: EntryWriter | undefined
 
@@ -56,7 +56,7 @@ export class Signals {
     return this.#queues !== undefined && this.#queues.changed.size > 0 && this.#options.replica.canAppend
   }
 
-  /** Loads the cancels, releases and replacements that earlier leaders have stored but not carried out. */
+  /** Loads the requests to cancel, release or replace messages that earlier leaders stored but did not carry out. */
   begin (): void {
     const store = this.#options.store()
     const { rows } = store
@@ -67,13 +67,13 @@ export class Signals {
       if ((state === RowState.open ? store.stateAtCommit(row) : state) === RowState.signal) found.push(row)
     }
     for (const row of found.sort((a, b) => rows.id(a) - rows.id(b))) {
-      // This leader may know the signal already, if it appended the signal before the store was created.
+      // The operation is already queued if this leader appended it itself, before the store was created.
       if (this.#queues?.holding(rows.id(row)) === undefined) this.add(rows.id(row), signalOf(rows, row))
       this.changed(row)
     }
   }
 
-  /** Records a signal that is being appended, and whose row will have this id. */
+  /** Tracks a request to cancel, release or replace a pending message, which is being stored under `id`. */
   add (id: number, signal: Signal): void {
     ;(this.#queues ??= new SignalQueues()).add(id, signal)
   }
@@ -84,8 +84,8 @@ export class Signals {
   }
 
   /**
-   * Whether an outstanding cancel, release or replacement keeps a due message from being delivered or from expiring. If
-   * the message still exists afterwards, it is passed to {@link SignalsOptions.unblocked}.
+   * Whether a due message must not be delivered or expire yet, because a request to cancel, release or replace it is in
+   * progress. If the message still exists afterwards, it is passed to {@link SignalsOptions.unblocked}.
    */
   blocks (row: number): boolean {
     if (this.#queues === undefined) return false
@@ -104,7 +104,7 @@ export class Signals {
     return this.blocks(row)
   }
 
-  /** Whether the signals for this idempotency key cannot be carried out until an open transaction ends. */
+  /** Whether an open transaction holds up the cancels, releases or replacements for this idempotency key. */
   awaitsTransaction (key: string): boolean {
     const queue = this.#queues?.of(key)
     if (queue === undefined || queue.actions.size === 0) return false
@@ -112,7 +112,7 @@ export class Signals {
     return this.#isOpen(rows.findByKey(key)) || this.#isOpen(rows.find(queue.firstId))
   }
 
-  /** Whether the producer's open transaction contains the message with this idempotency key, or a signal for it. */
+  /** Whether the producer's open transaction adds, cancels, releases or replaces the message with this key. */
   isNamedBy (key: string, producerId: number): boolean {
     const store = this.#options.store()
     const { rows } = store
@@ -120,28 +120,27 @@ export class Signals {
     return store.openRowsOf(producerId).some(row => row === owner || queue?.actions.has(rows.id(row)) === true)
   }
 
-  /** Calls `retry` at the next attempt to carry out the signals for this idempotency key, which must have some. */
+  /** Calls `retry` when this key's queued cancels, releases or replacements are next tried. There must be some. */
   wait (key: string, retry: (out: Outbox) => void): void {
     this.#queues!.of(key)!.waiters.push(retry)
   }
 
-  /** Called when a row of the store was added or changed. Marks the signals that concern it for another attempt. */
+  /** Called when a stored row is added or changed. Retries the cancels, releases and replacements that concern it. */
   changed (row: number): void {
     const queues = this.#queues
     if (queues === undefined) return
     const { rows } = this.#options.store()
     const queue = queues.holding(rows.id(row)) ?? queues.of(rows.rare(row).idempotencyKey)
     if (queue !== undefined) queues.changed.add(queue)
-    // A replace signal is complete once its own row has turned into the new pending message.
+    // A request to replace a message is complete once the request's own row has become the new delayed message.
     if (isDelayed(rows.state(row))) queues.remove(rows.id(row))
   }
 
-  /** Called when the row with this id was removed. */
   ended (id: number): void {
     this.#queues?.remove(id)
   }
 
-  /** Called before the row of an aborted transaction is removed. */
+  /** Called before a message or request is removed from the store because its transaction was aborted. */
   aborted (row: number): void {
     this.changed(row)
     this.ended(this.#options.store().rows.id(row))
@@ -167,7 +166,7 @@ export class Signals {
     if (queues.isEmpty) this.#queues = undefined
   }
 
-  /** Appends the entries atomically. Public so that the simulator can split the write to test its own checks. */
+  /** Appends the entries atomically. It is public so that simulations can break that, and check that they notice. */
   appendStep (entries: EntryWriter, timestampMs: number, out: Outbox): void {
     this.#options.replica.append(entries.frame(0, { type: entries.type, offsets: 1, timestampMs }), out)
   }
@@ -177,12 +176,12 @@ export class Signals {
     this.#entries = undefined
   }
 
-  /** Forgets all signals after a loss of leadership or a truncation. The next leader reloads them from the log. */
+  /** Forgets the queued work after a loss of leadership or a truncation. The next leader reloads it from the log. */
   stop (): void {
     this.#queues = undefined
   }
 
-  /** Carries out up to `limit` signals for one idempotency key, and returns how many. */
+  /** Applies up to `limit` cancels, releases or replacements for one idempotency key, and returns how many. */
   #resolveQueue (queue: SignalQueue, parts: StepParts, limit: number): number {
     const { rows } = parts
     const { metrics, unblocked } = this.#options
@@ -210,7 +209,7 @@ export class Signals {
     return this.#options.store().rows.state(row) === RowState.open
   }
 
-  /** Whether the row may be changed now. If it is locked or in an open transaction, `queue` is retried afterwards. */
+  /** Whether a stored message may change now. If a write or open transaction blocks it, `queue` is retried later. */
   #isFree (row: number, queue: SignalQueue): boolean {
     const { busy } = this.#options
     if (row === -1 || !busy.has(row)) return !this.#isOpen(row)

@@ -3,22 +3,22 @@
  * due at once, clients of other topics get their responses in between.
  */
 
-/** The delivery budget per event loop turn while clients are idle: 5 to 10 ms of work, the cheapest batch size. */
+/** The bytes to deliver per event loop turn while clients are idle. It takes 5 to 10 ms, and is most efficient. */
 const workMax = 1 << 20
 /**
  * The smaller budget while clients send requests. An ordinary message takes several event loop turns to reach its
  * consumer, and each turn's deliveries delay it. The smaller batches take about a quarter more CPU time per message.
  */
 const yieldingWorkMax = 1 << 18
-/** How long the smaller budget applies after a request: long enough to serve it and the client's next request. */
+/** How long `yieldingWorkMax` applies after a client's request: long enough to serve that request and the next. */
 const yieldMs = 100
-/** The fixed cost of a message, expressed in bytes. */
+/** The delivery budget is counted in bytes. Each message is charged this much in addition to its size. */
 const messageWork = 1024
-/** The additional cost of a message whose body needs its own read from the file. */
+/** The extra cost, charged to the delivery budget, of a message whose body needs a separate file read. */
 const readWork = 2048
 /**
- * How much the delivery budget grows per request to this thread, and per byte produced. A busy thread has few, long
- * event loop turns, so with a fixed budget its clients could store messages faster than it delivers them.
+ * Each request to this thread, and each byte produced, lets the thread deliver this much more in one event loop turn. A
+ * busy thread has few, long turns, so with a fixed limit, delayed messages could arrive faster than they leave.
  */
 const requestWork = 4096
 const requestByteWork = 4
@@ -50,8 +50,8 @@ export function yieldingBudget (measure: () => ClientLoad, now: () => number): (
 
 export class TurnShare {
   /**
-   * The total number of bytes that the thread's partitions have ever reserved in a {@link WriteWindow}, to deliver
-   * pending messages or to copy them out of old segments.
+   * A running total of the bytes that this thread's partitions have set out to write (see {@link WriteWindow}), either
+   * to deliver pending messages or to copy them out of old segments.
    */
   takenBytes = 0
   /** The part of `takenBytes` that is not durable yet. */
@@ -63,15 +63,15 @@ export class TurnShare {
   #lastTask: Promise<unknown> = Promise.resolve()
 
   /**
-   * @param turn    returns the number of the thread's current turn
-   * @param budget  called once in each turn that has deliveries
+   * @param turn  returns the number of the current event loop turn
+   * @param budget  returns a turn's delivery budget; called once in each turn that has deliveries
    */
   constructor (turn: () => number, budget = (): number => workMax) {
     this.#turn = turn
     this.#budget = budget
   }
 
-  /** Whether this turn's budget is used up, so that further deliveries must wait for the next turn. */
+  /** Whether the delivery budget of this event loop turn is used up, so that deliveries must wait for the next. */
   get isSpent (): boolean {
     const turn = this.#turn()
     if (turn !== this.#lastTurn) this.#left = this.#budget()

@@ -21,8 +21,8 @@ export class WriteWindow {
   }
 
   /**
-   * Whether another write may start. A writer that already has bytes in flight stops when the thread has used half of
-   * its limit, so that its burst holds up no other partition.
+   * Whether this partition may start another write. If it already has one in flight, it must wait once half of the
+   * thread's memory limit is in use, so that the other half stays free for other partitions.
    */
   get isOpen (): boolean {
     return this.#share.inFlightBytes < windowLimits.threadBytesMax / (this.#bytes === 0 ? 1 : 2)
@@ -34,7 +34,7 @@ export class WriteWindow {
     this.#add(bytes)
   }
 
-  /** Records that reserved bytes were appended or abandoned. */
+  /** Records that a write was appended or given up. Its bytes stay reserved until the current log end is durable. */
   appended (bytes: number): void {
     this.#appended.push({ end: this.#log.logEndOffset, bytes })
   }

@@ -32,10 +32,7 @@ import { expectsReply, type PartitionConfigured, type PartitionRequest, rejectio
 export interface Coordinating {
   /** Called once, before any other method, when the replica has become leader and its state is up to date. */
   led(out: Outbox, now: number): void
-  /**
-   * Called last, when the replica has lost leadership. The state machine host has already notified the requests that
-   * were waiting for a commit.
-   */
+  /** Called last, when the replica has lost leadership. Requests that awaited a commit have already been notified. */
   deposed(out: Outbox): void
   receive(message: Message, out: Outbox, now: number): void
   /** @returns whether the reply was to one of this coordinator's own requests */
@@ -70,16 +67,16 @@ export interface CoordinatorShardMetrics {
 export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
   extends AnnouncementsOptions
 {
-  /** The opened entries of the log, from which the replica's state was built. */
+  /** Applies the log's committed entries to the state machine. The replica's state was built from this object. */
   readonly entries: LogEntries<Entry, Machine>
   /**
-   * @param inheritedAtMs the monotonic time when an earlier coordinator's last entry arrived here. A request on a
-   *   connection older than this may be a delayed one, whose retry that coordinator has already served.
+   * @param inheritedAtMs the monotonic time when an earlier coordinator's last entry arrived here. A request on an
+   *   older connection may be stale: the client may have retried it since, and been served by that coordinator.
    */
   readonly coordinate: (host: StateMachineHost<Entry, Machine>, inheritedAtMs: number) => Coordinator
   /**
-   * The monotonic time when this actor was restarted. Omitted or 0 on its first start, when all log entries are
-   * older than every client connection.
+   * The monotonic time when this actor was restarted, which counts as the arrival time of the entries already in its
+   * log. Omitted or 0 on its first start, when those entries are older than every client connection.
    */
   readonly restartedAtMs?: number
   /** Whether a message is for the coordinator. Such requests are rejected on a replica that has no coordinator. */

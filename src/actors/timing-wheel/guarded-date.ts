@@ -24,7 +24,7 @@ export class GuardedDate {
   /** The date just before the clock last jumped backwards, and the monotonic time of that jump. */
   #left = { dateMs: 0, at: -Infinity }
 
-  /** @param isTrusted  whether every jump is intentional, as with a manual clock */
+  /** @param isTrusted  whether to accept every clock jump at once, as for a clock that is advanced manually */
   constructor (wallMs: () => number, isTrusted = false) {
     this.#wallMs = wallMs
     this.#isTrusted = isTrusted
@@ -50,7 +50,7 @@ export class GuardedDate {
     return Math.floor(this.#dateMs)
   }
 
-  /** Returns the forward jump that awaits confirmation, or undefined if there is none. */
+  /** Returns a forward jump of the wall clock that is still too recent to be trusted, if there is one. */
   unconfirmedJump (now: number): ClockJump | undefined {
     const dateMs = this.at(now)
     return this.#aheadSince === undefined ? undefined : { dateMs, leftMs: this.#aheadSince + confirmationMs - now }

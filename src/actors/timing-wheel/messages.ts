@@ -10,8 +10,8 @@ export interface WheelAdd extends Message {
   readonly kind: 'wheel-add'
   readonly owner: ActorId
   /**
-   * Numbers that the owner chooses, and their due times in milliseconds since 1970. The wheel must not keep either
-   * array, because the sender may reuse it.
+   * The items' ids, which the owner chooses, and (below) their due times in milliseconds since 1970. The wheel must not
+   * keep either array, because the sender may reuse it.
    */
   readonly items: readonly number[]
   readonly dueTimes: readonly number[]
@@ -49,9 +49,9 @@ export interface WheelDue extends Message {
 
 /** A forward jump of the wall clock that the timing wheel ignores for now, in case the clock is corrected. */
 export interface ClockJump {
-  /** The wheel's date, in milliseconds since 1970. */
+  /** The time that the clock would show without the jump, in milliseconds since 1970. */
   readonly dateMs: number
-  /** The time left until the wheel accepts the jump. */
+  /** The time left until the timing wheel stops ignoring the jump and follows the wall clock again. */
   readonly leftMs: number
 }
 

@@ -14,9 +14,8 @@ import type { WheelAdd, WheelDue, WheelRequest } from './messages.ts'
  */
 const entriesMax = 2000
 /**
- * The wheel releases unused memory only while it holds at most this many entries, because shrinking blocks the event
- * loop, for up to 20 ms at this size. Such a long pause is put off while entries are due in every millisecond, as in a
- * burst that is about to empty the wheel anyway.
+ * The wheel releases unused memory only while it holds at most this many entries, because that blocks the event loop,
+ * for up to 20 ms at this size. A long pause is also put off during a burst, which may empty the wheel anyway.
  */
 const shrinkEntriesMax = 100_000
 /** The longest sleep, however late the next entry is due, because the clock may be changed meanwhile. */
@@ -45,7 +44,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
    * sweep, so the numbers cannot be reused yet.
    */
   #departed: number[] = []
-  /** The numbers of the owners whose cancelled entries the current sweep removes. */
+  /** The indexes in `#owners` of the actors whose cancelled items are now being removed from the wheel. */
   #sweeping: number[] = []
   #sweepFrom = 0
   /** The due items to send, by actor. An actor stays in the map until it has been told that nothing more is due. */
@@ -107,7 +106,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     else items.push(row)
   }
 
-  /** @returns whether any item was due, or is due and waits for the next turn */
+  /** Notifies actors of their due items. Returns whether any were due, including those left for the next call. */
   #advance (out: Outbox, now: number): boolean {
     const nowMs = this.#dateMs(now)
     const isPartial = !this.#wheel.advance(nowMs, this.#take, entriesMax)

@@ -1,11 +1,11 @@
 /**
- * Recognizes requests that the network has delayed. In Kafka's older protocol, a producer keeps its epoch across
- * transactions, so a delayed request seems to belong to the next transaction. Clients retry over a new connection, so
- * the only sign of a delayed request is that it arrives on an older one.
+ * Recognizes requests that the network has delayed. In Kafka's older protocol, a request does not say which of its
+ * producer's transactions it is for, so a delayed one seems to belong to the next transaction. Clients retry over a new
+ * connection, so the only sign of a delayed request is that it arrives on an older one.
  *
- * An older connection need not be abandoned, though. Flink passes transactional ids around a pool of producers, commits
- * through another producer than the one that wrote, and then commits again through the writer. A request on an older
- * connection is therefore rejected only if it could do harm.
+ * An older connection may still be in use, though. Apache Flink shares transactional ids among a pool of producers: one
+ * writes, another commits, and then the first commits again. A request on an older connection is therefore rejected
+ * only if it could do harm.
  */
 import type { EndTransaction, InitProducer, JoinTransaction } from './messages.ts'
 import type { TransactionRow } from './transaction-table.ts'
@@ -13,9 +13,9 @@ import type { TransactionRow } from './transaction-table.ts'
 export type ProducerRequest = InitProducer | JoinTransaction | EndTransaction
 
 interface Seen {
-  /** The opening time of the newest connection that the producer has used in its present epoch. */
+  /** When the producer's newest connection was opened. It is reset when the producer gets a new epoch (version). */
   connection: number
-  /** Whether it is certain that no request to end a transaction has been served in the present epoch. */
+  /** True if the producer has certainly not committed or aborted a transaction since it got its current epoch. */
   isFirstTransaction: boolean
 }
 
@@ -24,14 +24,14 @@ export class ConnectionFence {
   readonly #seen = new Map<string, Seen>()
   readonly #inheritedAtMs: number
 
-  /** @param inheritedAtMs until a producer is heard from, its connections from before this time count as outdated */
+  /** @param inheritedAtMs connections older than this may carry requests that the previous coordinator has served */
   constructor (inheritedAtMs: number) {
     this.#inheritedAtMs = inheritedAtMs
   }
 
-  /** Returns whether the request may be served, and if so, notes its connection. */
+  /** Returns false if the request may be stale and could do harm. It also tracks the producer's newest connection. */
   admit (request: ProducerRequest, { id, phase }: TransactionRow): boolean {
-    // The request comes from a partition, not over a client connection. Partitions detect delayed batches themselves.
+    // Connection 0 means that a partition sent the request. Partitions detect delayed batches themselves.
     if (request.connection === 0) return true
     const seen = this.#seen.get(id) ?? { connection: this.#inheritedAtMs, isFirstTransaction: false }
     this.#seen.set(id, seen)
@@ -41,9 +41,9 @@ export class ConnectionFence {
     return true
   }
 
-  /** Notes that the request has led to a new epoch, which fences the requests of all connections seen so far. */
+  /** Records that the request raised the producer's epoch, which invalidates requests on all earlier connections. */
   beginEpoch ({ transactionalId, connection }: ProducerRequest): void {
-    // An abort by an operator carries connection 0, which must not replace the producer's newest connection.
+    // `connection` is 0 when an operator aborts the transaction. In that case, keep the producer's known connection.
     if (connection !== 0) this.#seen.set(transactionalId, { connection, isFirstTransaction: true })
   }
 
@@ -52,7 +52,7 @@ export class ConnectionFence {
   }
 }
 
-/** Returns whether the request, if it is a delayed one, could affect the wrong transaction or fence its own sender. */
+/** Whether the request, if the network delayed it, could affect the wrong transaction or lock out its own producer. */
 function couldHarm (request: ProducerRequest, isOpen: boolean, { isFirstTransaction }: Seen): boolean {
   switch (request.kind) {
     case 'join-transaction':

@@ -12,7 +12,7 @@ import { isSame } from './identities.ts'
 import type { TransactionRow } from './transaction-table.ts'
 
 type Rows = ReadonlyMap<string, TransactionRow>
-/** Returns whether any partition in the id's newest transaction still lacks its commit or abort marker. */
+/** Returns whether a partition of the id's newest transaction still lacks its commit or abort record. */
 type LacksMarkers = (id: string) => boolean
 
 function stateOf ({ id, phase, isCommit }: TransactionRow, lacksMarkers: LacksMarkers): TransactionState {

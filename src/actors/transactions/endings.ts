@@ -1,6 +1,6 @@
 /**
- * Sends the markers of decided transactions to their participants, until every participant has confirmed that its
- * marker is committed.
+ * Sends a transaction's commit or abort record (its "marker") to each partition that took part (a "participant"), and
+ * retries until all of them confirm that the record is committed in their logs.
  *
  * ```
  *   begin ──▶ queued by participant ── turn end ──▶ one request ──▶ done; after the last one the transaction has ended
@@ -20,12 +20,11 @@ import type { MarkersWritten, TransactionMarker, WriteMarkers } from './messages
 import type { TransactionRow } from './transaction-table.ts'
 
 export interface EndingLimits {
-  /** The maximum number of requests in flight. */
   readonly requestsMax: number
   readonly participantRequestsMax: number
   /** The maximum number of requests in flight to all participants whose last request failed. */
   readonly retriesMax: number
-  /** The maximum number of markers in one request. */
+  /** The maximum number of commit or abort records (markers) that one request asks a partition to write. */
   readonly markersMax: number
 }
 
@@ -55,7 +54,7 @@ export interface EndingsOptions {
 interface Participant {
   readonly topicId: TopicId
   readonly partition: number
-  /** The markers still to be sent, by transactional id. */
+  /** The commit or abort records still to be sent to this partition, by transactional id. */
   readonly markers: Map<string, TransactionMarker>
   requestCount: number
   /** The number of consecutive back-offs; 0 if the participant accepted the last request. */
@@ -86,14 +85,12 @@ export class Endings {
     this.#options = options
   }
 
-  /** Returns whether any participant of the id's newest transaction still lacks its marker. */
+  /** Whether any partition has yet to confirm the commit or abort of this transactional id's newest transaction. */
   has (id: string): boolean {
     return this.#left.has(id)
   }
 
-  /**
-   * Queues the markers of the row's transaction. Call it once the decision to commit or abort is committed in the log.
-   */
+  /** Queues a commit or abort record for each of the transaction's partitions. The decision must be committed first. */
   begin ({ id, writer, markerEpoch: epoch, number, isCommit, participants }: TransactionRow, out: Outbox): void {
     const marker = { producerId: writer!.producerId, epoch, number, isCommit, coordinatorTerm: this.#options.term }
     this.#left.set(id, participants.count)
@@ -108,8 +105,8 @@ export class Endings {
   }
 
   /**
-   * Sends the queued markers. Call it at the end of an event loop turn, so that all markers queued for one partition in
-   * that turn share a request.
+   * Sends the queued commit and abort records to their partitions. Call it at the end of an event loop turn, so that
+   * all records queued for one partition in that turn share a request.
    */
   send (out: Outbox): void {
     const { requestsMax, participantRequestsMax, retriesMax } = this.#options.limits
@@ -122,7 +119,7 @@ export class Endings {
       if (this.#inFlight.size >= requestsMax) break
       this.#ask(participant, out)
       this.#ready.delete(participant)
-      // A participant with more markers goes to the back of the queue.
+      // If the partition has more commit or abort markers to receive, it waits behind the other partitions.
       if (participant.markers.size > 0 && participant.requestCount < participantRequestsMax) {
         this.#ready.add(participant)
       }
@@ -171,7 +168,7 @@ export class Endings {
     return participant
   }
 
-  /** Marks the participant as ready if it has markers to send, is not backing off, and is below its request limit. */
+  /** Queues a partition to be sent its commit or abort records, unless it is backing off or at its request limit. */
   #offer (participant: Participant): void {
     const { markers, pause, failures, requestCount } = participant
     if (markers.size === 0 || pause.dueMs !== Infinity) return
@@ -216,7 +213,7 @@ export class Endings {
   }
 }
 
-/** Returns whether the participant accepted a marker. A deleted partition needs none, and counts as accepting. */
+/** Returns whether a partition stored the commit or abort record at `index`, or was deleted and so needs none. */
 function isAccepted (reply: Reply, index: number): boolean {
   return reply.kind === 'topic-unknown' ||
     (reply.kind === 'markers-written' && (reply as MarkersWritten).errorCodes[index] === ErrorCode.NONE)

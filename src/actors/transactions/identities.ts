@@ -16,7 +16,7 @@
  */
 import type { EndCause, Identity } from './transaction-entry.ts'
 
-/** The highest epoch that a client gets. */
+/** The highest epoch (version of a producer id) for a client. The one above is reserved for ending its transaction. */
 export const epochMax = 2 ** 15 - 2
 
 /**
@@ -25,15 +25,15 @@ export const epochMax = 2 ** 15 - 2
  */
 export interface Previous extends Identity {
   readonly by: EndCause | 'producer'
-  /** Whether the transaction that ended with this identity was committed. */
+  /** Whether the last transaction under this producer id and epoch was committed. */
   readonly isCommit: boolean
 }
 
 /** The present and previous owner of a transactional id. */
 export interface Owners {
   /**
-   * The producer id and epoch of the present owner. Null if the epochs are exhausted, in which case the next requester
-   * gets a new producer id.
+   * The producer id and epoch of the present owner. Null if the epoch counter has reached its maximum, in which case
+   * the next requester gets a new producer id.
    */
   readonly identity: Identity | null
   readonly previous: Previous | null
@@ -67,11 +67,9 @@ export function ownershipOf (requested: Identity, { identity, previous }: Owners
     : 'unknown'
 }
 
-/**
- * The present (`next`) and previous producer id and epoch after a producer has initialized or a transaction has ended.
- */
+/** The new and the previous owner of a transactional id, after a producer has initialized or a transaction ended. */
 export interface Succession {
-  /** Null if a new producer id is needed. */
+  /** The producer id and epoch to use from now on, or null if a new producer id must be allocated. */
   readonly next: Identity | null
   readonly previous: Identity | null
 }
@@ -80,7 +78,7 @@ function after ({ producerId, epoch }: Identity, epochMax: number): Identity | n
   return epoch < epochMax ? { producerId, epoch: epoch + 1 } : null
 }
 
-/** Returns the identities after a producer has initialized. */
+/** Returns a transactional id's new and previous identity (producer id and epoch) after a producer initializes. */
 export function initialize (requester: Requester, { identity, previous }: Owners, epochMax: number): Succession {
   if (requester === 'previous') return { next: identity, previous: bare(previous) }
   return {
@@ -90,7 +88,7 @@ export function initialize (requester: Requester, { identity, previous }: Owners
 }
 
 /**
- * Returns the identities, and the epoch of the markers, after a transaction has ended.
+ * Returns the next and previous producer id and epoch after a transaction, and the epoch for its commit or abort.
  *
  * @param identity  the owner of the transaction
  * @param nextEpoch    how the producer continues: with the `same` epoch, with a `raised` one, or `never`, as another

@@ -11,8 +11,8 @@ import type { ProducerGone, TransactionEnded, TransactionEntry } from './transac
 import type { TransactionRow, TransactionTable } from './transaction-table.ts'
 
 /**
- * The delay before an `ended` entry is written. If the transactional id begins another transaction meanwhile, that
- * implies the end of the last one, and the entry is not needed.
+ * How long to wait before recording in the log that a transaction has ended. If its producer begins the next
+ * transaction meanwhile, the write is saved, because the new transaction proves that the old one has ended.
  */
 const endedAfterMs = 1000
 const expiryCheckMs = 60_000
@@ -38,13 +38,13 @@ export interface MaintenanceOptions {
 
 export class Maintenance {
   readonly #options: MaintenanceOptions
-  /** The transactions that have ended in all participants but have no `ended` entry yet, by id and oldest first. */
+  /** The transactions that all their partitions have completed, but that are not logged as ended yet; oldest first. */
   readonly #ended = new Map<string, { readonly number: number, readonly dueMs: number }>()
   readonly #endedDeadline = new Deadline<Outbox>('', (out, now) => this.#recordEnded(out, now))
   readonly #expiry = new Deadline<Outbox>('', (out, now) => {
     this.expire(out, now)
   })
-  /** The number of new ids whose entry is proposed but not yet applied to the table. */
+  /** The number of new transactional ids that are being written to the log and are not in the table yet. */
   idsComing = 0
   /** The number of ids whose removal is proposed but not yet applied to the table. */
   #leaving = 0
@@ -64,7 +64,7 @@ export class Maintenance {
     else if (this.#expiry.dueMs === Infinity) deadlines.set(this.#expiry, now + expiryCheckMs)
   }
 
-  /** Notes that all participants of this transaction have their marker. */
+  /** Records that every partition of this transaction has stored its commit or abort record. */
   ended (id: string, number: number, now: number): void {
     this.#ended.delete(id)
     this.#ended.set(id, { number, dueMs: now + endedAfterMs })
@@ -81,7 +81,7 @@ export class Maintenance {
       (oldest, row) => oldest === undefined || row.at < oldest.at ? row : oldest,
       undefined
     )
-    // A recently active producer will return, and losing its id would be fatal for it.
+    // Never evict a recently used id: its producer is likely to use it again, and would then get a fatal error.
     if (oldest === undefined || this.#options.wallMs(now) - oldest.at <= evictableAfterMs) return false
     this.#remove(oldest, out, now)
     return true

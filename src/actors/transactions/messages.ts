@@ -18,7 +18,6 @@ export type TransactionState =
   'CompleteCommit' |
   'CompleteAbort'
 
-/** The fields common to all requests of a producer. */
 interface FromProducer extends Request, Identity {
   readonly transactionalId: string
   /**
@@ -40,7 +39,10 @@ export interface InitProducer extends FromProducer {
   readonly kind: 'init-producer'
   /** How long the producer's transactions may stay open. */
   readonly timeoutMs: number
-  /** Whether the client is known to still use this connection. If so, its age matters only during a transaction. */
+  /**
+   * Whether the client is known to still use this connection. If so, the check for delayed requests from old
+   * connections applies to this request only while a transaction is open.
+   */
   readonly isConnectionLive?: boolean
 }
 export interface ProducerReady extends Reply, Identity {
@@ -71,12 +73,12 @@ export interface TransactionJoined extends Reply {
 
 /**
  * Commits or aborts a transaction. The reply, {@link TransactionDecided}, is sent once the decision is committed. The
- * participants get their markers afterwards.
+ * commit or abort records are written to the transaction's partitions afterwards.
  */
 export interface EndTransaction extends FromProducer {
   readonly kind: 'end-transaction'
   readonly isCommit: boolean
-  /** Whether the producer continues with a new epoch, which the reply carries. */
+  /** Whether the producer gets a new epoch (its id's version number) for the next transaction. The reply has it. */
   readonly raisesEpoch: boolean
 }
 export interface TransactionDecided extends Reply, Identity {
@@ -98,7 +100,7 @@ export interface OutcomeKnown extends Reply {
   readonly outcome: 'unknown' | 'open' | 'committed' | 'aborted'
   /** The transaction's sequence number within its transactional id, or 0 if the outcome is `unknown`. */
   readonly number: number
-  /** The epoch of the transaction's markers, if it has ended. */
+  /** If the transaction has ended, the producer epoch to write into its commit or abort record. */
   readonly markerEpoch: number
 }
 
@@ -115,7 +117,7 @@ export interface DescribedTransaction extends Identity {
   readonly errorCode: number
   readonly state: TransactionState
   readonly timeoutMs: number
-  /** The start time of the transaction in milliseconds since 1970, or -1 if none is open or waiting for its markers. */
+  /** When the transaction began, in milliseconds since 1970, or -1 if none is open, committing or aborting. */
   readonly startedAt: number
   readonly topics: Participants
 }
@@ -137,8 +139,8 @@ export interface TransactionsListed extends Reply {
 }
 
 /**
- * Asks a partition's leader to write commit or abort markers. The reply is {@link MarkersWritten}. Duplicate and late
- * requests are harmless, because a marker is written only once per transaction number.
+ * Asks a partition's leader to write the commit or abort records (markers) that end transactions. The reply is
+ * {@link MarkersWritten}. Duplicate and late requests are harmless, as each transaction's record is written only once.
  */
 export interface WriteMarkers extends Request {
   readonly kind: 'write-markers'
@@ -152,8 +154,8 @@ export interface TransactionMarker extends Identity {
   readonly coordinatorTerm: number
 }
 /**
- * Has one error code per marker, in request order. The code is 0 when that marker, or one with a higher number, is
- * committed.
+ * The reply to {@link WriteMarkers}, with one error code per commit or abort marker, in request order. The code is 0
+ * when that marker, or that of a later transaction of the same producer, is committed.
  */
 export interface MarkersWritten extends Reply {
   readonly kind: 'markers-written'

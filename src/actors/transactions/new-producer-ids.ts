@@ -1,6 +1,6 @@
 /**
- * Obtains unused producer ids from the controller. One spare id is kept while the controller is reachable, because a
- * producer whose epochs are exhausted needs a new id as soon as its transaction ends.
+ * Obtains unused producer ids from the controller, and keeps a spare one while the controller is reachable. A producer
+ * whose epoch (its id's version number) has reached the maximum needs a new id as soon as its transaction ends.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ActorId } from '../../base/ids.ts'

@@ -10,7 +10,6 @@ export class ParticipantSet {
     this.add(topics)
   }
 
-  /** The number of partitions. */
   get count (): number {
     return this.#count
   }

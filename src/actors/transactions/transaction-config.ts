@@ -13,8 +13,8 @@ export interface TransactionConfig {
   /** The maximum estimated memory for all transactional ids and their partition lists; see `TransactionTable.bytes`. */
   readonly bytesMax: number
   /**
-   * The maximum number of requests that wait for earlier requests of the same transactional id, or for the markers of
-   * its last transaction.
+   * The maximum number of queued requests. A request is queued while an earlier one with the same transactional id is
+   * in progress, or while that id's last commit or abort is still being written to its partitions.
    */
   readonly waitingMax: number
   /** The highest producer epoch that a client gets. After it, the client needs a new producer id. */

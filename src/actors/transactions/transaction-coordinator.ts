@@ -6,9 +6,9 @@
  *      │                                                          └──▶ Endings: markers to all participants
  *      └── waits while another step of its id is in flight, or while the last transaction still lacks markers
  * ```
- * A reply that needs no log entry waits until a majority has confirmed the leadership, because a rejection from a
- * deposed coordinator would be fatal for the producer. A positive reply to a partition does not wait, as the partition
- * can tell from the transaction's number whether the reply is stale.
+ * A producer treats a rejection as fatal, so it must never get one from a coordinator that has been replaced. A reply
+ * that writes no log entry therefore waits until a majority has confirmed the leader. Only a positive reply to a
+ * partition is sent at once, because the partition can tell from the transaction's number whether it is stale.
  *
  * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
  */
@@ -47,8 +47,8 @@ import { Maintenance } from './maintenance.ts'
  */
 const waitMs = 2000
 /**
- * The longest wait that a request to add partitions to a transaction may ask for. A partition may send such a request,
- * and delay a produced batch until the reply arrives.
+ * Caps the `waitMs` of a request that adds partitions to a transaction. A partition may send such a request itself, and
+ * its producer's batch then has to wait for the reply.
  */
 const joinWaitMsMax = 4000
 /** The delay before a timed-out transaction is checked again, if its transactional id has an operation in flight. */
@@ -71,8 +71,8 @@ export interface TransactionCoordinatorOptions {
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /**
-   * The monotonic time when the last log entry of an earlier coordinator arrived here. A request on a connection opened
-   * before then may be a delayed one, whose retry that coordinator has already served.
+   * The monotonic time when the last log entry of an earlier coordinator arrived here. A request on an older connection
+   * may be stale: the client may have retried it since, and been served by that coordinator.
    */
   readonly inheritedAtMs?: number
   readonly config?: Partial<TransactionConfig>
@@ -95,9 +95,7 @@ interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
   deadline?: Deadline<Outbox>
 }
 
-/**
- * Counts the uncommitted entries (`steps`) that add partitions to one transaction, and the partitions that they add.
- */
+/** The additions of partitions to one transaction that are not committed yet. `steps` counts their log entries. */
 interface Joining {
   readonly number: number
   steps: number
@@ -117,8 +115,8 @@ export class TransactionCoordinator {
   readonly #producerIds: NewProducerIds
   readonly #maintenance: Maintenance
   /**
-   * The request at the head of each transactional id's queue, if it waits for markers or for a producer id instead of a
-   * log entry. This map and the following ones are keyed by transactional id.
+   * Requests that block their transactional id while they wait for a new producer id, or for the partitions to record a
+   * commit or abort. This map and the following ones are keyed by transactional id.
    */
   readonly #held = new Map<string, HeldRequest>()
   readonly #joining = new Map<string, Joining>()
@@ -128,7 +126,7 @@ export class TransactionCoordinator {
   #endedCounts = { committed: 0, aborted: 0 }
   /** How many partitions are being added to transactions, by log entries that are not applied to the table yet. */
   #joiningCount = 0
-  /** The wall-clock time for which `followDate` last proposed the removal of all expired ids. */
+  /** The wall-clock time that `followDate` has already handled, so that it does not scan for expired ids again. */
   #followedMs = -1
 
   constructor (options: TransactionCoordinatorOptions) {
@@ -167,8 +165,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Stops coordinating, and makes the waiting requests retry elsewhere. Requests that waited for a commit already have
-   * their reply. The coordinator must not be used afterwards.
+   * Stops coordinating, and tells the senders of queued requests to retry at the new coordinator. Requests that awaited
+   * the commit of a log entry have been answered already. This object must not be used afterwards.
    */
   deposed (out: Outbox): void {
     for (const { request } of this.#busy.waiting()) redirect(request, out)
@@ -325,7 +323,7 @@ export class TransactionCoordinator {
     this.#busy.wait(request.transactionalId, held, isFirst)
   }
 
-  /** Puts the request first in its id's queue, and pauses the queue until {@link #release} is called. */
+  /** Makes this request and all others for its transactional id wait for {@link #release}. It then runs first. */
   #hold (held: HeldRequest, errorCode: number, out: Outbox, now: number): void {
     const { transactionalId: id } = held.request
     if (this.#busy.isFull) return reject(held.request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
@@ -389,7 +387,7 @@ export class TransactionCoordinator {
     const { request } = held
     const { transactionalId: id } = request
     if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
-    // A requester with the previous producer id and epoch has not learned the present ones yet, so it is sent those.
+    // If the producer still uses its previous id and epoch, it has missed their last change. Send it the current ones.
     if (requester === 'previous' && row!.identity !== null) {
       return this.#tellConfirmed(request, identified(request, row!.identity!), out)
     }
@@ -452,9 +450,9 @@ export class TransactionCoordinator {
     const missing = participants.without(topics)
     if (missing.length === 0) {
       const reply = joined(request, { number: row.number })
-      // This coordinator may have been deposed without knowing it. A partition (connection 0) detects a stale reply by
-      // the transaction's number. A client cannot, and would write into the last transaction, so its reply waits until
-      // the leadership is confirmed.
+      // If this coordinator was deposed without knowing it, the reply may be about an earlier transaction. A partition
+      // (connection 0) can tell from the transaction's number. A client cannot, and would write into the wrong
+      // transaction, so confirm the leadership before replying to a client.
       return request.connection === 0 ? out.tell(request.replyTo, reply) : this.#tellConfirmed(request, reply, out)
     }
     if (!adds) return this.#tellConfirmed(request, joined(request, { number: row.number, missing }), out)
@@ -499,8 +497,8 @@ export class TransactionCoordinator {
         : !isCommit
       if (!raisesEpoch && isRepeated) return this.#tellConfirmed(request, identified(request, row.identity!), out)
       if (!raisesEpoch || isCommit) return this.#rejectConfirmed(request, ErrorCode.INVALID_TXN_STATE, out)
-      // This aborts a transaction without partitions, which only bumps the epoch. Earlier markers must be written
-      // first.
+      // No transaction is open, so this abort only gives the producer a new epoch. It must wait until the previous
+      // transaction's commit or abort record has reached all of its partitions.
       if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
     const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
@@ -600,7 +598,7 @@ export class TransactionCoordinator {
         this.#deadlines.set(deadline, deadline.dueMs + lateMs + stallMs)
       }
     }
-    // Deadlines that are set during this loop wait for the next timer.
+    // The count is taken up front, so that handlers that set new deadlines cannot keep this loop running forever.
     for (let left = this.#deadlines.count; left > 0; left--) {
       const deadline = this.#deadlines.take(now)
       if (deadline === undefined) return

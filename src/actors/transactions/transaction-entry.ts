@@ -26,7 +26,7 @@ export interface ProducerInitialized extends Identity {
   readonly id: string
   /**
    * The producer id and epoch before this entry. A producer that still uses them may have missed the response, so it is
-   * sent the new ones again. Null if all earlier ones are fenced.
+   * sent the new ones again. Null if no earlier ones are accepted any more.
    */
   readonly previous: Identity | null
   /** How long a transaction may stay open. */
@@ -68,18 +68,18 @@ export interface TransactionEnding {
    */
   readonly markerEpoch: number
   /**
-   * The producer id and epoch from now on. Null if the epochs are exhausted, in which case the next requester gets a
-   * new producer id.
+   * The producer id and epoch (the id's version number) that own the transactional id from now on. Null if the epoch
+   * has reached its maximum, in which case the next requester gets a new producer id.
    */
   readonly next: Identity | null
-  /** The producer id and epoch before `next`, kept to recognize retries. Null if all earlier ones are fenced. */
+  /** The producer id and epoch before `next`, kept to recognize retries. Null if no earlier one is accepted. */
   readonly previous: Identity | null
   readonly at: number
 }
 
 /**
- * Records that every partition of the transaction has its marker. The id's next `joined` or `producer` entry implies
- * the same, so this entry is written only if neither follows.
+ * Records that every partition of the transaction has stored its commit or abort. This entry is left out if a `joined`
+ * or `producer` entry for the same transactional id follows, because those imply the same.
  */
 export interface TransactionEnded {
   readonly kind: 'ended'
@@ -92,7 +92,7 @@ export interface TransactionEnded {
 export interface ProducerGone {
   readonly kind: 'gone'
   readonly id: string
-  /** The time of last activity on which the expiry was based. An id that has been active since is kept. */
+  /** The id's last activity when it was found to be expired. If it has been used since then, it is not removed. */
   readonly at: number
 }
 

@@ -19,7 +19,7 @@ import type {
   TransactionEntry
 } from './transaction-entry.ts'
 
-/** In `none`, the current producer has not begun a transaction. In `ending`, partitions may still lack their marker. */
+/** `none`: this producer has begun no transaction. `ending`: the outcome may not have reached all partitions yet. */
 type Phase = 'none' | 'open' | 'ending' | 'ended'
 
 /** The estimated bytes per transactional id, without its name and partitions, and (below) per partition. */
@@ -156,8 +156,8 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   }
 
   /**
-   * Applies a `producer` entry. If the entry repeats the row's previous producer id and epoch, the row keeps its record
-   * of why they were superseded.
+   * Stores a producer's new id and epoch. The row also remembers the previous id and epoch, and why they were replaced.
+   * That reason is kept if the entry names the same previous pair again.
    */
   #initialize (
     row: TransactionRow | undefined,
@@ -201,8 +201,8 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   }
 
   /**
-   * Applies an `ending` entry. If no transaction is open, the entry ends an empty one, which only changes the
-   * producer's epoch or id.
+   * Applies the decision to commit or abort a transaction. If none is open, this records an empty transaction, whose
+   * only effect is to change the producer's epoch or id.
    */
   #end (row: TransactionRow, { number, isCommit, cause, markerEpoch, next, previous, at }: TransactionEnding): void {
     const isNew = number > row.number

@@ -12,11 +12,10 @@ export class InternedTexts {
   #free: number[] = []
   #bytes = 0
 
-  /** The number of different texts. */
   get count (): number {
     return this.#byText.size
   }
-  /** The total UTF-8 length of the different texts. */
+  /** The total UTF-8 length of the distinct strings in the pool. */
   get bytes (): number {
     return this.#bytes
   }

@@ -50,7 +50,8 @@ function division (): Code {
 }
 
 /**
- * Returns a CRC-32C function that shortens its input (at least four bytes) and passes the result to `checksum`.
+ * Returns a CRC-32C function that reduces its input to a short one with the same CRC, and runs `checksum` on that. The
+ * input must have at least four bytes.
  * @throws as {@link compile} does
  */
 export function foldingCrc32c (checksum: Checksum): Checksum {
@@ -65,12 +66,12 @@ export function foldingCrc32c (checksum: Checksum): Checksum {
       count = Math.min(chunkBytes, length - at)
       // WebAssembly can read only its own memory, so the input is copied.
       copyBytes(count === length ? bytes : bytes.subarray(at, at + count), memory, chunkAt)
-      // A CRC's initial state acts like an XOR into the first four bytes.
+      // To continue from the previous checksum, XOR its state into the first four bytes, which is equivalent for a CRC.
       if (at === 0) view.setInt32(chunkAt, view.getInt32(chunkAt, true) ^ ~previous, true)
       divide(quotientAt, quotientAt + wholeSteps(count), stepBytes)
     }
-    // The loop also ran over the last bytes, which are the remainder and must not be divided. Running it backwards over
-    // only those bytes undoes their XORs with each other.
+    // The input's last bytes should now hold the remainder of the division, but `divide` ran over them too and XORed
+    // them with each other. Undo that by running it backwards over only those bytes.
     const remainderAt = quotientAt + count
     const zerosAt = remainderAt - remainderBytes
     memory.fill(0, zerosAt, remainderAt)

@@ -3,7 +3,7 @@
  * in the repository. The encodings are those of the WebAssembly specification 2.0, chapter 5.
  */
 
-/** Nested lists of bytes. As in the text format's folded form, an instruction takes its operands as arguments. */
+/** WebAssembly code as nested lists of bytes, so that each instruction can take its operands' code as arguments. */
 export type Code = number | readonly Code[]
 
 const flat = (code: Code): number[] => typeof code === 'number' ? [code] : code.flatMap(flat)

@@ -79,11 +79,10 @@ const apiKeys = [
   ...Array.from({ length: 96 }, (_, key) => String(key)),
   ...Array.from({ length: 64 }, (_, index) => String(ownApiKey + index))
 ]
-/** Returns the label index of an API key in `requests`. A key outside both ranges counts as key 95. */
+/** Returns the index of an API key in `apiKeys`. A key that is not in that list is counted as key 95. */
 export const apiIndex = (key: number): number =>
   key >= 0 && key < 96 ? key : key >= ownApiKey && key < ownApiKey + 64 ? 96 + key - ownApiKey : 95
 
-/** The client quotas. */
 export const quotaNames = [
   'producer_byte_rate',
   'consumer_byte_rate',

@@ -11,7 +11,8 @@ const json = JSON as unknown as {
 const mayRound = /[\d.]{16}|[eE][+-]?\d{3}/
 
 /**
- * Like `JSON.parse`, but a number that a double would change becomes an object that `JSON.stringify` writes as it was.
+ * Like `JSON.parse`, but a number that would be rounded is returned as a `JSON.rawJSON` object, which `JSON.stringify`
+ * writes with the original digits.
  * @throws SyntaxError, or RangeError if the text is nested too deeply
  */
 export function parseExactly (text: string): unknown {

@@ -12,7 +12,7 @@ const secrets: readonly RegExp[] = [
   /(:\/\/)[^\s:/@]{1,1024}(?=@)/g,
   // user:password@host, as in the data source names of Go's drivers
   /((?:^|[\s"'(,=])[\w.%+-]{0,256}:)(?!\/\/)\S{1,1024}(?=@)/g,
-  // ?password=… and Pwd=…;
+  // A parameter of a query or connection string, such as ?password=… or Pwd=…;
   /((?:pass(?:word|wd)?|pwd|secret|token|api_?key)=)[^\s&;"']+/gi
 ]
 

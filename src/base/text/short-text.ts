@@ -26,8 +26,8 @@ export function readText (bytes: Uint8Array, start: number, length: number): str
     if (i === length) return known
   }
   const text = decoder.decode(bytes.subarray(start, start + length))
-  // Only text with one character per byte is cached, because the lookup compares them one to one. Invalid bytes decode
-  // to U+FFFD, which matches no byte.
+  // The lookup above compares characters with bytes, so cache only strings with one character per byte. Invalid UTF-8
+  // cannot cause a false match, because it decodes to U+FFFD, which equals no byte.
   if (text.length === length) table[slot] = text
   return text
 }

@@ -59,8 +59,8 @@ export function cronProblem (cron: string): string | undefined {
   }
   // The croner package would read any text with a colon as a date rather than as a cron expression.
   if (cron.includes(':')) return 'hours and minutes are separate fields, so 09:30 is written 30 9 * * *'
-  // A misplaced `?` suggests another scheduler's syntax, whose sixth field is the year. Six fields begin with seconds
-  // here, so a daily expression in that syntax would run every hour.
+  // Some schedulers use `?` and end six fields with the year, whereas ours begin with seconds. Their daily expression
+  // would run every hour here, so reject a `?` in a position that reveals that syntax.
   const misplaced = fields.toReversed().map((field, index) => field.includes('?') && definiteFields[index]).find(
     Boolean
   )
@@ -106,12 +106,13 @@ export function nextCronTick (cron: string, zone: Zone, afterMs: number): number
 }
 
 /**
- * Skips from the run time `tickMs` to the last one of that local day, but not past `untilMs` or a UTC offset change.
- * @returns that last run time, and how many runs it comes after `tickMs`
+ * Finds the last run on the same local day as the run at `tickMs`. It stops early at `untilMs` or a UTC offset change.
+ * @returns the time of that run, and the number of runs after `tickMs` up to and including it
  */
 export function lastTickOfDay (cron: string, zone: Zone, tickMs: number, untilMs: number): [ms: number, count: number] {
   const offsetMs = zone(tickMs)
-  // A run that daylight saving time moved to the clock change may not match the expression, so do not count from it.
+  // If daylight saving time skips a run's time, the run happens at the moment of the clock change. That moment may not
+  // match the cron expression, so the counting below cannot start from it.
   if (zone(tickMs - 1) !== offsetMs) return [tickMs, 0]
   const midnightMs = tickMs - (tickMs + offsetMs) % dayMs
   let endMs = Math.min(untilMs, midnightMs + dayMs - 1)

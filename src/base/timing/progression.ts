@@ -22,13 +22,16 @@ export interface Progression {
   readonly lastTickMs: number
   readonly droppedTicks: number
   readonly isPaused: boolean
-  /** When the outage ended. Overdue runs are judged as of this time, so they do not expire waiting for each other. */
+  /**
+   * When the last outage ended. The lateness of missed runs is measured at this time, so that they do not become too
+   * late while they are made up one after another.
+   */
   readonly backlogMs: number
-  /** Where the schedule resumes after catching up: the first due time not known to overlap a catch-up run. */
+  /** Runs that fall due while the schedule catches up after an outage are dropped. It resumes at this due time. */
   readonly freshMs: number
 }
 
-/** One change of a schedule, which may include a run. */
+/** What a schedule does next: its new state, and the run to start, if any. */
 export interface Plan {
   /** The scheduled time of the run to start, or undefined if this change starts none. */
   readonly tickMs: number | undefined
@@ -39,7 +42,7 @@ export interface Plan {
 }
 
 export const noBacklog = { backlogMs: 0, freshMs: 0 } as const
-/** A run that is late by less than this is put down to slow polling or a slow commit, not to an outage. */
+/** A scheduled run must be this late to indicate an outage, rather than just slow polling or a slow commit. */
 export const outageMsMin = 3000
 
 /** The facts, other than a schedule's own state, that decide whether it runs. */
@@ -47,7 +50,7 @@ export interface Situation {
   readonly nowMs: number
   /** Whether the previous run is unfinished. A buried or failed job does not count, or it would block the schedule. */
   readonly isRunning: boolean
-  /** Since when the caller has been able to run schedules, without a restart, a failure or a full storage. */
+  /** The time at which the last outage (a restart, a failure or a full storage) ended, so that schedules could run. */
   readonly ableFromMs: number
 }
 
@@ -62,7 +65,8 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
   const endsOutage = (overlaps || hasBacklog) &&
     fellInOutage(table, hasBacklog ? { ...position, dueMs: freshMs } : position, situation)
   if (overlaps && endsOutage) {
-    // Drop the runs that are too late right away, so that they are reported even if the current run never ends.
+    // After an outage, the missed runs must wait for a run that is still in progress. Drop those that are already too
+    // late now, so that they are reported as missed even if that run never ends.
     const { tickMs, next, droppedTicks } = table.step(position, nowMs)
     const rest = dropUntil(table, before, (tickMs ?? next.dueMs) - 1)
     return {
@@ -88,8 +92,8 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
 }
 
 /**
- * Whether a run fell due during an outage. A freeze of the process looks the same as a jump of the clock, such as a
- * test makes to reach the next run. So either counts as an outage only if the following run is overdue too.
+ * Whether a run fell due during an outage. A late run alone does not prove that the process was frozen, as a test may
+ * have moved the clock forward to reach it. So lateness counts only if the following run is overdue too.
  */
 const fellInOutage = (table: Timetable, tick: Position, { nowMs, ableFromMs }: Situation): boolean =>
   tick.dueMs <= ableFromMs || (tick.dueMs + outageMsMin <= nowMs && table.next(tick).dueMs <= nowMs)
@@ -97,7 +101,7 @@ const fellInOutage = (table: Timetable, tick: Position, { nowMs, ableFromMs }: S
 /**
  * Plans a manually triggered run. A run's idempotency key is derived from its time, so this run gets a time that
  * differs from those of all scheduled and earlier runs.
- * @param notBeforeMs the earliest time to use, for a retry after the idempotency key turned out to exist anyway
+ * @param notBeforeMs the earliest time to use. If the key is taken anyway, the caller retries with a later time.
  */
 export function planTrigger (
   table: Timetable,
@@ -107,13 +111,13 @@ export function planTrigger (
   const { dueMs, utcOffsetMs } = before.position
   let tickMs = Math.max(nowMs, notBeforeMs, before.lastTickMs > nowMs + skewMsMax ? 0 : before.lastTickMs + 1)
   while (tickMs === dueMs || table.after(tickMs - 1, utcOffsetMs).dueMs === tickMs) tickMs++
-  // A run that was overdue before this manual run is not skipped as overlapping. It waits for the manual run to end.
+  // If a scheduled run is already overdue, make it wait for this manual run instead of being skipped as an overlap.
   const isBehind = !isRunning && !before.isPaused && before.backlogMs < dueMs && dueMs <= nowMs
   const backlog = isBehind && { backlogMs: nowMs, freshMs: table.after(nowMs, utcOffsetMs).dueMs }
   return { tickMs, missedTicks: 0, next: { ...before, ...backlog } }
 }
 
-/** @param run the new job's id or message's offset; undefined if none was planned, or its idempotency key exists */
+/** @param run the id of the job or offset of the message just created; undefined if none was, as for a duplicate */
 export function afterRun ({ tickMs, next }: Plan, run: number | undefined): Progression {
   if (tickMs === undefined) return next
   if (run === undefined) return { ...next, droppedTicks: next.droppedTicks + 1 }

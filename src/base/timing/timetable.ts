@@ -19,11 +19,11 @@ export interface Position {
   readonly dueMs: number
   /** The time zone's UTC offset at `dueMs`, according to the process that computed it. */
   readonly utcOffsetMs: number
-  /** Where the search for `dueMs` began. If `dueMs` is left over from an earlier timing, when the timing changed. */
+  /** `dueMs` is the first run after this time. If `dueMs` was kept when the timing changed, this is that moment. */
   readonly sinceMs: number
 }
 
-/** The next change of a schedule that is due. */
+/** What to do with a schedule that is due: which run to start, how many to skip, and when it is due next. */
 export interface Step {
   /** The scheduled time of the run to start, unless the overlap policy drops it; undefined if there is none. */
   readonly tickMs: number | undefined
@@ -32,7 +32,7 @@ export interface Step {
   readonly next: Position
 }
 
-/** If a schedule last advanced at a time that is more than this in the future, the clock was wrong at that time. */
+/** If a schedule's `sinceMs` lies more than this far in the future, the clock that set it must have been wrong. */
 export const aheadMsMax = 3 * 3_600_000
 /** A clock that was set back by more than this causes a warning, because schedules do not run until it catches up. */
 export const skewMsMax = 5000
@@ -43,7 +43,7 @@ const neverMs = Date.UTC(9999, 11, 31)
 /** Whether the next run was computed by a clock that was hours ahead, so that the schedule would stall until then. */
 export const isAhead = ({ sinceMs }: Pick<Position, 'sinceMs'>, nowMs: number): boolean => sinceMs > nowMs + aheadMsMax
 
-/** Whether the next run is due, or must be computed again because it comes from a clock that was far ahead. */
+/** Whether a schedule needs handling: it is due, or its due time was computed while the clock was far ahead. */
 export const isDue = (position: Position, nowMs: number): boolean => position.dueMs <= nowMs || isAhead(position, nowMs)
 
 export class Timetable {
@@ -130,7 +130,7 @@ export class Timetable {
       last = { ...next, dueMs }
       count += 1 + further
     }
-    // There are too many runs to count, so find the last one by bisection. None lies between `endMs` and `untilMs`.
+    // There are too many due times to count, so find the last one by binary search between `last` and `endMs`.
     for (let endMs = untilMs; this.next(last).dueMs <= endMs;) {
       const middleMs = Math.floor((last.dueMs + endMs) / 2)
       const next = this.after(middleMs, last.utcOffsetMs)

@@ -13,11 +13,11 @@ export interface Timing {
   /** The schedule runs at the multiples of this interval since 1970, plus `offsetMs`. */
   readonly everyMs: number
   readonly offsetMs: number
-  /** A missed run is made up if it is less late than this. */
+  /** A run that was missed, as during an outage, is still started if its delay is below this. */
   readonly windowMs: number
-  /** Whether older missed runs merge into one, or are dropped. */
+  /** What happens to runs that are too late for `windowMs`: `once` merges them into one, and `skip` drops them. */
   readonly missed: typeof missedPolicies[number]
-  /** Whether a run is dropped while the job of the last run is pending. */
+  /** With `skip`, a scheduled run is dropped if the job from the previous run has not finished yet. */
   readonly overlap: typeof overlapPolicies[number]
 }
 

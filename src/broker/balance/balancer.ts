@@ -6,18 +6,18 @@
  *  follows its clients -- its thread is overloaded, and a core is free ---> given away
  *                      <- its thread and theirs fit into half a thread ---
  * ```
- * The gap between the two conditions keeps the rules from alternating. docs/internals/actors.md lists the sequences of
- * events that could still make them, and test/broker/balance has the model that tries these.
+ * The two load thresholds lie far apart, so that a partition does not move back and forth. docs/internals/actors.md
+ * lists the cases in which that could still happen, and test/broker/balance simulates them.
  */
 import type { ActorId } from '../../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../../net/kafka/moves/thread-load.ts'
 import type { LoadBoard } from '../../runtime/threads/load-board.ts'
 import { movesAtOnceMax, planShedding, targetLoadMax } from './shedding.ts'
 
-/** Only a thread that is less busy than this is given partitions. */
+/** Partitions are moved only to threads whose utilization is below this fraction. */
 const takerLoadMax = 0.5
 /**
- * How often a partition may move off overloaded threads without a pause, since spreading a load takes several moves.
+ * Spreading a load takes several moves, so a partition may leave overloaded threads this many times without waiting.
  * After that its cost is probably misjudged, so it must wait before each move, four times as long each time.
  */
 const promptMovesMax = 3
@@ -69,7 +69,7 @@ export class Balancer {
     options.board.publish(options.thread, 0, options.now())
   }
 
-  /** @param isNew whether the partition starts for the first time. Ids are reused, so its move count is reset. */
+  /** @param isNew whether this is the partition's first start, which clears the move count of its reused actor id */
   add (partition: MovablePartition, isNew: boolean): void {
     const { board, now } = this.#options
     if (isNew) board.setTimesGiven(partition.id, 0)
@@ -89,7 +89,7 @@ export class Balancer {
     this.#residents.delete(id)
   }
 
-  /** Asks to move a partition to its clients' thread `to`. It is called repeatedly while they are apart. */
+  /** Asks to move a partition to thread `to`, where its clients are. It is called repeatedly until they share one. */
   follow (id: ActorId, to: number): void {
     const { board, now } = this.#options
     const resident = this.#residents.get(id)
@@ -98,7 +98,7 @@ export class Balancer {
     else if (board.loadOf(to, now()) <= targetLoadMax) resident.partition.move(to, 'clients')
   }
 
-  /** Samples the load and moves partitions, once a second. `shouldShed`: this thread is overloaded, a core is free. */
+  /** Rebalances partitions, once a second. `shouldShed` means that this thread is overloaded while a core is free. */
   measure (utilization: number, shouldShed: boolean): void {
     const { board, thread } = this.#options
     const now = this.#options.now()

@@ -1,7 +1,6 @@
 import type { Logger } from '../../base/logging/logger.ts'
 import type { DataDirectory } from '../../disk/data-directory.ts'
 
-/** How often the broker checks its data folder. */
 const checkMs = 30_000
 
 /**

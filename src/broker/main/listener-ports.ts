@@ -18,7 +18,7 @@ export interface ReservedListener {
   readonly threadPorts: readonly number[]
   /** Whether the broker runs without this listener if another program takes its port. */
   readonly isOptional: boolean
-  /** Whether one thread listens, without `SO_REUSEPORT`, because another broker may be about to use the port. */
+  /** Whether only one thread listens. Several need `SO_REUSEPORT`, which could let another broker share the port. */
   readonly isExclusive?: boolean
 }
 
@@ -59,9 +59,9 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
       if (bind.port !== 0 && owners.get(bind.port) !== ownerName(listener)) {
         throw Object.assign(new Error(`${owners.get(bind.port)} has it`), { code: 'EADDRINUSE', port: bind.port })
       }
-      // Brokers on one machine often keep the same default jobs port, so only the one with a lock may use
-      // `SO_REUSEPORT`. The lock is taken before the port is checked, so that a broker that has just released the lock
-      // is found listening. With two threads, only one listens anyway.
+      // Two brokers on one machine often have the same default jobs port, and with `SO_REUSEPORT` both could bind it.
+      // So a broker may use that option only if it gets a lock. Take the lock before checking the port, because its
+      // previous holder is listening by then. With two threads, only one listens, so no lock is needed.
       const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 2 &&
         heldPorts.use(await claimSharing(bind.port)) === undefined
       const port = await reserve(bind.port)

@@ -1,6 +1,6 @@
 /**
- * File scans that the main thread runs on behalf of all reactor threads. Otherwise each reactor would need a helper
- * thread to check its segments for damage. After a crash, each would also read every journal, because the logs that
+ * File scans that the main thread runs for all worker threads (reactors). This saves each reactor a helper thread for
+ * checking its segments for damage. It also saves each from reading every journal after a crash, when the logs that
  * shared a journal may reopen on any thread.
  */
 import { join } from 'node:path'

@@ -19,7 +19,7 @@ const threadBytes = 48 * mib
 const threadWriteCacheBytes = 4 * mib
 const threadReadCacheBytes = 16 * mib
 const cleanerBytesMin = 32 * mib
-/** Nearly all allocations are garbage within milliseconds, so V8's default of 48 MiB would be wasted. */
+/** Nearly all objects die within milliseconds, so V8's default young generation of 48 MiB would waste memory. */
 const maxYoungGenerationSizeMb = 12
 
 /** The most compaction rounds that run at a time, on all threads together. */

@@ -1,7 +1,7 @@
 /**
- * Runs the compaction rounds of one reactor thread, one at a time and in arrival order. Only a few rounds may run in
- * the whole broker at once, which bounds the memory of their key maps. A round runs on a helper thread of its own, so
- * that recovery scans never queue behind it.
+ * Runs the log compactions of one broker thread, one at a time and in arrival order. Each keeps a map of record keys in
+ * memory, so only a few may run in the whole broker at once. They use a helper thread of their own, so that the scans
+ * for log recovery never wait behind them.
  */
 import { Cleaning, type CleaningLimits } from '../../log/compaction/cleaning.ts'
 import type { Cleaner, CleanerTurn, StopFlag } from '../../log/compaction/round.ts'
@@ -11,7 +11,7 @@ import type { ErrorLine } from './cleaner-job.ts'
 import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 const pollMs = 50
-/** The helper thread keeps compaction's key map while segments are swapped, so its idle timeout must be long. */
+/** The helper thread idles between the steps of a compaction but must keep its state, so its timeout is long. */
 const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
 
 export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' | 'bytesPerSecond'> {
@@ -49,7 +49,7 @@ export class CleanerQueue {
     await this.#pool?.close()
   }
 
-  /** Polls while compactions wait, because there is no event when one is cancelled or another thread frees a slot. */
+  /** Starts queued compactions by polling, as no event reports that one was cancelled or another thread's ended. */
   async #poll (): Promise<void> {
     this.#isPolling = true
     for (this.#admit(); this.#waiting.length > 0; this.#admit()) await this.#options.ports.sleep(pollMs)

@@ -1,4 +1,4 @@
-/** Turns the state of a thread's compacted partitions, and the outcomes of their rounds, into metrics. */
+/** Records the log compaction metrics of a thread's partitions. */
 import { Partition } from '../../actors/partition/partition.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { RoundOutcome } from '../../log/compaction/round.ts'

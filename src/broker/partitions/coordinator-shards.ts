@@ -1,4 +1,4 @@
-/** Creates the coordinator shards, which run in place of ordinary partitions in the group and transaction topics. */
+/** Creates the actors for the partitions of the internal group and transaction topics, which run the coordinators. */
 import { partitionBytesMax } from '../../actors/groups/group-config.ts'
 import { GroupCoordinator } from '../../actors/groups/group-coordinator.ts'
 import type { GroupEntry } from '../../actors/groups/group-entry.ts'
@@ -42,7 +42,6 @@ export interface ShardParts {
   readonly config: BrokerConfig
   readonly random: RandomSource
   readonly clock: Clock
-  /** The network actor of this thread. */
   readonly network: ActorId
 }
 
@@ -101,7 +100,6 @@ export function takeTransactionCounts ({ coordinator }: Shard): TransactionCount
   return coordinator instanceof TransactionCoordinator ? coordinator.takeCounts() : noTransactions
 }
 
-/** Returns the number of members in the groups that the shard coordinates. */
 export function membersOf ({ coordinator }: Shard): number {
   return coordinator instanceof GroupCoordinator ? coordinator.memberCount : 0
 }

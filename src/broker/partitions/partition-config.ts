@@ -12,7 +12,8 @@ type TopicConfig = Readonly<Record<string, string>>
 /** The lower bound of a topic's `index.interval.bytes`, the same as for the broker's `log.index_interval_bytes`. */
 const indexIntervalBytesMin = 64
 /**
- * The segments of the job queue are small: only closed segments are removed, and jobs need two segments of free space.
+ * The job queue's segments are kept small, because disk space is freed only by removing closed segments, and the queue
+ * needs two segments' worth of free space.
  */
 const jobsSegmentBytesMax = 32 << 20
 
@@ -31,7 +32,7 @@ function number (config: BrokerConfig, topic: TopicConfig, name: string): number
 export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig {
   const keepsAll = !hasCleanupPolicy(topic, 'delete')
   const isCompacted = hasCleanupPolicy(topic, 'compact')
-  // Only closed segments are compacted, so the maximum lag also limits how long a segment stays open.
+  // Only closed segments are compacted, so a segment must close within the time by which compaction is promised.
   const lagMsMax = isCompacted ? number(config, topic, 'max.compaction.lag.ms') : Infinity
   const holdsJobs = heldBy({ config: topic }) === jobsTopic.holds
   return {
@@ -113,7 +114,6 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig): Part
   }
 }
 
-/** Returns the limits of groups that the broker's settings determine. */
 export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
   return {
     sessionTimeoutMinMs: config.groupSessionMsMin,

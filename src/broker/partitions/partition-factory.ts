@@ -51,7 +51,7 @@ import type { Scans } from './scans.ts'
 import { type Service, StallWatch } from '../reactor/stall-watch.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
 
-/** A partition rejects all appends above this many unflushed bytes: several times what one thread may send it. */
+/** A partition with more unflushed bytes rejects appends. This is several times one thread's limit in flight. */
 const pendingBytesMax = 64 * 1024 * 1024
 /** The most bytes of produced batches, per thread, that may wait for a reply from their transaction coordinator. */
 const joinBytesMax = 4 * 1024 * 1024
@@ -254,8 +254,8 @@ export class PartitionFactory {
       partitionConfig(context.init.config, { ...defaults, ...settings })
     const config = configOf(spec.config)
     const Jobs = heldBy(spec) === jobsTopic.holds ? await this.#options.pendingJobs() : undefined
-    // A replica added later replays the Raft log from the start, including obsolete configurations that may list it
-    // from an earlier membership. Marking its log as having lost entries keeps it from voting or leading under those.
+    // A newly added replica replays the Raft log from the start. If this broker was a replica before, old member lists
+    // in that log still name it. Mark the log as incomplete, so that it does not vote or lead because of those lists.
     const notes = logs.notes(topicId, partition)
     if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await notes.write('surely')
     // If the log of a partition with one replica is lost, there is no other copy, so the partition restarts empty.
@@ -300,8 +300,8 @@ export class PartitionFactory {
         'truncated the log after its last complete batch (the rest was an interrupted write)'
       )
     }
-    // A power loss may have cost writes that were made under a weaker flush mode, even if the mode is `always` now.
-    // Record that possible loss on disk now, because the next checkpoint no longer shows the weaker mode.
+    // The log now fsyncs every write but did not before, so a power failure may have lost acknowledged entries. Save
+    // that fact to disk now, because the next checkpoint erases the evidence of the earlier flush mode.
     const isUnsure = context.init.amnesia && opened.relaxed && config.flush === 'always'
     let amnesia
     let kept: string | undefined
@@ -384,18 +384,22 @@ export class PartitionFactory {
       scans.remove(opened.log)
       this.#open.delete(replica)
       if (actor instanceof CoordinatorShard) this.#shards.delete(actor)
-      // This also clears the share of the topic's other partitions, but the next call of `measure` restores it.
+      // These gauges also cover the topic's other partitions on this thread. The next `measure` adds those back.
       counts.set(topicMetrics.logBytes, 0)
       counts.set(topicMetrics.pendingMessages, 0)
       await close()
-      // Record on disk that this replica may still lack writes, because after a clean stop no loss is suspected.
+      // After a clean stop, the next start assumes that nothing was lost. If this replica may still lack writes from an
+      // earlier failure, record that on disk.
       if (replica.amnesia) await notes.write('maybe')
       await notes.settled()
     }
     return actor
   }
 
-  /** Whether a sole replica continues after losing records: not if that would delete the damaged log in `kept`. */
+  /**
+   * Whether a partition's only replica may go on after losing records. It may not while a damaged log is preserved in
+   * `kept`, because going on would delete that log.
+   */
   #acceptsLoss ({ topic, partition }: PartitionSpec, kept: string | undefined): boolean {
     const outcome = kept === undefined ? 'it continues without them' : 'it has no leader while its damaged log is kept'
     this.#options.logger.error(
@@ -410,7 +414,8 @@ export class PartitionFactory {
     const holds = heldBy(spec)
     if (holds === undefined || holds === jobsTopic.holds) {
       const state = new PartitionState(config?.dedup)
-      // Below this feature level, a new log reports offsets the old way. An existing log's snapshot overrides this.
+      // Below this feature level, the offsets that a new log reports to clients still count the broker's internal
+      // batches. For an existing log, its snapshot decides this instead.
       if (spec.featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
       return state
     }
@@ -429,7 +434,8 @@ export class PartitionFactory {
     const { context, logs, replicas } = this.#options
     if (await notes.read() === 'surely') return true
     const snapshot = await logs.newestSnapshot(topicId, partition)
-    // Without a snapshot, an internal topic's damaged log has nothing left that could be recovered.
+    // Without a snapshot the voters are unknown. Only an internal topic's log may then be discarded, because nothing in
+    // it could be recovered anyway.
     if (snapshot === undefined) return hasOthers && isInternal(spec)
     const state = replicas.state([], await this.#derivedOf(spec))
     state.restore(snapshot)
@@ -534,7 +540,7 @@ export class PartitionFactory {
   }
 }
 
-/** Describes the job queue's or a coordinator's partition for the check that detects leaders that do not serve. */
+/** Wraps a partition of the job queue or of a coordinator for the watchdog that detects stuck leaders. */
 function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
   const common = { topic, partition, replica }
   return actor instanceof Partition

@@ -1,4 +1,4 @@
-/** The effects with which the controller places, stops and removes partitions through the supervisor. */
+/** The asynchronous operations with which the controller starts, stops and removes partitions on this broker. */
 import type {
   PartitionsPlaced,
   PartitionsRemoved,
@@ -51,7 +51,8 @@ export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'lat
       }
       if (failed.size > 0) {
         const [error] = failed.values()
-        // A stop of the broker is not logged as an error. Match it by text, as errors lose their class between threads.
+        // Do not log an error if the partitions failed to start only because the broker is stopping. That error is
+        // recognized by its text, because errors lose their class when they pass between threads.
         if (!String(error).includes(stoppedBeforeStart)) logger.error({ topicId, error }, 'cannot start partitions')
         post<PlacementFailed>({
           kind: 'placement-failed',

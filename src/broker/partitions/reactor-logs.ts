@@ -77,7 +77,8 @@ export class ReactorLogs {
       clock,
       config,
       bootId,
-      // The metadata log uses no journal, because even older versions must read it to learn the feature level.
+      // Even older broker versions must read the metadata log, to learn the cluster's feature level. They cannot replay
+      // the shared write-ahead journal, so this log does not use it.
       journals: topicId === metadataTopicId ? undefined : journals,
       scan: scans.scan,
       cleaner,
@@ -130,14 +131,15 @@ export class ReactorLogs {
   }
 
   /**
-   * Returns whether the partition's log existed here and is gone. A stored vote for its group proves that there was a
-   * log. Without its records, the replica must not vote again.
+   * Returns whether the partition once had a log here that is now gone. A saved Raft vote for the partition proves that
+   * there was one. A replica that has lost its log must not vote again.
    *
    * @param fresh  whether the partition has not run before in this process
    */
   async isLost (topicId: string, partition: number, fresh: boolean): Promise<boolean> {
     if (await this.exists(topicId, partition)) return false
-    // Read the votes file again only for a restarted partition. A new topic's thousands of partitions share one read.
+    // The file of Raft votes is cached, so that a new topic's thousands of partitions need only one read. A restarted
+    // partition may have voted since then, so it reads the file again.
     if (!fresh) this.#voted = undefined
     this.#voted ??= readVotedGroups(this.#options.disk, join(this.#options.dataDir, 'meta'))
     const voted = this.#voted
@@ -187,8 +189,8 @@ export class ReactorLogs {
     const { disk } = this.#options
     const notes = this.notes(topicId, partition)
     await notes.write('surely')
-    // If an earlier damaged log is still set aside, keep that one and delete the current log. The current log was
-    // copied from other replicas, which still have it.
+    // Only one damaged log is kept. If there is one already, delete the current log instead: it was copied from other
+    // replicas after the first damage, so they still have its data.
     if (await notes.keepsDamaged()) {
       return await removeLogFolder(disk, this.directory(topicId, partition))
     }

@@ -23,12 +23,12 @@ import { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 /** The most bytes in flight to one follower of one group. */
 const inflightBytesMax = 8 * 1024 * 1024
 /**
- * The most messages in flight to one follower. A low limit works like a group commit: under load, the next message
- * carries all batches that arrived meanwhile, at about the cost of one. A limit of one would leave the link idle
- * between a response and the next message.
+ * The most replication messages in flight to one follower. It is low so that, under load, batches pile up and share one
+ * message, which costs about as much as sending a single batch. With a limit of one, the link would be idle between a
+ * response and the next message.
  */
 const inflightMessagesMax = 2
-/** A message of several batches must fit into the 32 MiB that every broker accepts. */
+/** The cap on a replication message with several batches. It stays below the 32 MiB that every broker accepts. */
 const messageBytesCeiling = 31 * 1024 * 1024
 
 export interface ReplicasOptions {
@@ -57,7 +57,8 @@ export class ReplicaFactory {
     this.#timing = timingOf(config)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
-    // A throttled leader retries only at each heartbeat, so the buckets must hold the tokens that accrue in between.
+    // Token buckets limit the replication rate. A throttled leader tries again only at its next heartbeat, so a bucket
+    // must be large enough for all the tokens that accrue until then.
     const burstMs = 2 * this.#timing.heartbeatTicks * this.#timing.tickMs
     const buckets = new SharedBuckets(options.init.replicationBuckets, options.clock, burstMs)
     this.quotas = new ReplicationQuotas(buckets, options.metadata)
@@ -69,7 +70,7 @@ export class ReplicaFactory {
   }
 
   /**
-   * @param amnesia          the stored note that the log has or may have lost entries; see {@link Raft}
+   * @param amnesia          set if a file on disk says that the log has or may have lost entries; see {@link Raft}
    * @param intendedMembers  the members that the controller wants the group to have
    */
   make (

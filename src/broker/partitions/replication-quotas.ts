@@ -11,7 +11,7 @@ import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import type { Quota } from '../../replica/throttle.ts'
 import type { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
-/** The token bucket for all that this broker sends as a leader. A follower's bucket is its node id, never 0. */
+/** The key of the token bucket for all that this broker sends as a leader. Followers' keys are node ids, never 0. */
 const leaderBucket = 0
 
 export class ReplicationQuotas {
@@ -57,7 +57,7 @@ export class ReplicationQuotas {
     return lists[side].has('*') || lists[side].has(`${partition}:${nodeId}`)
   }
 
-  /** Counts this broker and all others that lead a partition whose throttled replica on `follower` is out of sync. */
+  /** Counts the brokers that share `follower`'s rate limit: this one, and all that send it throttled catch-up data. */
   #sendersTo (follower: NodeId, metadata: MetadataCache): number {
     if (this.#revision !== metadata.revision) this.#senders.clear()
     this.#revision = metadata.revision

@@ -33,7 +33,7 @@ export class Scans {
 
   /**
    * @param offload  runs a scan on another thread; undefined if there is none
-   * @param share    returns this thread's part of the broker's log bytes, which is also its part of the scrub's steps
+   * @param share returns the fraction of the broker's log bytes on this thread, which paces its checks for damage
    * @param every    calls back every `periodMs`, until the returned function is called
    */
   constructor (

@@ -7,7 +7,7 @@ const bytesPerSecondMin = 4 * 1024 * 1024
 /** Batch scheduling needs at least this mean batch size, because clients with small batches care about latency. */
 const meanBatchBytesMin = 8 * 1024
 
-/** Returns a function that turns batch scheduling on or off for this thread, or undefined if that is unavailable. */
+/** Returns a function that turns the kernel's batch scheduling of this thread on or off; undefined if unavailable. */
 export type OpenBatchPolicy = () => ((isBatch: boolean) => void) | undefined
 
 export class BulkWatch {

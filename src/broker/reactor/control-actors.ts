@@ -87,7 +87,8 @@ export async function openController (
   const { log, state, entries } = await openMetadata({ config, membership, registration, logs, replicas, logger })
     .catch(error => {
       if (!(error instanceof TooOld)) throw error
-      // Throwing only aborts a start. A running broker must be told to stop, or it would go on without a controller.
+      // This version is too old for the cluster. Throwing stops a broker only during startup, so also tell the main
+      // thread to stop it. A running broker would otherwise go on without a controller.
       reportRejection(error.message, true)
       throw new Unstartable(error.message)
     })
@@ -142,7 +143,8 @@ export async function openController (
     defaultReplicas: config.defaultReplicationFactor,
     controllerVoters: config.controllerVoters,
     partitionsMax,
-    // Checks for free file descriptors. In a cluster it counts one partition, as the rest may go to other brokers.
+    // Checks that there are enough file descriptors for new partitions. In a cluster, enough for one partition will do,
+    // because the rest may be placed on other brokers.
     shortageFor: partitions => ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
     timing: timingFor(config.brokerSessionMs),
     usedBytes,

@@ -6,9 +6,9 @@ import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 
 /**
- * Returns the thread's budget for delivering pending messages. Requests on any thread lower it, because a request's
- * connection, partition and consumer may be on different threads. Fetches do not count, because deliveries cause them.
- * A consumer of another topic still benefits, through the requests of that topic's producer.
+ * Returns the thread's budget for delivering pending messages, which shrinks while clients send requests. Requests on
+ * all threads count, as one message may pass through several. Fetches do not count, because deliveries cause them.
+ * Consumers of other topics are still protected, since the requests of their producers shrink the budget.
  */
 export function deliveryShare ({ init, system, thread }: ThreadContext<ReactorInit>): TurnShare {
   const rows = metricRows(init.metrics)

@@ -17,7 +17,7 @@ import type { ReactorLogs } from '../partitions/reactor-logs.ts'
 import type { ReplicaFactory } from '../partitions/replica-factory.ts'
 import { Unstartable } from '../../runtime/actors/cell.ts'
 
-/** Segments are kept small, because the entries below the snapshots are removed only in whole segments. */
+/** Segment files are kept small, because entries that snapshots make obsolete are deleted only as whole files. */
 const segmentBytesMax = 16 * 1024 * 1024
 
 export interface OpenedMetadata {
@@ -59,7 +59,8 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
     opened = await open(opening)
   }
   if (isNew) {
-    // With the metadata log lost, only the folders show which partitions are stored here and may need removal.
+    // The metadata log was lost, so list the folders to learn which partitions this broker stores. Some of them may
+    // have to be removed.
     const held = (await logs.held() as Map<TopicId, number[]>).entries().filter(([topicId]) =>
       topicId !== metadataTopicId
     ).toArray()

@@ -8,7 +8,7 @@ import { threadOf } from '../../runtime/actors/placement.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 
-/** Returns undefined if connections stay on the thread that accepts them. */
+/** Returns the options for moving connections between threads, or undefined if connections are never moved. */
 export function moveOptions (context: ThreadContext<ReactorInit>, load: ThreadLoad): MoveOptions | undefined {
   const { init: { movesConnections, listenerConfigs, metrics: words }, system, thread, openPort } = context
   if (movesConnections !== true || openPort === undefined) return undefined

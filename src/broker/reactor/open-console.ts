@@ -69,8 +69,8 @@ async function openLogins (
 }
 
 /**
- * Returns a getter for the TLS settings with which the console connects to other brokers, as the cluster secret can be
- * replaced. Unlike connections between brokers, these never fall back to plaintext.
+ * Returns a function that gives the console's TLS settings for connecting to other brokers. It rereads the cluster
+ * secret each time, as that can be replaced. Unlike brokers, the console never falls back to plaintext.
  */
 async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts): Promise<() => LinkRoute['tls']> {
   if (raftAddress === undefined || config.securityMode === 'off' || config.securityLinks === 'plain') {
@@ -86,7 +86,7 @@ async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts):
 function route ({ init, gateway }: ConsoleParts, to: HostPort, caller: Caller, tls: LinkRoute['tls']): DialResponse {
   const isWanted = ({ host, port }: HostPort): boolean => host === to.host && port === to.port
   if (isWanted(init.broker)) return { kind: 'connected' }
-  // A replaced broker and its successor may have the same address, so prefer the one that is not fenced.
+  // A replaced broker and its successor may share an address, so prefer the one that is not marked as down (fenced).
   const matches = gateway.metadata.cluster.brokers.filter(isWanted)
   const broker = matches.find(({ fenced }) => !fenced) ?? matches[0]
   if (broker === undefined) return { kind: 'refused', reason: 'no broker of the cluster has this address' }

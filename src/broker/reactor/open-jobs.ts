@@ -12,8 +12,8 @@ import { JobsLeader } from '../../net/beanstalk/jobs-leader.ts'
 import type { ClientSockets } from '../../net/client-socket.ts'
 
 /**
- * A thread's memory for job bodies that are being received or are in flight to the leader. It is allocated on demand.
- * The threads do not divide it, because the clients that need it may all be on one thread.
+ * Each thread's memory limit for job bodies that are being received or sent to the leader, allocated on demand. It is
+ * not divided by the number of threads, because the clients that need it may all be on one thread.
  */
 const memoryBytes = 64 << 20
 

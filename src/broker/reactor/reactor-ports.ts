@@ -66,7 +66,7 @@ export interface ReactorPorts {
   /** Makes the calls with which this broker discovers and joins a cluster, whose brokers may not know it yet. */
   readonly calls: PeerCallsPort
   listen(options: ListenOptions): Promise<{ close(): void }>
-  /** Secures the transport and prepares TLS for listeners. Absent if there is no `security.dir`. */
+  /** Sets up TLS for connections between brokers and for client listeners. Absent if there is no `security.dir`. */
   readonly openTls?: ((audit: Audit) => Promise<ClientTls>) | undefined
   http(pages: HttpPages, openConsole?: OpenConsole): HttpPort
   /** Loads the code for metrics history and alerts. Present only on thread 0, and only if monitoring is on. */
@@ -84,7 +84,7 @@ export interface ReactorPorts {
   sleep(delayMs: number): Promise<void>
   /** Returns freed memory to the operating system. Absent if the setting `io` is `portable`. */
   readonly trimMemory?: (() => void) | undefined
-  /** Returns a switch for the kernel's batch scheduling of this thread. Absent if the setting `io` is `portable`. */
+  /** Returns a function that toggles Linux's `SCHED_BATCH` for this thread. Absent if `io` is set to `portable`. */
   readonly openBatchPolicy?: typeof openBatchPolicy | undefined
   /** Returns the fraction of the time since the last call in which this thread was busy. */
   utilization(): number

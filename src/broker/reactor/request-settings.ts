@@ -36,7 +36,8 @@ export function requestSettings (context: ThreadContext<ReactorInit>, logger: Lo
       ...config.deduplicationEnabled ? { 'ringmq.dedup': 'content' } : {}
     },
     compress: batchCompressor(config.compressionThresholdBytes, () => system.turn),
-    // This is set even if the local threads have no addresses, so that all brokers give clients the same metadata.
+    // Clients can be given an address for each broker thread. This is set even if this broker's threads have none, so
+    // that all brokers give clients the same metadata.
     threads: new ThreadAddresses(thread, actor => threadOf(system.placement.lookup(actor)))
   }
 }

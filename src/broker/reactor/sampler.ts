@@ -27,7 +27,7 @@ const intervalsPerOffsets = 3
 const orderedPartitionsMax = 2000
 /** The least time between two samples taken on demand, so that any number of clients cause a bounded load. */
 const freshMsMin = 1000
-/** On-demand samples read offsets less often: this much is added to `freshMsMin` for each partition read last time. */
+/** Reading offsets is costly, so the least time between on-demand reads of them grows by this much per partition. */
 const freshMsPerPartition = 2
 /** The longest wait for the disk or for actors. A value that takes longer is missing from the sample. */
 const waitMsMax = 4000
@@ -86,7 +86,8 @@ export class Sampler {
     const before = isNewer ? this.#fresh! : regular
     const msMin = Math.min(freshMsMin, intervalMs)
     if (this.#ageMs(before.counters) < msMin && before.offsets !== undefined) return before.sample
-    // Groups commit only every few seconds, so compute their rates against offsets at least one interval old.
+    // Consumer groups commit only every few seconds, so a rate over a short time would be erratic. Compare with offsets
+    // that are at least one sampling interval old.
     const base = this.#ageMs(regular.offsets) < intervalMs ? regular.offsetsBefore : regular.offsets
     this.#refreshing ??= this.#read(before, msMin + freshMsPerPartition * this.#partitionsRead, base).finally(() => {
       this.#refreshing = undefined
@@ -202,7 +203,7 @@ export class Sampler {
   }
 }
 
-/** Waits for `work`, or returns undefined after a timeout. A request's own timer is lost if its actor crashes. */
+/** Awaits `work`, or returns undefined on a timeout. A request could hang, as an actor's crash loses its timers. */
 async function inTime<T> (work: Promise<T>): Promise<T | undefined> {
   const late = Promise.withResolvers<undefined>()
   const timer = setTimeout(() => late.resolve(undefined), waitMsMax).unref()

@@ -1,6 +1,6 @@
 /**
- * Detects a job queue or coordinator that leads on this thread but completes no requests. Elections and starts do not
- * count, because they make progress or end much sooner.
+ * Detects a stuck job queue or coordinator: one whose leader runs on this thread but completes no requests. An election
+ * or a startup raises no alarm, because it either makes progress or ends well within the time limit.
  */
 import type { Logger } from '../../base/logging/logger.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -27,7 +27,7 @@ export interface Service {
 
 export class StallWatch {
   readonly #logger: Logger
-  /** `checks` counts the consecutive checks that found the service waiting at `appliedEnd`. */
+  /** For each service, how far it has applied its log, and how many checks in a row have found it stuck there. */
   readonly #services = new Map<Service, { appliedEnd: number, checks: number, isStalled: boolean }>()
 
   constructor (logger: Logger) {

@@ -35,15 +35,16 @@ const partOf = (totalBytes: number, { threads, memoryBytes = Infinity }: Resourc
   Math.max(32 * mib, Math.floor(Math.min(totalBytes, memoryBytes / 8) / threads))
 
 /**
- * Returns a thread's limit on files kept open for reads, and on HTTP connections beyond the connection limit.
+ * Returns how many files a thread may keep open for reads. It may also accept this many HTTP connections after the
+ * connection limit is reached.
  * @param descriptorsMax  the process's limit on open files
  */
 export const keptOpenMax = (threads: number, descriptorsMax = Infinity): number =>
   Math.min(128, Math.ceil(descriptorsMax / 16 / threads))
 
 /**
- * Returns the heap size from which the job queue derives its limits. If the heap was reduced to fit a container, it
- * returns the usual size: each limit is a fraction of the heap, and would otherwise refuse jobs that fit in memory.
+ * Returns the heap size from which the job queue derives its limits. A heap that was reduced to fit a container counts
+ * as at least 2 GiB, because limits derived from a smaller one would refuse jobs that fit in memory.
  * @param limitBytes  the container's memory limit, or 0
  */
 export const jobHeapBytes = (heapBytes: number, limitBytes: number): number =>

@@ -37,7 +37,7 @@ export function compressionDefaults (
  * batch, whose error the partition reports.
  *
  * @param thresholdBytes  the size of the smallest batch that is compressed
- * @param turn            returns the thread's turn counter
+ * @param turn            returns the number of the thread's current event loop turn
  */
 export function batchCompressor (
   thresholdBytes: number,

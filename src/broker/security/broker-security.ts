@@ -25,7 +25,7 @@ export function brokerSecurity (
   }
 }
 
-/** Returns the job queue's ACL checks. `current` returns the thread's network actor; security must not be off. */
+/** Builds the job queue's ACL checks, which need security enabled. `current` returns the thread's network actor. */
 export function tubeRights (current: () => Gateway | undefined): TubeRights {
   const type = ResourceType.Topic
   return {

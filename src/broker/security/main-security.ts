@@ -10,7 +10,7 @@ import { SecurityFiles } from '../../security/security-files.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { WatchParts } from './security-files-watch.ts'
 
-/** The memory for assembling frames while the broker looks for its cluster. */
+/** The memory limit for partly received messages from other brokers, while this broker looks for its cluster. */
 const callBytesMax = 1024 * 1024
 
 /** Reads the files in `security.dir`, and keeps them current. @throws Error  a file is missing or invalid */
@@ -33,7 +33,7 @@ export async function watchLogins (config: BrokerConfig, files: SecurityFiles, r
 
 /**
  * Keeps the token issuer's keys in `files` current, if tokens are accepted. The start does not wait for the issuer.
- * @param folderOpened  resolves when this broker holds its data folder
+ * @param folderOpened resolves when this broker has opened its data folder, where the keys are saved
  */
 export async function watchTokenKeys (
   config: BrokerConfig,

@@ -88,7 +88,6 @@ export function parseSecrets (files: Files): Uint8Array[] {
   return secrets
 }
 
-/** Checks the text of `admin.scram`. */
 export function parseAdminVerifiers (files: Files): string[] {
   const lines = linesOf(fileIn(files, 'admin.scram'))
   const mechanisms = new Set(lines.map(line => parseVerifier(line)?.mechanism))

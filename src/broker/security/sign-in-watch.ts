@@ -13,7 +13,7 @@ import { readText } from './read-security-files.ts'
 
 const checkMs = 15_000
 const retries = { firstMs: 1000, msMax: 30_000 }
-/** Testing the client secret logs a failed request at the provider, so a good one is retested only every 10 minutes. */
+/** A good client secret is retested only every 10 minutes, as the identity provider logs each test as a failure. */
 const checksPerTrial = 40
 
 type Settings = ProviderSettings & Pick<BrokerConfig, 'oauthCaFile' | 'oauthClientSecretFile'>
@@ -67,7 +67,7 @@ export class SignInWatch {
       const providerAccess: ProviderAccess = { ca, secret, usesBasic }
       const provider = await IdentityProvider.discover(this.#settings, providerAccess)
       const isAccepted = await provider.acceptsClient().catch((error: unknown) => {
-        // With no earlier secret, use this one untested: a provider that fails the test may still serve sign-ins.
+        // The test request failed, but sign-ins may still work. Use the untested secret if there is no earlier one.
         if (known === undefined) this.#files.update({ providerAccess })
         throw error
       })

@@ -8,7 +8,6 @@ import type { KeyPair } from '../../security/security-files.ts'
 import { fileIn, type Files } from './read-security-files.ts'
 
 export interface Identity {
-  /** The name of the file with the certificate. */
   readonly file: string
   /** The broker's own certificate, and then its issuers. */
   readonly chain: readonly X509Certificate[]
@@ -57,8 +56,8 @@ export function flawOf ({ file, chain: [leaf] }: Identity, nowMs: number): strin
 const serverPurposes = ['1.3.6.1.5.5.7.3.1', '2.5.29.37.0']
 
 /**
- * Whether the chain seems to lack an intermediate. The broker cannot know which roots its clients have, so it suspects
- * a single certificate from an unknown issuer, and a chain that ends below a known intermediate.
+ * Guesses whether the chain lacks an intermediate certificate, as the broker cannot know its clients' roots. Returns
+ * true for a lone certificate from an unknown issuer, or if the last certificate's issuer is a known intermediate.
  *
  * @param authorities  `ca.pem`, from which OpenSSL completes a single certificate by itself
  * @param earlier      certificates that the listener has served before
@@ -73,7 +72,8 @@ export function lacksIntermediate (
   if (top.subject === top.issuer || (chain.length === 1 && authorities.some(isIssuer))) return false
   const known = [...authorities, ...earlier].filter(isIssuer)
   if (known.length === 0) return chain.length === 1
-  // Do not report an issuer that Node trusts as a root: a public CA may stop sending a root's cross-signed form.
+  // The issuer may look like an intermediate only because it is a root that another CA has cross-signed. Public CAs may
+  // drop such a certificate from their chains, so it is not missing if Node trusts the issuer as a root.
   return known.every(({ subject, issuer }) => subject !== issuer) &&
     !rootCertificates.some(pem => isIssuer(new X509Certificate(pem)))
 }

@@ -13,9 +13,9 @@ import { flawOf, type Identity, identityNames, lacksIntermediate, parseIdentity 
 import { expiringLists, noCurrentAuthority, parseTrust, reviewTrust, summarizeLists, type Trust } from './tls-trust.ts'
 
 interface Served extends Identity {
-  /** The unexpired CA certificates of the chain that this one has replaced. */
+  /** The unexpired CA certificates of the chain that the broker served before this one. */
   readonly earlier: readonly X509Certificate[]
-  /** The previous chain's CA certificates that the new file lacks. They are still sent, so clients can connect. */
+  /** CA certificates that the old chain had but the new file lacks. They are still sent, so clients can connect. */
   readonly borrowed: readonly X509Certificate[]
   /** The name of a key store file that is ignored because `cert.pem` exists too. */
   readonly unusedFile: string | undefined
@@ -48,7 +48,8 @@ export class TlsState {
     }
     const identity = parseIdentity(files, prefix)
     const previous = this.#identities.get(prefix)?.chain
-    // Reject an unusable certificate only on a reload. At startup it passes, as replication works without it.
+    // An unusable certificate is rejected only on a reload, which is when `#trust` is already set. At startup it is
+    // tolerated, because the broker can still replicate without it.
     const flaw = this.#trust && flawOf(identity, this.#clock.wallMs())
     if (flaw !== undefined) throw new Error(flaw)
     const served = this.#succeed(prefix, identity)

@@ -12,9 +12,9 @@ const shortLifeMs = 120 * 86_400_000
 
 interface List extends Revocations, Omit<RevocationList, keyof Revocations | 'isSignedBy'> {
   readonly file: string
-  /** The CA in `ca.pem` that signed this revocation list. An unverified list applies too, as it can only deny. */
+  /** The CA in `ca.pem` that signed this list, if any. A list without one still applies, as it can only deny access. */
   readonly signer: X509Certificate | undefined
-  /** Whether the list has left the folder. It still applies, so a lost file does not readmit revoked clients. */
+  /** Whether the revocation list's file is gone. The list still applies, so that revoked clients stay locked out. */
   readonly isMissing?: boolean
 }
 
@@ -138,7 +138,7 @@ export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults
     if (isMissing && lists.some(other => other.isMissing !== true && coverTheSame(other, one))) {
       faults.push(`${list} was replaced by an older one, and applies only until a restart; put the newest list back`)
     } else if (isMissing) {
-      // If no trusted CA signed the list, it may be left over from a retired CA, so its loss is only a warning.
+      // A vanished revocation list is only a warning if no trusted CA signed it, as its CA may have been retired.
       const notes = signer === undefined ? warnings : faults
       notes.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)
     } else if (expiresAtMs < nowMs && !isOutdated(one, lists)) {

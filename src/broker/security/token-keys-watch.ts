@@ -88,7 +88,7 @@ export class TokenKeysWatch {
     row.add(metrics.tokenKeyFailures)
     if (reason === this.#problem) return
     this.#problem = reason
-    // Keys that an earlier run saved may still turn up: they are read only once the broker has its data folder.
+    // Even with no keys yet, token logins may work later: saved keys are read once the data folder is open.
     const effect = files.current.jwks === undefined
       ? 'tokens depend on the keys that an earlier run has saved, if any'
       : 'the previous keys stay in use'

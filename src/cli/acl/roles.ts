@@ -82,8 +82,8 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
   ]
   switch (role) {
     case 'producer': {
-      // The SDK builds transactional ids from a local user's name. With a certificate or a token it does not know its
-      // principal, so only explicitly named ids are granted.
+      // The SDK generates transactional ids from the user name of a password login, so allow those too. A client with a
+      // certificate or a token does not know its own name, so it gets only the ids that are listed explicitly.
       const user = principal.slice(principal.indexOf(':') + 1)
       const ids = topics.length > 0 && userNameProblem(user) === undefined ? [generatedIds(user), ...ownIds] : ownIds
       return [...allow(topics, 'Write', 'DescribeConfigs'), ...allow([...tubes, ...ids], 'Write')]

@@ -119,7 +119,6 @@ function medianOf (rounds: readonly Measured[]): Measured {
   return Object.fromEntries(names.map(name => [name, median(name)])) as unknown as Measured
 }
 
-/** Returns the parameters of the run, for the JSON output. */
 function describeOptions (
   {
     load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression },

@@ -65,7 +65,7 @@ const filledBytesMax = 2 ** 28
 const fillMsMax = 5000
 /** The retention size of each partition. */
 const keptBytes = 2 ** 30
-/** Batches from this size on need a higher max.message.bytes. It is a little below Kafka's default. */
+/** Batches of this size or more need a higher max.message.bytes. The value is just below Kafka's default limit. */
 const defaultBatchBytesMax = 1_000_000
 const recordOverheadMax = 100
 
@@ -105,7 +105,7 @@ export async function reach (target: LoadTarget, { load: { work, timeoutMs } }: 
     await queue.request('use default', 'USING').finally(() => queue.close())
   } else {
     const cluster = openCluster({ ...target, timeoutMs })
-    // Send a request, because a port that serves another protocol also accepts connections.
+    // Connecting does not prove that the port belongs to a broker, so send a request too.
     await cluster.any().then(async connection => await connection.request(describeCluster, 0, {})).finally(() =>
       cluster.close()
     )

@@ -27,7 +27,7 @@ const version = 7
 const bytesBeforeCode = 22
 /** The size of the response's remainder: error code, base offset, append time, log start offset, throttle time. */
 const bytesFromCode = 30
-/** Requests are copied into one buffer if their batch is at most this size. A larger batch is shared instead. */
+/** Up to this batch size, repeated requests are copied into one buffer. Above it, they all refer to one batch. */
 const joinedBytesMax = 4096
 const checkIntervalMs = 250
 /** Errors of a partition that is starting or moving to another thread. The request then simply is not counted. */

@@ -47,7 +47,6 @@ function optionOf (name: SettingName): Option {
 /** The flags as commander parses them, by camel-case name. */
 export type BrokerFlags = Readonly<Record<string, unknown>>
 
-/** Returns the settings that were given as flags. */
 export function givenFlags (flags: BrokerFlags): Array<[name: SettingName, value: unknown]> {
   return settingNames.map(name => [name, flags[camelCase(settingFlag(name).slice(2))]] as [SettingName, unknown])
     .filter(([, value]) => value !== undefined)

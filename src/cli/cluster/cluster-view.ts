@@ -13,7 +13,6 @@ interface Partitions {
   readonly moving: readonly Moving[]
 }
 
-/** Returns the partitions that have a replica which is not in sync. */
 export function underReplicated (placed: readonly Placed[]): Placed[] {
   return placed.filter(({ replicas, inSync }) => replicas.some(id => !inSync.includes(id)))
 }

@@ -60,7 +60,7 @@ function asText (messages: readonly HalfMessage[], nowMs: number): string {
   return table.toString()
 }
 
-/** Commits or rolls back half messages. Throws a CliError if some are unknown or were decided the other way. */
+/** Commits or rolls back prepared messages. Throws a CliError if some are unknown or were decided the other way. */
 export async function decideHalfMessages (
   { cluster }: Session,
   { json }: HalfFlags,

@@ -3,7 +3,7 @@ import { isDenial } from '../../client/errors/broker-error.ts'
 import type { JobClient } from '../../client/jobs/job-client.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 
-/** Returns a hint, to append to a message, on how to kick a failed job's buried descendant; '' if none is seen. */
+/** Returns a message suffix that says how to rerun the buried job that made job `id` fail, or '' if none is found. */
 export async function buriedAdvice (client: JobClient, id: number, target: TargetFlags): Promise<string> {
   const [children = []] = await client.children([id])
   const buried = children.find(({ state }) => state === 'buried')

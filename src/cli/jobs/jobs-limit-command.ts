@@ -24,7 +24,7 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
   const client = new JobClient(cluster)
   const [tube] = await client.tubes(name)
   const limits = { ...unlimited, ...flags.clear !== true && tube?.limits, ...changes }
-  // A rate without a burst is strict. This is recomputed only for --rate or --burst, not for other changes.
+  // Without a burst, the rate is enforced strictly. Only --rate and --burst affect this; both set `changes.burst`.
   if (changes.burst !== undefined) limits.isStrict = limits.rate > 0 && limits.burst === 0
   if (limits.burst > 0 && limits.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
   const isChange = flags.clear === true || Object.keys(changes).length > 0

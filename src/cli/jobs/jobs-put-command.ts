@@ -67,7 +67,6 @@ export async function putJobs (
   }
 }
 
-/** Reads a flow from a file, or from stdin. */
 export async function readFlow (file: string | undefined): Promise<NewJob[]> {
   const input = file === undefined ? process.stdin : createReadStream(openFile(file).path)
   if (file === undefined && process.stdin.isTTY) printNote('type the flow as JSON; Ctrl-D ends')

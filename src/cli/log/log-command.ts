@@ -59,8 +59,8 @@ async function reportJournal (disk: Disk, directory: string, ticket: TicketName,
   const text = `the newest records may be only in journal ${ticket.journalId}`
   const exists = (await listJournals(disk, folder)).has(ticket.journalId)
   if (exists) report.note(`${text} in ${folder}`)
-  // A missing journal is damage only if the ticket file that refers to it still exists. A broker that has just stopped
-  // has removed both, the ticket first.
+  // A broker that has just stopped deletes first the `.ticket` file that refers to the journal, and then the journal.
+  // So a missing journal means damage only if that file still exists.
   else if (await disk.stat(ticketPath(directory, ticket)) !== undefined) {
     report.damage(`${text}, which is missing from ${folder}`)
   }
@@ -93,7 +93,7 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   const status = statSync(path, { throwIfNoEntry: false })
   if (status === undefined) throw new CliError(`there is no file or folder ${path}`, exitCode.notFound)
   const directory = status.isDirectory() ? path : dirname(path)
-  // Read the checkpoint before the segments. A running broker could otherwise advance it past what was read.
+  // A running broker keeps writing. Read the checkpoint first, so that it never points beyond the segments read next.
   const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
   const names = await disk.list(directory)
   const tickets = ticketsOf(names)

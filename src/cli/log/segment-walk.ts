@@ -10,7 +10,6 @@ import { baseOffsetOf, batchBytesOf, BatchFault, nextOffsetOf, validateStoredBat
 
 export interface SegmentFile {
   readonly path: string
-  /** The base offset of the segment. */
   readonly base: number
   /** The file's id, which changes when compaction replaces the file. */
   readonly id: number

@@ -85,8 +85,8 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
 async function countHeld (cluster: Cluster, name: string, positions: readonly ReadPosition[]): Promise<number> {
   const partitions = positions.map(({ partition }) => partition)
   try {
-    // Read the end offsets before the last stable offsets. Otherwise a message that arrives in between would look as if
-    // an open transaction blocked it.
+    // A partition is blocked if read-committed consumers must stop before its end. Ask for the end first, so that a
+    // message that arrives between the two requests does not look blocked.
     const { topic, offsets } = await cluster.topicWithOffsets(name, () => partitions)
     const lastStableOffsets = await cluster.offsetsAt(topic, partitions, -1, 'read-committed')
     return positions.filter(({ partition, end }) =>

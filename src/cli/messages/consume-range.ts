@@ -109,8 +109,8 @@ export function parseIsolation ({ committed = false, isolation }: ConsumeFlags):
 }
 
 /**
- * Returns the partition of the ordered message group `name`. Ordered messages have their group as the key, so --key
- * must look there too. The result is empty if the group has no partition or the broker responds with an error.
+ * Returns the partition to which an ordered producer sends the message group `name`. Such messages have the group as
+ * their key, so --key must search there too. It is empty if none is assigned or the broker returns an error.
  */
 async function partitionOfGroup (cluster: Cluster, topic: string, name: string): Promise<number[]> {
   const { placedGroups } = await import('../../client/ordered/slot-list.ts')

@@ -34,7 +34,7 @@ export function envelopeOf (
   const headers = header.map(parseHeader)
   if (idempotencyKey !== undefined && delay === undefined) {
     headers.push(['ringmq-id', idempotencyKey])
-    // Duplicates are detected per partition, so without a message group, a key must route repeats to the same one.
+    // Duplicates are detected per partition, so repeats must reach the same one. A key or message group ensures that.
     if (messageGroup === undefined) key ??= idempotencyKey
   }
   return {

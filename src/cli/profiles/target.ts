@@ -49,7 +49,8 @@ export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags,
   const profile = commandConfig === undefined ? findProfile(word) : readKafkaProperties(expandHome(word))
   const flag = commandConfig !== undefined ? '--command-config' : flagged !== undefined ? '--profile' : undefined
   const flags = flag === undefined ? '' : ` ${flag} ${shellWord(word)}`
-  // --broker overrides the profile's brokers. So does RINGMQ_BROKER, unless a flag chose a profile that has some.
+  // --broker always overrides the profile's brokers. RINGMQ_BROKER does so only if the profile was not named on the
+  // command line, or lists no brokers.
   const isNamed = named.from === 'flag' ||
     (named.from === 'variable' && (flag === undefined || profile.brokers.length === 0))
   if (!isNamed) {
@@ -60,7 +61,7 @@ export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags,
   return { brokers: named.list, profile, flags: `${flags} --broker ${named.list.join(',')}` }
 }
 
-/** Returns a target without credentials. If RINGMQ_PROFILE is set, its flags override that with `--profile ''`. */
+/** Returns a target without credentials. If RINGMQ_PROFILE is set, suggested commands get `--profile ''`. */
 function withoutProfile (brokers: readonly string[]): Target {
   const flags = `${process.env.RINGMQ_PROFILE ? " --profile ''" : ''}${brokerFlag(brokers)}`
   return { brokers, profile: undefined, flags }

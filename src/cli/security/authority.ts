@@ -127,11 +127,11 @@ export class Authority {
       entries: Array.from(dates, ([serialNumber, revocationDate]) => ({
         serialNumber,
         revocationDate,
-        // Without a reason the package writes an empty list of extensions, which X.509 forbids.
+        // Always give a reason. Without one, @peculiar/x509 writes an empty list of extensions, which X.509 forbids.
         reason: x509.X509CrlReason.cessationOfOperation
       }))
     })
-    // The package's own label is "CRL", which OpenSSL does not read.
+    // Set the PEM label explicitly, because the x509 package would write "CRL", which OpenSSL does not read.
     return `${x509.PemConverter.encode(list.rawData, 'X509 CRL')}\n`
   }
 }

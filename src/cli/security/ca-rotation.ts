@@ -91,7 +91,7 @@ export async function removeOldCa (dir: string): Promise<string[]> {
   const ofBrokers = readCertificates(brokerCa)
   const old = withIntermediates(named, without(ofBrokers, withIntermediates(next, without(ofBrokers, named))))
   const kept = without(ofBrokers, old)
-  // An old CA's revocation list is dropped only if no CA above or below it in the chain is still trusted.
+  // Find the old CAs that have no trusted CA above or below them in a chain. Only their revocation lists are dropped.
   const unrelated = old.filter(ca => !leadsTo([ca, ...old], kept) && !kept.some(below => hasSigned(ca, below)))
   const lists = readdirSync(brokerDir).filter(isListName)
     .map(name => ({ name, ...listsIn(join(brokerDir, name), unrelated) })).filter(({ signed }) => signed.length > 0)
@@ -132,7 +132,7 @@ function withIntermediates (tops: Certificates, candidates: Certificates): Certi
   return found
 }
 
-/** Returns the broker certificates to replace, by file prefix. A listener's own from an unrelated CA is exempt. */
+/** Returns the broker certificates to replace, by file prefix. It skips listener certificates from unrelated CAs. */
 async function outdatedIdentities (dir: string): Promise<Map<string, Identity>> {
   const { old, next } = authoritiesIn(dir)
   const { brokerDir } = securityPaths(dir)

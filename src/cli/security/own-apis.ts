@@ -6,7 +6,7 @@ import { type OwnFeature, requestExtension } from '../../client/cluster/extensio
 import { check } from '../../client/errors/broker-error.ts'
 import { whoAmI } from '../../protocol/apis/who-am-i.ts'
 
-/** The feature level that these requests need, and what the error "the broker has no …" calls them. */
+/** The feature level that these requests need. Below it, `name` completes the error "the broker has no …". */
 export const securityFeature: OwnFeature = { name: 'API for this command', level: securityLevel }
 
 /** Asks any broker for this client's identity, such as its principal and its login mechanism. */

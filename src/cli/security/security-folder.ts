@@ -16,7 +16,6 @@ import { Authority, dayMs, type Identity } from './authority.ts'
 import { parseHosts, readCertificates } from './certificate-hosts.ts'
 import { newClusterSecret } from './secret-rotation.ts'
 
-/** Returns the paths of the files in a security folder. */
 export const securityPaths = (dir: string) => ({
   ca: join(dir, 'ca.pem'),
   caKey: join(dir, 'ca.key'),

@@ -27,7 +27,8 @@ export async function showStatus ({ cluster, config, credentials }: Session, { j
   await cluster.brokers()
   const brokers = await Promise.all(
     members.map(async ({ nodeId, name, fenced, host, port }): Promise<BrokerSecurity> => {
-      // A fenced broker is not in Metadata, but may be running with the wrong cluster secret, so connect directly.
+      // Metadata responses omit a broker that the cluster considers down (fenced). It may still be running, only with
+      // the wrong cluster secret, so connect to its address directly.
       const direct = fenced
         ? new Cluster({ brokers: [{ host, port }], timeoutMs: config.timeoutMs, ...securityOptions(credentials) })
         : undefined

@@ -72,7 +72,8 @@ function issuersMissed (broker: Responded, other: Responded): string[] {
   return other.revocations.filter(({ issuer, keyId, issuedMs, entryBytes, digests }) => {
     const own = broker.revocations.find(list => list.issuer === issuer && list.keyId === keyId)
     if (digests.every(digest => own?.digests.includes(digest))) return false
-    // A missing list is no fault if the broker lacks one of the other's CAs, as happens during a CA replacement.
+    // While a CA is being replaced, brokers may trust different CAs. A missing revocation list is therefore reported
+    // only if `broker` trusts every CA that `other` does.
     if (own === undefined) return authoritiesOf(other).isSubsetOf(trusted)
     return (issuedMs - own.issuedMs || entryBytes - own.entryBytes) >= 0
   }).map(({ issuer }) => issuer)
@@ -81,7 +82,7 @@ function issuersMissed (broker: Responded, other: Responded): string[] {
 const authoritiesOf = ({ certificates }: Responded): Set<string> =>
   new Set(certificates.filter(({ file }) => file === 'ca.pem').map(({ subject, serial }) => `${serial} ${subject}`))
 
-/** Reports a fault unless every broker accepts each other broker's first cluster secret, used for connecting. */
+/** Each broker connects to the others with its first cluster secret. Reports a fault if any would reject it. */
 function secretMismatch (brokers: readonly Responded[]): string[] {
   if (brokers.every(dialer => brokers.every(({ secrets }) => secrets.includes(dialer.secrets[0]!)))) return []
   const holders = Array.from(

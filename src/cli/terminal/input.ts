@@ -4,7 +4,6 @@ import { expandHome } from '../../config/home-path.ts'
 import { markedEncoding } from '../../base/text/text-encoding.ts'
 import { CliError } from '../failure.ts'
 
-/** The size of one chunk of input. */
 export const readBytes = 2 ** 20
 
 /**

@@ -8,7 +8,6 @@ import type { ReceivedMessage } from '../../client/reader/topic-reader.ts'
 
 export const printLine = (text: string): void => console.log(printable(text))
 
-/** Prints a line on stderr. */
 export const printNote = (text: string): void => console.error(printable(text))
 
 export const printJson = (value: object): void => console.log(JSON.stringify(value, undefined, 2))
@@ -20,7 +19,6 @@ export function bytesAsJson (name: string, bytes: Uint8Array | null): Record<str
   return isUtf8(buffer) ? { [name]: buffer.toString('utf8') } : { [`${name}Base64`]: buffer.toString('base64') }
 }
 
-/** Returns all fields of a message for JSON output. */
 export function messageAsJson (message: ReceivedMessage): object {
   return { offset: message.offset, timestamp: message.timestamp, ...contentAsJson(message) }
 }

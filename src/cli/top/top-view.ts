@@ -59,7 +59,6 @@ export interface Screen {
   readonly columns: number
   readonly rows: number
   readonly only: SectionName | undefined
-  /** Why the last update failed. */
   readonly failure: string | undefined
 }
 

@@ -26,7 +26,7 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
 }
 
-/** A --before offset this large that no partition has reached is probably a Unix time, and would delete all. */
+/** A --before offset this large and past all partitions' ends is rejected, as it is probably a Unix timestamp. */
 const secondsLeast = 1e9
 
 /** A partition's first offset before and after the deletion. The two are equal if nothing is deleted. */

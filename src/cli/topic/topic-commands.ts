@@ -31,7 +31,8 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags): 
     partitions: given.has('partitions') ? config.partitions : byDefault,
     replicas: given.has('replicas') ? config.replicas : byDefault
   })
-  // The broker's default partition count is only printed, not used: scripts may rely on one partition's ordering.
+  // Without --partitions, create one partition whatever the broker's default is, because scripts may rely on all
+  // messages being in order. The broker's default is only mentioned in a note below.
   await suggesting(settings, () => cluster.createTopic(topic, config.partitions, replicas, settings))
   const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
   const shape = `${plural(config.partitions, 'partition')}, ${copies}`
@@ -67,7 +68,7 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   }
 }
 
-/** Whether a cleanup.policy change puts keys at risk of retention: it adds `delete`, or leaves only `delete`. */
+/** Whether a cleanup.policy change lets retention delete keys: it adds `delete`, or leaves only `delete`. */
 function exposesKeys (before: readonly Setting[], after: readonly Setting[]): boolean {
   if (!hasPolicy(after, 'delete')) return false
   return !hasPolicy(before, 'delete') || (hasPolicy(before, 'compact') && !hasPolicy(after, 'compact'))

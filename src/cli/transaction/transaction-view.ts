@@ -100,8 +100,8 @@ export function transactionAsText (
 }
 
 /**
- * Returns how many offsets read-committed consumers cannot read because of this transaction, or null if unknown. It is
- * 0 unless the partition's last stable offset is this transaction's first offset.
+ * Returns how many offsets read-committed consumers cannot read because of this transaction, or null if unknown. They
+ * stop at the partition's oldest open transaction, so the result is 0 for any other.
  */
 function heldCount (
   { firstOffset, stableEnd, end }: Pick<HeldPartition, 'firstOffset' | 'stableEnd' | 'end'>

@@ -100,7 +100,7 @@ export class Admin {
       const isCreated = await retrying(cluster.timeoutMs, async inTime => {
         const [existing] = await inTime(cluster.existingTopics([topic.name]))
         if (existing !== undefined) {
-          // The user may lack the right to read the topic's settings.
+          // Ignore errors from this check, because the user may lack the right to read the topic's settings.
           await inTime(warnOfShortfall(cluster, topic, existing.partitions)).catch(() => {})
           return false
         }
@@ -403,7 +403,7 @@ function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<void> {
   return async cluster => await cluster.createTopic(name, partitions, replicas, settings)
 }
 
-/** More partitions and other values of settings cause no warning, because operators change those on purpose. */
+/** Warns if a topic lacks wanted partitions, replicas or settings. Other differences are taken to be deliberate. */
 async function warnOfShortfall (cluster: Cluster, wanted: NewTopic, found: readonly PartitionInfo[]): Promise<void> {
   const { name, partitions = 0, replicas = 0, config = {} } = wanted
   const warn = (what: string): void => warnOnce(`topic ${name} already exists ${what}; ensureTopic does not change it`)

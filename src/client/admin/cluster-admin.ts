@@ -96,8 +96,8 @@ export class ClusterAdmin {
 
   /**
    * Reassigns partitions to the given replicas. Null in place of the replicas cancels a reassignment.
-   * @param resizes  whether the replication factor may change. If not, the controller rejects a partition whose
-   *   reassignment has just begun
+   * @param resizes whether the replication factor may change. If not, the controller rejects a move with another number
+   *   of replicas
    * @throws BrokerError  for the first rejected partition; other reassignments may have started
    */
   async reassign (

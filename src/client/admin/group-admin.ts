@@ -124,7 +124,7 @@ export class GroupAdmin {
       }
     })
     if (found.state !== 'Dead') return found
-    // DescribeGroups knows only classic groups, and reports all others as Dead.
+    // DescribeGroups also reports Dead for live groups that use a newer group protocol, so look in the list of groups.
     const other = (await this.list()).find(group => group.id === id && !isClassic(group.type))
     return other === undefined ? undefined : { ...other, assignor: '', members: undefined }
   }

@@ -91,8 +91,8 @@ const limits = { maxWaitMs: 0, maxBytes: 4096, partitionMaxBytes: 4096 }
 /** The maximum number of partitions that are fetched from concurrently. */
 const readsAtOnce = 20
 /**
- * The maximum number of fetches in search of the next readable message. Transaction markers can precede that message,
- * but they rarely fill more than one fetch.
+ * The maximum number of fetches when looking for the next readable message. A fetch may return only the records that
+ * commit or abort transactions, but those rarely fill more than one fetch.
  */
 const fetchesMax = 10
 

@@ -20,7 +20,7 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { type ListedAlert, mergeAlerts, mergeHistories } from './monitor-merge.ts'
 
 const feature: OwnFeature = { name: 'history and alerts', level: consoleLevel }
-/** The timeout per broker, so that a hung one cannot hide the others' alerts. It exceeds a webhook test's 5 s. */
+/** Keeps one hung broker from holding up the others' results. It exceeds the 5 s that a webhook test may take. */
 const brokerMsMax = 8000
 
 /** A broker whose data is missing from a result that combines all brokers, for example because it is down. */

@@ -34,7 +34,7 @@ export function mergeHistories (histories: Histories, range: HistoryRange, byBro
   const all = [...histories.values()]
   const stepMs = all[0]?.stepMs ?? 0
   const newestMs = Math.max(...all.map(({ lastMs }) => lastMs))
-  // If a broker is still one sample behind, end there, because a sum without its value would look like a drop.
+  // If a broker has not taken the newest sample yet, omit that sample, as a sum without it would look like a drop.
   const endMs = Math.min(...all.map(({ lastMs }) => lastMs).filter(lastMs => lastMs >= newestMs - stepMs))
   const length = (all.flatMap(({ series }) => series)[0]?.values.length ?? 0) / 4
   const merged = new Map<string, MergedSeries>()

@@ -53,8 +53,8 @@ interface Transfer {
 }
 
 /**
- * Picks the best replica to move. It comes from the most loaded broker, and is a preferred leader as long as the new
- * broker has less than its share of leaders.
+ * Picks the best replica to move to the new broker, taking it from the most loaded one. While the new broker leads less
+ * than its share of partitions, this favours replicas that are their partition's preferred leader.
  */
 function bestTransfer (waiting: Iterable<Assignment>, loads: Loads, added: number): Transfer | undefined {
   const wantsLeaders = loads.leaders(added) < loads.leaderShare

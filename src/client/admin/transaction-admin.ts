@@ -212,9 +212,9 @@ export function infoOf (
 }
 
 /**
- * Returns why the abort did not succeed, or undefined if it did. The coordinator also accepts the request if the
- * producer has already ended the transaction, so only the state afterwards shows the outcome. That state describes the
- * same transaction if the epoch has grown by at most one.
+ * Returns why the abort failed, or undefined if it succeeded. The coordinator reports success even if the producer had
+ * already ended the transaction, so this checks the state afterwards. If the producer's epoch has grown by more than
+ * one, that state may belong to a later transaction, and the outcome is unknown.
  */
 export function abortProblem (before: TransactionInfo, after: TransactionInfo | undefined): string | undefined {
   const epochs = after?.producerId === before.producerId ? after.producerEpoch - before.producerEpoch : Infinity

@@ -63,7 +63,6 @@ export interface ClusterOptions extends SecurityOptions {
   readonly timeoutMs: number
   /** The longest wait for one response, after which the client tries another broker; `timeoutMs` by default. */
   readonly responseTimeoutMs?: number
-  /** The client id that is sent with each request. */
   readonly clientId?: string | undefined
   /** How long a topic's partitions and size limit are cached; five minutes by default. */
   readonly topicAgeMsMax?: number
@@ -174,7 +173,7 @@ export class Cluster {
   /**
    * Returns the shared connection to a broker, at its address in the latest metadata.
    * @param isStalled  selects a second connection, for a partition whose last request timed out in the broker.
-   *   Responses come in order, so each further attempt would hold up all other partitions.
+   *   Responses come in order, so retrying on the main connection would hold up all other partitions.
    * @throws ConnectionError
    */
   async to (node: number, isStalled = false): Promise<Connection> {

@@ -299,8 +299,8 @@ export class Connection {
   }
 
   /**
-   * Enforces the timeouts that had expired by `atMs`, the time for which this check was scheduled. A timeout that
-   * expired since then gets its own timer, which grants extra time if the event loop was blocked.
+   * Enforces only the timeouts that had expired by `atMs`, when this check was due. The check may be late because the
+   * event loop was blocked, so later timeouts get a new timer, which leaves time to read the waiting responses.
    */
   #check (atMs: number): void {
     this.#checkAtMs = Infinity
@@ -410,8 +410,8 @@ export class Connection {
   }
 
   /**
-   * Fails the connection, after asking the broker on a new one whether it requires a login: a close alone could also
-   * mean a restart. RingMQ says so in response to a SaslAuthenticate without a handshake. This never rejects.
+   * A broker that closes the connection may be restarting, or may require a login. To fail with the right error, this
+   * sends a lone SaslAuthenticate on a new connection, to which RingMQ answers if a login is needed. It never rejects.
    */
   async #failAfterProbe (failure: ConnectionError): Promise<void> {
     const probe = this.#probe = this.redial({ silenceMs: Math.min(this.#silenceMs, probeMsMax) })

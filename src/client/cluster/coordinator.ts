@@ -48,7 +48,7 @@ export class Coordinator {
   /** The cached result of the last lookup. */
   #known: Promise<BrokerInfo> | undefined
 
-  /** @param right  see {@link coordinatorOf} */
+  /** @param right  the ACL operation that the caller needs, for error messages; see {@link coordinatorOf} */
   constructor (cluster: Cluster, kind: keyof typeof keyTypes, key: string, right?: string) {
     this.#cluster = cluster
     this.#kind = kind

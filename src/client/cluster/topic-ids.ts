@@ -32,8 +32,8 @@ export const topicsOf = (parts: ReadonlyArray<{ readonly topic: string }>): stri
 ]
 
 /**
- * Returns those of the topics that were deleted or recreated. The coordinator's metadata alone is not enough, because
- * it may not include a new topic yet.
+ * Returns the topics in `names` that were deleted or recreated. A topic that the coordinator does not know is looked up
+ * again at any broker, because it may be so new that the coordinator has not heard of it yet.
  * @throws BrokerError  a retriable error if the coordinator does not know a topic that another broker knows
  */
 export async function deletedTopics (

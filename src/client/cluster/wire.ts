@@ -80,7 +80,7 @@ export interface FetchedPartition {
   readonly errorCode: number
   /** Record batches. The first may begin below the requested offset, and the last may be truncated. */
   readonly records: Uint8Array
-  /** The last stable offset for a read-committed fetch, and otherwise the high watermark. */
+  /** The offset up to which the client may read. For a read-committed fetch, it stops at any open transaction. */
   readonly readableEnd: number
   /** The follower to which the leader redirects the client, or -1. */
   readonly readReplica: number

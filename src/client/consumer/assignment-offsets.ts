@@ -1,4 +1,4 @@
-/** Tracks a member's progress in the partitions of one generation, and commits it to the group. */
+/** Tracks a consumer's progress in its partitions between two rebalances, and commits it to the group. */
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
 import type { Generation, GroupMember } from './group-member.ts'
 import { outlastOutage } from './failure-policy.ts'

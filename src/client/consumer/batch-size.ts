@@ -5,7 +5,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 
-/** The batch size doubles after this many slow but successful batches, as a handler may be slow at any size. */
+/** The batch size doubles after this many slow but successful batches, since the size may not be what slows them. */
 const slowSuccessesMax = 16
 
 export class BatchSize {

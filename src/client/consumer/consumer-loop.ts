@@ -8,8 +8,8 @@
  *   +--- the generation ended and the batch in flight is done, or a topic was recreated
  * ```
  *
- * A `pause` or `seek` ends the current pass over the partitions (a {@link Reading}), as a rebalance does. The next pass
- * starts afresh in the same generation, so no code is needed to withdraw messages already queued for a handler.
+ * A `pause` or `seek` discards the current {@link Reading}, as a rebalance does, and starts a new one without rejoining
+ * the group. So no separate code is needed to withdraw messages that are already queued for a handler.
  */
 import { setMaxListeners } from 'node:events'
 import { type AssignedPartition, partitionsOf } from './assignment.ts'
@@ -42,7 +42,7 @@ export interface ConsumerLoopOptions extends GroupMemberOptions, FailurePolicyOp
   readonly isolation: Isolation
   /** Where to start in a partition for which the group has no committed offset. */
   readonly start: 'earliest' | 'latest'
-  /** The topics that start at their first message regardless of `start`. */
+  /** The topics for which the consumer behaves as if `start` were `earliest`. */
   readonly wholeTopics?: readonly string[]
   readonly messagesMax: number
   /** Whether offsets are committed automatically. If false, the program commits them. */
@@ -86,7 +86,7 @@ export interface Reading extends Assignment {
   readonly feed: MessageFeed
   readonly context: WorkContext
   readonly turns: EventLoopTurns
-  /** Aborted when this pass ends, after which no further message may be handed to a handler. */
+  /** Aborted when this `Reading` ends, as on a pause or seek. No message may be given to a handler after that. */
   readonly over: AbortSignal
   /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
   readonly expired: AbortSignal
@@ -148,7 +148,7 @@ export class ConsumerLoop {
     for (const topic of this.#options.topics) this.#known.set(topic, await this.#router.findFor('Read', topic, true))
   }
 
-  /** Consumes during one generation, and resolves when the member has to rejoin or stop. */
+  /** Consumes the partitions of one assignment (generation), until the member has to rejoin the group or stop. */
   async #serve (generation: Generation): Promise<void> {
     const { stop } = this.#signals
     this.#options.control.recreated.learn(generation.topicIds)
@@ -320,8 +320,8 @@ export class ConsumerLoop {
       !committed.has(partitionName(one)) && one.partition < (generation.firstCounts.get(one.topic) ?? 0)
     )
     if (atEnd.length > 0) {
-      // Commit the starting point. Otherwise the next owner would start at a later end offset and miss the messages in
-      // between.
+      // These partitions have no committed offset, so reading starts at their current end. Commit that offset now, or a
+      // consumer that takes over would start at a later end and miss the messages in between.
       const ends = await this.#ends(atEnd)
       await this.#member.commit(generation, ends)
       for (const next of ends) committed.set(partitionName(next), next)
@@ -346,8 +346,8 @@ export class ConsumerLoop {
 }
 
 /**
- * Whether a topic was recreated. That requires a new generation, because the topic has new offsets and may have a
- * different number of partitions.
+ * Whether a topic was deleted and recreated. The consumer must then rejoin its group, because the topic has new offsets
+ * and may have a different number of partitions.
  */
 const hasNewTopic = ({ topicIds }: Generation, present: TopicIds): boolean =>
   [...present].some(([name, id]) => topicIds.get(name) !== id)

@@ -35,7 +35,8 @@ export class FinishedOffsets {
   constructor (committed: Iterable<NextOffset> = []) {
     for (const next of committed) {
       const [, base, lengths] = listPattern.exec(next.metadata ?? '') ?? []
-      // Ignore the list if a tool has moved the offset but kept the metadata: those messages should be read again.
+      // The metadata lists the finished messages after offset `base`. If a tool has since moved the committed offset,
+      // ignore the list, so that those messages are read again.
       if (Number(base) === next.offset) this.#ranges.set(partitionName(next), rangesOf(next.offset, lengths!))
     }
   }

@@ -15,7 +15,8 @@ export function withFirstCounts (offsets: readonly NextOffset[], counts?: Readon
   return offsets.map(next => {
     const count = counts?.get(next.topic)
     if (count === undefined) return next
-    // Insert the count in the middle: the crash marker of `start-marks.ts` must stay first, and `ringmq-done=` last.
+    // Insert the count between the metadata's other fields. The one that detects crashes (see `start-marks.ts`) must
+    // stay first, and `ringmq-done=` must stay last.
     const metadata = (next.metadata ?? '').replace(/ ?(?=ringmq-done=)|$/, ` ringmq-partitions=${count} `).trim()
     return { ...next, metadata }
   })

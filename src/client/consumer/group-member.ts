@@ -1,5 +1,6 @@
 /**
- * A member of a consumer group. It joins, receives its partitions for one generation, and sends heartbeats.
+ * A member of a consumer group. It joins, owns its partitions until the next rebalance (for one *generation*), and
+ * sends heartbeats.
  *
  * ```
  *  JoinGroup (waits for the others) -> the leader assigns partitions -> SyncGroup -> heartbeats … -> rejoin
@@ -48,7 +49,7 @@ export interface GroupMemberOptions extends SessionOptions {
 
 export interface Generation extends MemberName {
   readonly topics: readonly AssignedTopic[]
-  /** The topic ids at the start of the generation. All offsets of the generation belong to these topics. */
+  /** The topics' ids as of the last rebalance. Offsets refer to these ids, even if a topic is recreated since. */
   readonly topicIds: TopicIds
   /** Each topic's partition count when the group began to read it. Commits store it; see `first-partitions.ts`. */
   readonly firstCounts: Map<string, number>
@@ -62,7 +63,7 @@ interface Joined {
   readonly generation: number
   readonly topics: readonly AssignedTopic[]
   readonly topicIds: TopicIds
-  /** The topics that this member assigned as the group leader. The leader rejoins when they gain partitions. */
+  /** If this member leads the group, the topics that it watches for new partitions. It rejoins to assign those. */
   readonly watched: Watched | undefined
 }
 
@@ -125,9 +126,7 @@ export class GroupMember {
     return undefined
   }
 
-  /**
-   * Ends the current generation after a request was rejected with an error that satisfies {@link isGenerationError}.
-   */
+  /** Gives up the current partition assignment, after a broker's error showed that it is no longer valid. */
   lose (rejection: BrokerError): void {
     this.#session?.lose(rejection)
   }
@@ -220,7 +219,7 @@ export class GroupMember {
     }
   }
 
-  /** Warns if an assigned topic is not subscribed to. A kafkajs group leader ignores others' subscriptions. */
+  /** Checks an assigned topic and warns if it is not ours. A kafkajs leader ignores what other members subscribe to. */
   #isSubscribed (topic: string): boolean {
     const { group, topics } = this.#options
     if (topics.includes(topic)) return true
@@ -289,8 +288,8 @@ export class GroupMember {
     await traceCommit(groupId, offsets, async () =>
       await this.#coordinator.request(async connection => {
         const isById = await this.#commitsById(connection)
-        // Check for deleted topics before a commit by name, and before a retry. A rejected commit alone does not prove
-        // a deletion, because the coordinator may not know a new topic yet.
+        // Drop the offsets of deleted topics. A commit by topic name needs this check first, and one by topic id only
+        // on a retry. A rejection alone does not prove a deletion, as the coordinator may not know a new topic yet.
         if (!isById || attempts++ > 0) {
           const deleted = await deletedTopics(this.#cluster, connection, topics.map(({ name }) => name), topicIds)
           topics = topics.filter(({ name }) => !deleted.includes(name))

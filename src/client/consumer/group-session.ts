@@ -41,7 +41,7 @@ const intervalMsMax = 3000
 const attemptsASession = 3
 /** How often the group leader checks whether partitions were added. */
 const growthCheckMs = 30_000
-/** How often the group leader checks for a missing topic. No member fetches it, so none would see it reappear. */
+/** How often the group leader checks whether a missing topic exists now. No fetch would reveal that. */
 const absenceCheckMs = 1000
 
 const shapeOf = (topics: readonly TopicInfo[]): string =>

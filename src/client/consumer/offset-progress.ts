@@ -29,9 +29,9 @@ interface PartitionProgress {
   /** The ends of a linked list from the first unfinished message to the newest, or undefined if all are done. */
   first: TrackedMessage | undefined
   last: TrackedMessage | undefined
-  /** The number of messages taken from the feed. */
+  /** The number of this partition's messages that were received so far. */
   count: number
-  /** The offset after the last message taken from the feed. */
+  /** The offset after the last message that was received from this partition. */
   end: number
   isPaused: boolean
 }

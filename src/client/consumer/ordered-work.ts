@@ -45,9 +45,9 @@ export class OrderedWork implements ReadingWork {
   readonly #options: OrderedWorkOptions
   readonly #work: MessageWorker
   readonly #progress: OffsetProgress
-  /** The sequences that have messages waiting or in flight. */
+  /** One queue for each partition or key that has messages waiting or being processed. */
   readonly #sequences = new Map<string, Sequence>()
-  /** The sequences whose next message can be started. */
+  /** The message queues, one per partition or key, whose next message can be handled now. */
   readonly #ready: Sequence[] = []
   readonly #stalls = new StalledKeys()
   readonly #stallChecks: NodeJS.Timeout | undefined

@@ -30,7 +30,7 @@ export class Pull<T> {
 
   /**
    * @param loop    is started by the first {@link take}
-   * @param follow  wraps the wait for the program to finish a value, for example in a tracing span
+   * @param follow wraps the period in which the application processes a value, for example in a tracing span
    */
   constructor (
     loop: (offer: Offer<T>, stop: AbortSignal) => Promise<void>,

@@ -32,7 +32,7 @@ export function assignRanges (
   return assigned
 }
 
-/** Sorts static members first, and then by id. */
+/** Sorts the members that have a fixed `instanceId` first, by that id, and the others by member id. */
 export function byName (a: Subscriber, b: Subscriber): number {
   if ((a.instanceId === null) !== (b.instanceId === null)) return a.instanceId === null ? 1 : -1
   const [nameOfA, nameOfB] = [a.instanceId ?? a.id, b.instanceId ?? b.id]

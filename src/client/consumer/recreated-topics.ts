@@ -7,7 +7,7 @@ import type { NextOffset } from './consumed-message.ts'
 
 interface Reached {
   readonly id: string
-  /** The highest offset that the consumer has reached in each partition of the current topic, which has this id. */
+  /** The highest offset reached in each partition of the topic that exists now, which `id` identifies. */
   readonly present: number[]
   /** The highest offset reached in each partition of any topic of this name, including deleted topics. */
   readonly ever: number[]

@@ -98,7 +98,7 @@ export function checkedDelay (
 
 /**
  * @param isAtMoment  whether the message has an absolute delivery time rather than a relative delay
- * @param keyName     what the caller calls the idempotency key
+ * @param keyName  the name of the idempotency key's option, for error messages
  */
 export function conditionsProblem (
   conditions: DelayConditions,

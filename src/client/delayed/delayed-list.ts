@@ -51,8 +51,7 @@ export class DelayedReports {
     const router = this.#router
     let messages: ReturnType<typeof listDelayed> | undefined
     for (;;) {
-      // Register each step as its own call in flight. The program may abandon the iterator, which must not block
-      // `close`.
+      // Make `close` wait only for the current step, not the whole iteration, which the program may never finish.
       const { done, value } = await this.#admit(async () => {
         messages ??= listDelayed(router, router.get(name) ?? await router.find(name, false), range)
         return await messages.next()

@@ -5,7 +5,7 @@ import { PendingStatus } from '../../domain/pending-status.ts'
 export interface KeyedName {
   readonly topic: string
   readonly idempotencyKey: string
-  /** The option `partitionBy` that the message was sent with, or its record's key if another client sent it. */
+  /** The `partitionBy` option that the message was sent with. If another library sent it, pass its record key. */
   readonly partitionBy?: string | undefined
 }
 /** @prefer KeyedName */

@@ -458,8 +458,8 @@ const delayOptionNames = [...conditionNames, 'idempotencyKey', 'signal']
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
 const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
 /**
- * The message fields that cause no "has no effect" warning. `ownId` belongs in the options, but is listed here because
- * a message that has it is rejected with an error instead.
+ * The known fields of a delayed message. Any other field causes a "has no effect" warning. `ownId` is not valid in a
+ * message, but is listed because it already causes an error.
  */
 const delayedFields = [...produceFields, 'ownId']
 const scheduleFields = produceFields.filter(name => name !== 'timestamp')

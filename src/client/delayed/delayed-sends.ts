@@ -17,7 +17,7 @@ export class DelayedSends {
     this.#writer = new DelayedWriter(router, admission, delayedProduce, partitioner, mark)
   }
 
-  /** @param isPart  whether the send is part of a call that is already admitted; see {@link Admission.enter} */
+  /** @param isPart  whether the send belongs to a larger call that is already in flight; see {@link Admission.enter} */
   async send (message: RawSend, isPart: boolean): Promise<SentMessage> {
     const delay = message[delivery] ?? { header: 'ringmq-delay-ms', value: durationMs(message.delay!)! } as const
     const stored = this.#writer.putUntraced(message, delay, isPart)

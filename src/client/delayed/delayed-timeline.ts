@@ -7,7 +7,7 @@ import { isReached } from '../reader/find-offsets.ts'
 import { messagesIn, readBatches, type ReceivedMessage } from '../reader/topic-reader.ts'
 import { spanAsText } from '../../base/text/span.ts'
 
-/** A delivery counts as late only above this time, because messages are delivered in batches. */
+/** A delivery counts as late only if it is more than this overdue, because batching adds some delay anyway. */
 const lateMsMin = 1000
 /** The header of a delivered message that holds the time at which its producer created it. */
 const createdHeader = 'ringmq-created-at'

@@ -45,7 +45,7 @@ interface Sent {
 }
 
 interface Stored extends Pick<Sent, 'idPrefix' | 'baseOffset'> {
-  /** If the broker rejected some messages: each message's error, or its index among the stored ones. */
+  /** Set if the broker rejected some messages. Each message has its error, or else its index in the stored batch. */
   readonly results?: ReadonlyArray<BrokerError | number>
 }
 
@@ -128,7 +128,8 @@ export class DelayedWriter {
       if (typeof result !== 'number') throw result
       return { id: idPrefix + (baseOffset + result) }
     } catch (error) {
-      // Only `send` promises OUTCOME_UNKNOWN. Programs that use the other methods expect the code of the cause.
+      // If the message may have been stored despite the error, `send` reports OUTCOME_UNKNOWN. The other methods throw
+      // the underlying error, because their callers expect its code.
       throw delivery in message ? queued?.batch.unconfirmed ?? error : error
     } finally {
       this.#admission.leave(bytes)
@@ -199,8 +200,8 @@ export class DelayedWriter {
       } catch (error) {
         if (attempts > refusals) batch.unconfirmed = unconfirmed({ topic, partition }, error)
         else if (isRejected(error) && !isForgotten(error) && attempts <= 1 && hasIdentity) throw error
-        // The request for a producer id failed, or the sequence numbers that the partition expects are unknown. So the
-        // next batch needs a new producer id.
+        // Either no producer id was obtained, or it is now unclear which sequence number the partition expects. Discard
+        // the id, so that the next batch starts afresh with a new one.
         if (this.#producer === identityRequest) this.#producer = undefined
         if (!isRejected(error) || attempts !== 1 || attempts > refusals || !mayBegin) throw error
       }

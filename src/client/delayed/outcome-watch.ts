@@ -58,9 +58,9 @@ interface Partition {
 const watchedBytesMax = 256 * 2 ** 20
 /** The estimated memory needed to track one message, not counting its idempotency key. */
 const messageBytes = 100
-/** The most messages per query. A leader delivers up to 2,000 between two queries, and the client must keep up. */
+/** The most messages that one query asks about. It must exceed the 2,000 that a leader can deliver between queries. */
 const queriedMax = 5000
-/** The pause between queries if there is no backlog. New messages wait as long, so that they share a query. */
+/** The pause between queries without a backlog. A new message also waits this long, to be queried with others. */
 const pauseMs = 100
 const failurePauseMs = 1000
 /** The pause after an error that only an operator can fix, such as a revoked permission. */
@@ -68,8 +68,8 @@ const refusalPauseMs = 10_000
 /** How long a topic must be missing to count as deleted. A broker that has just started may not know it yet. */
 const goneMsMin = 3000
 /**
- * An overdue message stays at the front of the query order for this many queries. If the broker has a backlog, the
- * client thus queries messages in delivery order, and reads each outcome before the partition forgets it.
+ * How often an overdue message is queried ahead of later ones. If the broker is behind with its deliveries, this makes
+ * the client ask in delivery order, so that it reads each outcome before the partition forgets it.
  */
 const overdueQueriesMax = 30
 const periodMsMin = 1000
@@ -81,7 +81,7 @@ export class OutcomeWatch {
   readonly #partitions = new Map<string, Partition>()
   #count = 0
   #bytes = 0
-  /** Wall time minus monotonic time. Small drift is ignored, so that equal due times convert to equal query times. */
+  /** Wall time minus monotonic time. Small drift is ignored, so that messages due together are queried together. */
   #wallOffsetMs = 0
 
   /**
@@ -225,8 +225,8 @@ export class OutcomeWatch {
   }
 
   /**
-   * Returns the time of the next periodic query. It is rounded up to a common interval, so that messages share requests
-   * and all partitions together need about ten requests a second.
+   * Returns when to poll a message's state next. The time is rounded up to a multiple of a fixed interval, so that many
+   * messages share one request and all partitions together need about ten requests a second.
    */
   #periodEndMs (nowMs: number): number {
     const gridMs = Math.max(periodMsMin, pauseMs * this.#partitions.size)

@@ -43,11 +43,11 @@ type CheckResult = ResponseToRead<typeof halfCheck>['topics'][number]['partition
 /** The leaders and partitions are looked up again after polling for this fraction of the response timeout. */
 const waitShare = 0.5
 /**
- * The maximum number of half messages that one poll returns per partition. It is small because the program checks them
- * one after another, and the broker repeats a check if it gets no decision in time.
+ * The most messages awaiting a commit or rollback that one poll returns per partition. It is small because the program
+ * decides them one after another, and the broker asks again if it gets no decision in time.
  */
 const messagesMax = 100
-/** The pause after a login or permission failure. Polling goes on, since unanswered checks end in a rollback. */
+/** The retry delay after a login or permission failure. Giving up would let the broker roll back undecided messages. */
 const shutOutPauseMs = 5000
 
 export class TransactionChecks {

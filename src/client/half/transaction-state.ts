@@ -11,7 +11,7 @@ export type TransactionState = typeof TransactionState[keyof typeof TransactionS
 
 export type Decision = 'commit' | 'rollback'
 
-/** A half message whose decision is overdue, as it is passed to `checkLocalTransaction`. */
+/** A message whose commit or rollback by its producer is overdue, as it is passed to `checkLocalTransaction`. */
 export interface CheckedMessage {
   readonly topic: string
   readonly partition: number

@@ -192,8 +192,8 @@ export class JobClient {
       debounceId: job.debounceId,
       keepFailedMs: job.keepFailedMs
     }))
-    // A retry must add no duplicates. Brokers that support debouncing recognize it by its retry token. Older brokers
-    // need an idempotency key on each job, but the key of a flow's root job also covers its descendants.
+    // Retry only if the broker can detect duplicates. A broker that accepts debounced jobs does so by the retry token.
+    // Otherwise each job needs an idempotency key, except for child jobs, which the key of their root job covers.
     const canRepeat = jobs.some(({ debounceId }) => debounceId !== undefined) ||
       jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
     const tokens = canRepeat ? this.#retryTokens() : undefined
@@ -273,7 +273,8 @@ export class JobClient {
       to === 'extended' || (to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
     )
     await this.#requests.send(jobFinish, isRetry => {
-      // Count attempts, as `isRepeated` is passed on only for the first. On a retry this call may have caused it.
+      // The broker sets `isRepeated` if a change had been made before. After a retry, that may be this call's own first
+      // attempt, so count the attempts and report the flag only for the first.
       attempts++
       return {
         jobs: open.map(index => {

@@ -25,9 +25,9 @@ const unknownOutcome = 'the job queue changed its leader or did not commit in ti
 const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 
 interface StepOptions {
-  /** Whether the request uses results, flows or limits, and so needs their feature level and its newest version. */
+  /** Whether the request uses results, flows or limits, and so needs the newest API version and an upgraded cluster. */
   readonly needsLevel?: boolean
-  /** Like `needsLevel`, but for the later feature level that added job control, such as cancel and search. */
+  /** Whether the request needs the cluster feature level that added job control, such as cancel and search. */
   readonly needsControl?: boolean
   /** Whether to retry even if the request may have taken effect; true by default. */
   readonly canRepeat?: boolean
@@ -115,14 +115,16 @@ export class JobRequests {
         const node = await inTime(leader.find())
         try {
           const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
-          // A probe asks for the broker's feature level. All requests wait for one in flight, to stay in order.
+          // Some requests must first ask which features the cluster supports. The others also wait while that query is
+          // in flight, so that they do not overtake them.
           const probe = level > 0 ? this.#probes.start(connection, level) : this.#probes.inFlight(connection)
           if (probe !== undefined) await inTime(leader.watch(node, probe))
           if (level > 0) this.#probes.check(connection, level)
           isSent = true
           const inFlight = leader.watch(node, step(connection, isRetry))
-          // Stop waiting at the deadline only for a repeatable request that is not a long poll. Keep waiting after a
-          // full-disk error too: giving up would rethrow that error, which promises that nothing was stored.
+          // Enforce the deadline only if the request is safe to repeat and is not a long poll. A retry after a
+          // full-disk error is exempt too: a timeout would rethrow that error, which tells the caller that nothing was
+          // stored, although the retry may still succeed.
           const result = await (canRepeat && connect === undefined && !wasFull ? inTime(inFlight) : inFlight)
           take?.(result)
           return result

@@ -14,7 +14,7 @@ import type { JobRequests } from './job-requests.ts'
 import { type JobStatus, statusOf } from './job-status.ts'
 import { JobWaits } from './job-waits.ts'
 
-/** After this long without a request, the client resends all job ids. The leader forgets them after twice as long. */
+/** After this long without a request, all awaited job ids are resent, as the leader drops them after twice as long. */
 const idleMsMax = 5000
 
 interface Waiter {
@@ -22,7 +22,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** The client's side of one set of awaited job ids, which the leader stores under `token`. */
+/** A subscription to the outcomes of a set of jobs. The leader remembers their ids under `token`. */
 interface Watch {
   readonly connection: Connection
   readonly token: number
@@ -142,7 +142,8 @@ export class JobWatcher {
     const { connection, token, isNew, inFlight } = watch
     watch.isNew = false
     const removedIds = takeFrom(watch.removed)
-    // Send additions only once no removal is left. If an id was removed and re-added, a late removal would drop it.
+    // Removals may take several requests. Send them all before any additions, or an id that was removed and then added
+    // again could be dropped by its late removal.
     const ids = watch.removed.size === 0 ? takeFrom(watch.added) : []
     // Each poll is shorter than the response timeout, so that only a frozen broker causes a timeout.
     const maxWaitMs = Math.ceil(Math.min(this.#cluster.responseTimeoutMs / 2, 60_000))

@@ -1,6 +1,6 @@
 /**
- * Asks a broker for the cluster's feature level before the first request that needs results, flows or limits. An older
- * broker would close the connection on such a request, and leave the outcome of the other puts on it unknown.
+ * Asks a broker which features the cluster supports, before the first request that uses job results, flows or limits.
+ * An older broker would close the connection on such a request, leaving the outcome of other puts in flight unknown.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { levelFeature, schedulesLevel } from '../../base/versions.ts'
@@ -17,7 +17,7 @@ export class LevelProbes {
     return this.#inFlight.get(connection)
   }
 
-  /** Asks for the feature level, unless it is known to suffice. A low one is rechecked, as an upgrade can raise it. */
+  /** Fetches the cluster's feature level, unless the cached one is at least `level`. An upgrade may have raised it. */
   start (connection: Connection, level: number): Promise<void> | undefined {
     if ((this.#levels.get(connection) ?? 0) >= level) return undefined
     const probe = this.#inFlight.get(connection) ??

@@ -9,7 +9,7 @@ const timeoutMsMax = 24 * 3_600_000
 const sender = uint53(cryptoRandom).toString(36) + uint53(cryptoRandom).toString(36)
 let lastSequence = 0
 
-/** Returns the token for an attempt of one call. */
+/** Returns the token to send with each attempt of a call, by which the leader recognizes its retries. */
 export type RetryTokens = (isRetry: boolean) => { sender: string, sequence: number, ageMs: number, timeoutMs: number }
 
 /** Creates the token source for one call. Use it when the call begins, as the tokens' age counts from then. */

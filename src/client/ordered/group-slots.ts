@@ -45,7 +45,7 @@ export interface TopicSlots {
   readonly waiting: Map<number, TimedWaiter[]>
   /** The slots whose partitions the next lookup request will ask for. */
   toRequest: number[]
-  /** The version of the slot table that the oldest cached slot came from or, if none, the lowest version to accept. */
+  /** The mapping's version when the oldest entry was cached. For an empty cache, it is the lowest one to accept. */
   generation: number
   /** The cache is `stale` from when a batch is rejected for outdated slots until no send is in flight. */
   cache: 'empty' | 'filled' | 'stale'
@@ -54,7 +54,7 @@ export interface TopicSlots {
 }
 
 const topicsMax = 1000
-/** Marks a slot whose partition is not cached. Slots are assigned only to partitions below this number. */
+/** The cache entry of a slot whose partition is not known yet. No slot is ever assigned a partition this high. */
 const unknown = slotPartitionsMax
 
 export class GroupSlots {
@@ -70,8 +70,8 @@ export class GroupSlots {
   }
 
   /**
-   * Sets each message's partition from its group. A message is left without one if its slot is not cached, or if
-   * earlier messages still wait for that slot. The caller must then use {@link await}.
+   * Sets each message's partition from the hash slot of its message group. It skips a message if that slot's partition
+   * is not cached, or if earlier messages still wait for it. The caller must then use {@link await}.
    *
    * @param messages  must all belong to one topic
    * @returns whether every message got a partition
@@ -90,7 +90,7 @@ export class GroupSlots {
     return isComplete
   }
 
-  /** Queues a waiter for the partition of a group that {@link place} could not resolve. */
+  /** Looks up a message group's partition that {@link place} could not find, and then calls the waiter. */
   await (topic: string, messageGroup: string, given: Waiter): void {
     const waiter = { ...given, deadlineMs: systemClock.monotonicMs() + this.#router.cluster.timeoutMs }
     const slots = this.#of(topic)
@@ -104,7 +104,7 @@ export class GroupSlots {
     if (slots.toRequest.push(slot) === 1) this.#requestSoon(slots)
   }
 
-  /** Returns the slot table version to stamp on the topic's batches. It does not change while a send is in flight. */
+  /** Returns the version of the topic's routing table, which batches carry. It is fixed while a send is in flight. */
   generationOf (topic: string): number {
     return this.#current(topic)?.generation ?? 0
   }
@@ -114,7 +114,7 @@ export class GroupSlots {
     return this.#current(topic)?.id?.replaceAll('-', '')
   }
 
-  /** Returns the topic's cached slots. If it was recreated, throws the error that makes callers reroute messages. */
+  /** Returns the cached routing of a topic. If the topic was recreated, it throws so that callers route again. */
   #current (topic: string): TopicSlots | undefined {
     const slots = this.#topics.get(topic)
     if (slots === undefined || !this.#isReplaced(slots)) return slots
@@ -125,7 +125,7 @@ export class GroupSlots {
     return id !== undefined && (this.#router.get(name)?.id ?? id) !== id
   }
 
-  /** Counts a send call as in flight, from when its messages get their partitions until {@link leave}. */
+  /** Counts a send as in flight until {@link leave}. A stale routing table is reloaded only when none is in flight. */
   enter (topic: string): TopicSlots {
     const slots = this.#topics.get(topic) ?? this.#of(topic)
     slots.inFlight++
@@ -161,7 +161,8 @@ export class GroupSlots {
       return waiters.sort((a, b) => a.ordinal - b.ordinal)
     }
     try {
-      // If there is no controller, stop retrying at once, so that `#requestAgain` can split off the assigned slots.
+      // Without a controller, only the slots that already have a partition can be looked up. So stop retrying the whole
+      // request, and let `#requestAgain` ask for those slots separately.
       const canRetry = (error: unknown): boolean =>
         isRetriable(error) && (outage !== undefined || !lacksController(error))
       const { id, generation, partitions } = await this.#partitionsOf(slots, requested, canRetry, outage)
@@ -195,8 +196,8 @@ export class GroupSlots {
     }
     const left = requested.filter(slot => slots.waiting.has(slot))
     const outage = { failure, deadlineMs: Math.min(...left.map(slot => slots.waiting.get(slot)![0]!.deadlineMs)) }
-    // Without a controller, one unassigned slot fails a whole lookup. So fetch the full slot table to see which slots
-    // already have a partition, and request those separately.
+    // Only the controller can assign a slot to a partition, so while there is none, one unassigned slot fails the whole
+    // lookup. Find out which slots are already assigned, and look those up separately so that they can succeed.
     const table = left.length > 1 && lacksController(failure)
       ? await inTimeFor(outage)(this.#partitionsOf(slots, [], () => false)).catch(() => undefined)
       : undefined

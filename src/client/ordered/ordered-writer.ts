@@ -57,11 +57,11 @@ export class OrderedWriter {
     }
   }
 
-  /** Stores a message whose partition is already known. For `isPart`, see {@link Admission.enter}. */
+  /** Stores a message whose partition is known. `isPart` means that it belongs to a call that was already admitted. */
   async #store (message: GroupedMessage, ordinal: number, isPart: boolean): Promise<SentMessage> {
     const slots = this.#slots.enter(message.topic)
     let again: Promise<SentMessage>
-    // Make `close` wait, so that a message that is rejected for outdated routing can still be sent again.
+    // Keep the client from closing, because the message must be resent if its group has moved to another partition.
     this.#admission.hold()
     try {
       return await this.#writer.messages.send(message, isPart)
@@ -96,7 +96,7 @@ export class OrderedWriter {
   /** Stores a message once the partition of its group is known. */
   #storeLater (message: GroupedMessage, ordinal: number): Promise<SentMessage> {
     return new Promise((resolve, reject) => {
-      // The callback would run in the async context of the message that began the lookup. Bind it to keep this trace.
+      // Several messages share one partition lookup. Bind the callback, so that it runs in this message's own trace.
       const found = AsyncLocalStorage.bind((partition: number): void => {
         message.partition = partition
         resolve(this.#store(message, ordinal, true))

@@ -2,8 +2,8 @@
  * Clears a topic's mapping from slots (hash buckets of message groups) to partitions, so added partitions get used.
  *
  * A message group may move to another partition only if no consumer can then read its messages out of order. So the
- * partitions first reject producers that use the old mapping. Then no delayed or half message may be pending, every
- * consumer group must have read to the end, and the messages must be deleted, or a consumer group that starts later
+ * partitions first reject producers that use the old mapping. Next, no message may still await delivery, and every
+ * consumer group must have read to the end. Finally the messages must be deleted, or a consumer group that starts later
  * would read the old and the new partition side by side. If any step fails, all slots keep their partitions.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -26,7 +26,7 @@ export interface ReleaseSlotsOptions {
   readonly deleteMessages?: boolean | undefined
   /**
    * Confirms that no ordered producer of an earlier version, or of another library, is still running. Such producers
-   * never refresh their routing, and brokers cannot stop them. It is needed once after one has used the topic.
+   * never refresh their routing, and brokers cannot stop them. The first release after one used the topic needs this.
    */
   readonly oldProducersStopped?: boolean | undefined
 }
@@ -67,7 +67,8 @@ class SlotRelease {
   async run (): Promise<ReleasedSlots> {
     const { name } = this.#topic
     const oldProducersStopped = this.#options.oldProducersStopped === true
-    // Do a dry run with generation 0, which rejects no producer, so that a release bound to fail disturbs nobody.
+    // Check the preconditions first, so that producers are not disturbed by a release that is bound to fail. Generation
+    // 0 makes this a dry run, in which the partitions reject no producer.
     await this.#check(0, this.#topic.partitions.length)
     const { generation, partitions, slots } = await this.#askController({
       step: ReleaseStep.begin,
@@ -84,8 +85,8 @@ class SlotRelease {
   }
 
   /**
-   * Makes the partitions reject batches routed before `generation`, and throws if releasing the slots is unsafe. It
-   * returns the end offsets of the partitions that have messages, and the consumer groups that have read them.
+   * Makes the partitions reject producers whose slot mapping is older than `generation`, and throws if clearing the
+   * mapping is unsafe. Returns the end offsets of the non-empty partitions, and the consumer groups that read them.
    */
   async #check (generation: number, count: number): Promise<{ ends: Map<number, number>, groups: Set<string> }> {
     const logs = await this.#fence(generation, count)
@@ -148,7 +149,7 @@ class SlotRelease {
     return readers
   }
 
-  /** Lists all consumer groups. Every coordinator must respond, as a missed group would lose its unread messages. */
+  /** Lists all consumer groups. The list must be complete, or messages that a group has not read could be deleted. */
   async #allGroups (): Promise<Set<string>> {
     const { cluster } = this.#router
     const ask = async ({ id }: BrokerInfo): Promise<Response> =>
@@ -163,7 +164,7 @@ class SlotRelease {
     })
   }
 
-  /** Sends the `begin` or `finish` step. Both are safe to retry: a second `begin` only starts another generation. */
+  /** Sends the `begin` or `finish` step. Retries are safe: another `begin` only raises the slot table's version. */
   async #askController (step: Step): Promise<Response> {
     const { cluster } = this.#router
     return await retrying(

@@ -22,7 +22,7 @@ export interface QueuedBatch<Batch, Result> {
 /** Accumulates the calls for one partition. A caller adds to a batch, and then awaits that batch's response. */
 export interface Accumulator<Batch, Result> {
   readonly isIdle: boolean
-  /** The batch that currently accepts calls. */
+  /** The batch that callers currently add to. */
   readonly filling: QueuedBatch<Batch, Result>
   /** Starts a new batch because the current one is full. */
   next(): QueuedBatch<Batch, Result>

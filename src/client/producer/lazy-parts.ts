@@ -1,6 +1,6 @@
 /** Loads a producer's implementation on its first call. Calls reach the implementation in their original order. */
 export class LazyParts<Parts> {
-  /** The implementation, once it is loaded and no earlier call awaits it. Hot paths read it to save a promise. */
+  /** Lets hot paths skip the promise of `use`. It is set once loading is done and no earlier call still waits. */
   loaded: Parts | undefined
   readonly #load: () => Promise<Parts>
   #loading: Promise<Parts> | undefined

@@ -133,7 +133,6 @@ export function namedTimestamp (message: RawMessage, partitioner: Partitioner): 
   return message.timestamp === undefined || isPassedOn(message, partitioner) ? undefined : momentMs(message.timestamp)
 }
 
-/** The error for a message that names a partition which its topic does not have. */
 export const noSuchPartition = ({ topic, partition }: RawMessage, count: number): RingMQError =>
   invalidArgument('partition', partition, `0 to ${count - 1} in topic ${topic}`)
 

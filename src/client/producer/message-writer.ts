@@ -33,7 +33,6 @@ export interface MessageWriterOptions {
   readonly accumulatorOf: (topic: KnownTopic, partition: number) => MessageAccumulator
   /** Whether sends are part of a larger call, and so are allowed during `close`; see {@link Admission.enter}. */
   readonly isPart: boolean
-  /** Sends the messages that have a `delay`. */
   readonly sendDelayed: (message: RawSend, isPart: boolean) => Promise<SentMessage>
 }
 
@@ -182,7 +181,7 @@ export class MessageWriter {
   async #placeLater (messages: readonly RawSend[]): Promise<Placed[]> {
     const names = new Set(messages.map(({ topic }) => topic))
     const before = Promise.allSettled(Array.from(names, name => this.#waiting.get(name)))
-    // The lookup does not wait for earlier calls, so that all calls that need a topic's metadata share one request.
+    // Look up the topics now, without waiting for earlier sends, so that concurrent sends share one metadata request.
     const found = this.#find(messages)
     found.catch(() => {}) // `placed` reports the error, in call order
     const placed = before.then(async () => await found).then(topics => this.#put(messages, topics))

@@ -27,7 +27,7 @@ export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
   /** The encoded batch, or undefined until it has been given sequence numbers. */
   records: Buffer | undefined
   sequence = 0
-  /** The time after which the batch is no longer retried. It is undefined while the batch lingers. */
+  /** The time after which the batch is no longer retried. It is undefined while the batch waits for more messages. */
   deadlineMs: number | undefined
   /** The error of the last attempt. */
   failure: unknown
@@ -83,9 +83,9 @@ export function canRepeat ({ deadlineMs = Infinity }: OpenBatch, failure: unknow
 }
 
 /**
- * Whether a batch of ordered messages was rejected because its routing (the slot table) is outdated. No earlier attempt
- * has stored it either: the partition would have recognised this one as a duplicate before checking the routing, and an
- * earlier attempt that arrives late is rejected in the same way.
+ * Whether a batch of ordered messages was rejected because its partition was chosen from an outdated slot table. Such a
+ * batch is certainly not stored. Had an earlier attempt stored it, the partition would have reported a duplicate
+ * instead, and an earlier attempt that arrives late is rejected too.
  */
 export const isFenced = (failure: unknown): boolean =>
   failure instanceof BrokerError && failure.code === 'STALE_MEMBER_EPOCH'

@@ -97,11 +97,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   /** The number of batches at the front of the queue that are in flight on the current connection. */
   #inFlight = 0
   #connection: Connection | undefined
-  /** The last leader connection and its metadata, unless it failed. An idle writer reuses it to skip a lookup. */
+  /** The leader's connection and metadata, cached until a failure so that a send after a pause needs no lookup. */
   #route: Route | undefined
   /** Whether the broker has answered with a timeout since this partition last stored a batch. */
   #isStalled = false
-  /** The size limit for a request shared with other partitions: one full batch, which must get through anyway. */
+  /** Requests shared with other partitions are limited to one full batch's size, which the broker must take anyway. */
   #sharedBytesMax = 0
   #hasFailed = false
   /** The number of failed attempts since a batch was last stored. */
@@ -113,7 +113,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   /** The producer id and epoch that this writer got from the session. Only a writer with acks=all has them. */
   #identity: ProducerIdentity | undefined
   readonly #sequence = new ProducerSequence()
-  /** Builders for reuse. While the writer is idle they are held only weakly, so that they can be garbage-collected. */
+  /** Batch builders kept for reuse. An idle writer keeps only a weak reference, so they can be garbage-collected. */
   #spares: BatchBuilder[] | undefined
   #restingSpares: WeakRef<BatchBuilder[]> | undefined
 
@@ -174,7 +174,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     this.#endLinger(last)
   }
 
-  /** Ends the linger time of the filling batch, so that it is sent as soon as nothing is in flight. */
+  /** Stops waiting for more records for the newest batch, so that it is sent as soon as nothing is in flight. */
   push (): void {
     const last = this.#batches.at(-1)
     if (last !== undefined) this.#endLinger(last)
@@ -202,7 +202,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #resume (): void {
     this.#isRunning = true
     const route = this.#route
-    // With acks=0, keep even a closed connection, so that `#send` fails on it. Nothing else signals a new leader.
+    // With acks=0 there are no responses, so a closed connection is the only sign of a leader change. Keep it anyway,
+    // so that `#send` fails on it and the leader is looked up again.
     const isKept = route !== undefined && (route.connection.isOpen || this.#session.acks === 0)
     if (isKept && route.topic === this.#router.get(this.#options.topic)) {
       this.#connection = route.connection
@@ -247,11 +248,11 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       // Check again: this attempt may have timed out meanwhile, and must not replace a later attempt's producer id.
       if (this.#sequence.producer === undefined) this.#sequence.producer = this.#identity = identity
     }
-    // This throws if the topic was recreated. It may then lack this partition, and no leader would ever be found.
+    // Throw if the topic was recreated, because the new one may lack this partition and no leader would ever be found.
     this.#options.routedId?.(topic)
     const route = await this.#router.leaderOf(topic, partition, isAgain, this.#isStalled)
-    // With acks=0, wait for the broker's request size limit before sending. If the client closed with that response
-    // still due, the socket would be reset and drop the batches in its buffer.
+    // The client asks each broker for its request size limit. With acks=0, await the answer before sending: closing the
+    // socket before it arrives would reset the connection and drop the batches still in the socket's buffer.
     if (this.#session.acks === 0) await this.#router.sizes.learn(route.connection)
     return route
   }
@@ -260,7 +261,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #send (): void {
     const connection = this.#connection
     if (connection === undefined) return
-    // Only acks=all has sequence numbers. Without them, send one batch at a time, or a retry could be overtaken.
+    // Batches carry sequence numbers, by which the broker keeps them in order, only with acks=all. In other modes, send
+    // one batch at a time, so that a later batch cannot overtake a retry.
     const most = this.#session.acks === -1 ? inFlightMax : 1
     while (!this.#hasFailed && this.#route !== undefined && this.#inFlight < most) {
       const batch = this.#batches[this.#inFlight]
@@ -328,7 +330,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   #onStored (batch: OpenBatch, baseOffset: number): void {
     this.#failures = 0
-    // Partitions that time out use a separate connection. This one has recovered, so reconnect to the normal one.
+    // After a timeout, a partition moves to a separate connection. It works again, so go back to the normal one.
     if (this.#isStalled) this.#route = undefined
     this.#isStalled = false
     if (this.#batches[0] === batch) this.#batches.shift()
@@ -386,7 +388,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const given = new Set(this.#options.stopsAtFailure === true ? this.#batches : batches)
     for (const batch of given) {
       if (!batch.mayBeStored) batch.reject(failure)
-      // Report the access error as the cause. A deleted user first sees just a closed connection, then a failed login.
+      // A batch that may be stored fails below with OUTCOME_UNKNOWN. Give the access error as its cause, because the
+      // batch's own error may be just a closed connection, as when its user was deleted.
       else if (isShutOut(failure)) batch.failure = failure
     }
     this.#batches = this.#batches.filter(batch => batch.mayBeStored || !given.has(batch))
@@ -394,8 +397,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   }
 
   /**
-   * Makes all batches take new sequence numbers. A batch that may have been stored could then be duplicated, so it
-   * fails with OUTCOME_UNKNOWN instead.
+   * Gives the queued batches new sequence numbers. The broker detects duplicates by these numbers, so a batch that it
+   * may already have stored cannot be resent safely, and fails with OUTCOME_UNKNOWN.
    * @param isNewEpoch  whether to move to the next producer epoch even if no batch may have been stored
    */
   #renumber (isNewEpoch = false): void {

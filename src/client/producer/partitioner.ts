@@ -43,8 +43,8 @@ export class PartitionChoice {
   }
 
   /**
-   * Returns a topic's rotation. It starts at a random partition, because otherwise programs that send one message each
-   * would all use the same partition.
+   * Returns a topic's round-robin state. It starts at a random partition, so that programs that send only one message
+   * each do not all use the same partition.
    */
   #rotationOf (topic: Partitions): Rotation {
     if (this.#last?.topic === topic) return this.#last

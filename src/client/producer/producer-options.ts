@@ -70,7 +70,6 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
   readonly compressionThreshold?: Size | undefined
 }
 
-/** The settings that control how messages are partitioned and batched. */
 export interface BatchSettings {
   readonly partitioner: Partitioner
   readonly batchBytes: number

@@ -22,7 +22,7 @@ const sequenceEnd = 2 ** 31
 export class ProducerSequence {
   /** The producer id and epoch. While this is undefined, batches carry no sequence numbers. */
   producer: ProducerIdentity | undefined
-  /** The base sequence of the next batch. A writer rewinds it to reuse numbers. */
+  /** The sequence number of the next batch's first record. It is set back to reuse a rejected batch's numbers. */
   next = 0
 
   constructor (producer?: ProducerIdentity) {
@@ -34,7 +34,6 @@ export class ProducerSequence {
     return batch.finish(codec, this.producer, this.next, isTransactional)
   }
 
-  /** Advances the sequence past a batch of `count` records. */
   advance (count: number, baseSequence = this.next): void {
     this.next = (baseSequence + count) % sequenceEnd
   }

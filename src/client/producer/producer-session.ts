@@ -1,7 +1,7 @@
 /**
- * Holds what a producer's partition writers share: their requests, and one producer id. Each partition tracks its own
- * epoch and sequence numbers for an id, so one writer's new epoch does not affect the others. But a new writer must not
- * reuse an id that its partition has seen, or the partition would drop its batches as duplicates.
+ * Holds the requests and the producer id that a producer's partition writers share. Each partition tracks that id's
+ * epoch and sequence numbers separately, so the writers do not affect each other. But a writer that replaces another
+ * needs a new id: its sequence numbers start over, so the partition would drop its batches as duplicates.
  */
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -28,7 +28,7 @@ export class ProducerSession {
     )
   }
 
-  /** Returns the shared producer id. It gets a new one if the current id is `spent`, whose epochs are used up. */
+  /** Returns the shared producer id. Pass an id that has run out of epochs as `spent` to have it replaced. */
   async identity (topic: string, spent: ProducerIdentity | undefined): Promise<ProducerIdentity> {
     if (this.#identity === spent) this.forgetIdentity()
     if (this.#identity !== undefined) return this.#identity

@@ -138,7 +138,8 @@ export class SharedRequests<Result extends { readonly index: number }> {
       topics.push({ name: request.isById ? '' : topic, topicId, partitions })
     }
     this.#send(connection, topics).then(response => {
-      // These results let writers add more batches. Send those before the callers resume, to keep the broker busy.
+      // The results below let the partition writers queue more batches. This microtask sends those before the
+      // application's code resumes, to keep the broker busy.
       Promise.resolve().then(this.#dispatchAll)
       if (request.count === 1) topics[0]!.partitions[0]!.resolve(response?.topics[0]?.partitions[0])
       else distribute(request, response?.topics ?? [])

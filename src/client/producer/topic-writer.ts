@@ -30,7 +30,6 @@ export interface TopicWriterOptions {
   readonly compression: Compression
 }
 
-/** Statistics about the messages in one batch. */
 interface BatchTally {
   count: number
   /** The position of the batch's last message among all messages that the writer accepted, starting at 1. */
@@ -61,8 +60,8 @@ export class TopicWriter {
   readonly #slots = new Map<number, PartitionSlot>()
   readonly #topic: KnownTopic
   /**
-   * Selects the partition for messages without a key. It starts at random, or commands that send one message each would
-   * all use the same partition.
+   * Selects the partition for messages without a key. It starts at a random value, so that CLI commands that send only
+   * one message each do not all use the same partition.
    */
   #sticky = cryptoRandom.uint32()
   #failure: unknown
@@ -167,7 +166,7 @@ export class TopicWriter {
     return true
   }
 
-  /** Resolves when the next batch succeeds or fails, or immediately if none has been released for sending. */
+  /** Resolves when the next batch succeeds or fails, or at once if no batch is being sent or queued for sending. */
   waitForCapacity (): Promise<void> {
     return this.#open === 0 ? Promise.resolve() : new Promise(resolve => {
       this.#wake = resolve

@@ -35,7 +35,7 @@ export class FollowerReads {
   readonly #cluster: Cluster
   readonly #rack: string
   readonly #isolation: Isolation
-  /** A partition gets a new Route object when it changes broker, so a check in flight updates only the old one. */
+  /** Where each partition is read from. A move replaces the entry, so a late lag check cannot alter the new one. */
   readonly #routes = new Map<AssignedPartition, Route>()
   #checkAtMs = systemClock.monotonicMs() + checkMs
 
@@ -45,7 +45,7 @@ export class FollowerReads {
     this.#isolation = isolation
   }
 
-  /** Returns the rack to send in a fetch of these partitions, or ''. It also starts the lag check if that is due. */
+  /** Returns the rack to name in a fetch, or '' to stay with the leader. Also checks periodically if followers lag. */
   beginFetch (partitions: readonly AssignedPartition[]): string {
     const nowMs = systemClock.monotonicMs()
     if (nowMs >= this.#checkAtMs) this.#check()
@@ -71,7 +71,7 @@ export class FollowerReads {
     return isRedirected ? readableEnd < dueEnd : leader !== node
   }
 
-  /** Refreshes the leaders and their end offsets. Failures are ignored, as there is then no leader to go back to. */
+  /** Refreshes the leaders and their end offsets. Errors are ignored, as reads cannot move to an unreachable leader. */
   async #check (): Promise<void> {
     this.#checkAtMs = Infinity
     for (const route of this.#routes.values()) route.dueEnd = route.leaderEnd

@@ -49,7 +49,7 @@ export class MessageFeed extends PartitionFetcher {
         if (this.#finished.isEmpty || !this.#finished.has(message)) return message
         continue
       }
-      // Move to the end of the fetched data, to skip any transaction markers after the last message.
+      // Move to the end of the fetched data, to skip any commit or abort records after the last message.
       source.position = chunk.end
       this.drop(chunk)
     }

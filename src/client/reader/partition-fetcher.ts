@@ -7,8 +7,8 @@
  *        +-- a leader has moved ----+
  * ```
  *
- * A paused partition is left out of requests, and does not block the others. With a rack, a follower may take the
- * leader's place; see `follower-reads.ts`.
+ * A paused partition is left out of requests, and does not block the others. If the client has a rack configured, it
+ * may fetch from a follower instead of the leader; see `follower-reads.ts`.
  */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
@@ -75,7 +75,7 @@ export interface Chunk {
   readonly messages: Iterator<ReceivedMessage>
   /** Whether the partition had nothing more to read when the chunk was fetched. */
   readonly isAtEnd: boolean
-  /** How long the partition had gone without catching up when this chunk arrived; see {@link Source.atEndMs}. */
+  /** The time from when the reader was last at the partition's end ({@link Source.atEndMs}) to this chunk's arrival. */
   readonly behindMs: number
 }
 
@@ -136,7 +136,7 @@ export class PartitionFetcher {
   readonly #followers: FollowerReads | undefined
   #isFinding = false
   #reportedAtMs = -Infinity
-  /** The buffered chunks, in order of arrival. */
+  /** The fetched batches that the caller has not consumed yet, in order of arrival. */
   #chunks: Chunk[] = []
   #failure: { readonly error: unknown } | undefined
   #isClosed = false

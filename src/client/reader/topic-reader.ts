@@ -75,8 +75,8 @@ export async function* readBatches (
 }
 
 /**
- * Returns the partitions from `count` on. The list is empty if one of them has no leader yet or the lookup fails, and a
- * later check then finds them.
+ * Returns the partitions added since the topic had `count` of them. If one has no leader yet or the lookup fails, it
+ * returns an empty list, and leaves them for a later call to find.
  */
 export async function addedPartitions (cluster: Cluster, topic: string, count: number): Promise<number[]> {
   const [found] = await cluster.topics([topic]).catch(() => [])

@@ -124,7 +124,7 @@ export class TopicReading {
     return this.#open.feed
   }
 
-  /** Saves the partitions' positions and stops fetching. Waiting `next` calls open a new feed at these positions. */
+  /** Stops fetching and saves each partition's offset. Waiting `next` calls then restart fetching from there. */
   #closeFeed (): void {
     if (this.#open === undefined) return
     const { feed, cluster } = this.#open

@@ -114,8 +114,9 @@ export class BacklogCommits {
     try {
       await store.store(progress, generation, member)
     } catch (error) {
-      // A retry uses the committed list of finished messages to tell whether this attempt succeeded after all. A final
-      // commit may truncate that list, so it is not retried if it has failed messages beyond its offset.
+      // The commit may have succeeded despite the error. A retry detects that from the list of finished messages stored
+      // with the offset, but a final commit may cut that list short. So a final commit is not retried if it includes
+      // failed messages beyond its offset.
       if (!this.#mayStoreLater(error) || (isEnding && progress.some(each => each.hasLaterFailures))) throw error
       // Retry each partition separately, so that one whose messages cannot be stored does not hold up the others.
       if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
@@ -134,8 +135,8 @@ export class BacklogCommits {
   }
 
   /**
-   * Whether to try again after storing failed messages and offsets went wrong. Once the consumer is about to stop,
-   * rejoin, pause or seek, it retries only during an outage, because other members may be waiting for the partitions.
+   * Whether to retry after an error in storing offsets and failed messages. A consumer that is about to stop, rejoin,
+   * pause or seek retries only during an outage, because other members may be waiting for its partitions.
    */
   #mayStoreLater (error: unknown): boolean {
     const { over, offsets } = this.#reading

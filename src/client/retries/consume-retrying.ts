@@ -81,8 +81,8 @@ async function writerOf (
 ): Promise<TransactionRunner | ProducerWriter> {
   const transactions = runTransactions(options, failureSettings)
   try {
-    // An empty transaction aborts any that a previous process with this id left open, which would block fetching the
-    // group's offsets.
+    // A previous process with this id may have left a transaction open, which blocks fetching the group's offsets.
+    // Running an empty transaction aborts it.
     await transactions.run(() => {}, undefined)
     return transactions
   } catch (error) {

@@ -72,7 +72,8 @@ export class DeadLetterBox {
       transactionalId: settlementIdOf(this.#names),
       transactionMs
     }, failureSettings)
-    // An empty transaction fences other programs with this transactional id, and makes their earlier commits readable.
+    // Run an empty transaction first. That locks out any other program that uses this transactional id, and ensures
+    // that the reads below see all that it has committed.
     await transactions.run(() => {}, signal)
     const ranges = (await this.#ranges())!
     const settled = await SettledLetters.among(this.#read(ranges, signal))
@@ -223,7 +224,7 @@ class SettlementBatch {
     note.add(offset)
   }
 
-  /** Skips a dead letter that was not chosen. It ends the current range of offsets to mark as redriven or dropped. */
+  /** Skips a dead letter, so that it falls outside the offset ranges that are recorded as resent or dropped. */
   leave ({ partition }: ConsumedMessage): void {
     this.#notes.get(partition)?.interrupt()
   }

@@ -122,7 +122,6 @@ export function originalOf (message: ConsumedMessage, names: RetryNames): Retrie
   }
 }
 
-/** Converts a record of the dead-letter topic to a {@link DeadLetter}. */
 export function letterOf (message: ConsumedMessage, names: RetryNames): DeadLetter {
   const { attempt, ...original } = originalOf(message, names)
   const lastFailureMs = numberOf(message.headers, 'last-failure')

@@ -18,8 +18,8 @@ export interface Progress {
   next: NextOffset
   readonly failures: Failure[]
   /**
-   * Whether some failed messages are at or beyond the offset `next`. The committed offset then cannot show whether they
-   * were stored. Only the list of finished messages in the commit's metadata can.
+   * Whether some failed messages lie at or beyond `next`, the offset to commit. To learn whether those were stored, a
+   * retry must check the list of finished messages in the commit's metadata, and not just the committed offset.
    */
   readonly hasLaterFailures: boolean
 }

@@ -30,7 +30,7 @@ export class PartitionBacklog implements AssignedPartition {
   messages: TakenMessage[] = []
   /** The total size of the keys and values in `messages`. */
   bytes = 0
-  /** The offset that reading has reached. It may lie past transaction markers that follow the last message. */
+  /** The offset that reading has reached. It may be past commit or abort records that follow the last message. */
   end = 0
   /** Whether a failed commit is being retried. Until it succeeds, no message may start and no other commit may run. */
   isHeld = false
@@ -67,9 +67,9 @@ export class PartitionBacklog implements AssignedPartition {
   }
 
   /**
-   * Removes the finished messages, and returns the offset to commit and the failures to store. Finished messages after
-   * an unfinished one lie beyond that offset, so they are recorded in `#finished` for the commit's metadata.
-   * @param isEnding  whether this is a final commit, which records them even if the metadata may be truncated
+   * Removes the finished messages, and returns the offset to commit and the failures to store. The offset cannot pass
+   * an unfinished message, so later ones that have finished are listed in the commit's metadata (`#finished`).
+   * @param isEnding  whether this is the last commit, which lists them all even if the metadata may be truncated
    */
   settle (isEnding: boolean): Progress {
     const open: TakenMessage[] = []
@@ -80,7 +80,8 @@ export class PartitionBacklog implements AssignedPartition {
       const { message, start, isDone, failure } = taken
       const before = open.at(-1)
       if (!isDone || (before !== undefined && (this.#isRewound || (runs >= runsMax && !isEnding)))) {
-        // Count any offset gap as a finished range: it may hold messages that the partition's previous owner finished.
+        // `runs` counts the ranges of finished messages that the commit must list. Count every gap between offsets as
+        // one, because the partition's previous consumer may have finished the messages in it.
         if (before !== undefined && before.message.offset + 1 < message.offset) runs++
         open.push(taken)
         continue

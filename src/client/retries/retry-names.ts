@@ -18,8 +18,8 @@ export function retryNames (topic: string, group: string, deadSuffix = defaultDe
 }
 
 /**
- * Returns the transactional id for redriving and dropping dead letters. It must never change: programs of all versions
- * fence each other with it, so that no letter is redriven twice.
+ * Returns the transactional id for resending and dropping dead letters. Only one program can use it at a time, so no
+ * letter is resent twice. It must never change, because that has to hold between programs of different versions.
  */
 export const settlementIdOf = ({ deadLetters }: RetryNames): string => `ringmq-dead-letters-${deadLetters}`
 

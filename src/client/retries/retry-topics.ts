@@ -50,8 +50,8 @@ export async function openRetryTopics (router: TopicRouter, names: RetryNames): 
 }
 
 /**
- * Raises the size limit of a message's target topic if necessary. That happens if the message fitted into its original
- * topic only when compressed.
+ * Raises the size limit of a retry or dead-letter topic if this message exceeds it. That can happen if the message
+ * fitted into its original topic only when compressed.
  */
 export async function raiseSizeLimitFor (router: TopicRouter, message: RawMessage): Promise<void> {
   const bytes = bytesOf(message) + batchOverheadBytes
@@ -119,7 +119,7 @@ export async function checkDeadLetters (cluster: Cluster, names: RetryNames): Pr
 }
 
 /**
- * Whether the retry topic exists. Its settings are checked, so an unrelated topic of that name gets no dead letters.
+ * Whether the retry topic exists. Its settings are checked, so that no dead letter is resent to an unrelated topic.
  * @throws RingMQError  INVALID_CONFIG if it exists for another purpose
  */
 export async function hasRetryTopic (cluster: Cluster, names: RetryNames): Promise<boolean> {

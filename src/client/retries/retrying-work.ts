@@ -6,8 +6,8 @@
  *              one transaction:  18 and 20 into orders.billing.retry | commit offset 22
  * ```
  *
- * A failure stays in memory until a commit covers its message: by the offset, or, behind a slow message, by the list of
- * finished messages (see `finished-offsets.ts`). No message is lost or stored twice in these cases:
+ * A failure stays in memory until its message is committed. If an earlier, slow message holds back the offset, the
+ * commit lists the finished messages (see `finished-offsets.ts`). No message is lost or stored twice in these cases:
  *
  * - The process crashes in a handler. No offset is committed, so all messages since the last commit are processed
  *   again.
@@ -73,9 +73,12 @@ export class RetryingWork implements ReadingWork {
   /** The message sequences that must wait until their partition's failed messages have been stored. */
   readonly #held: Sequence[] = []
   #workers = 0
-  /** Whether a message is being processed on its own, to detect a crash (see `start-marks.ts`). */
+  /** Whether one message is being processed alone, so that a crash can be blamed on it (see `start-marks.ts`). */
   #isIsolating = false
-  /** The latest commit that sets or removes the crash marker of an isolated message. No commit may overtake it. */
+  /**
+   * The latest offset commit that sets or clears the note of which message is being processed, which reveals a message
+   * that crashes the program. Later commits must wait for this one.
+   */
   #marking: Promise<void> | undefined
   #wake = (): void => {}
 
@@ -141,7 +144,7 @@ export class RetryingWork implements ReadingWork {
     return backlog
   }
 
-  /** Pauses a partition that has too much in memory, or waits to retry or store a failure. Otherwise resumes it. */
+  /** Pauses fetching while a partition's backlog is full, or a message or commit awaits a retry; else resumes it. */
   #pace (backlog: PartitionBacklog): void {
     const { isHeld, messages } = backlog
     if (this.#isFull(backlog) || isHeld || messages[0]?.retry !== undefined) this.#reading.feed.pause(backlog)
@@ -179,7 +182,8 @@ export class RetryingWork implements ReadingWork {
     for (const sequence of this.#ready) {
       if (this.#isOver || this.#isIsolating || this.#workers >= concurrency) break
       const { backlog } = sequence.first
-      // Marking a message as in progress commits its offset, so the outcomes of earlier messages must be stored first.
+      // To find a message that crashes the process, each one runs alone, after a commit at its offset records its
+      // start. That commit covers all earlier messages, so their outcomes must be stored first.
       if (marks.isOneAtATime && !backlog.isHeld) {
         if (this.#workers > 0 || this.#commits.isRunning) break
         if (sequence.first !== backlog.messages[0]) continue
@@ -216,8 +220,8 @@ export class RetryingWork implements ReadingWork {
       const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken)
       if (failure !== undefined) {
         if (context.signal.aborted) return
-        // Remove the in-progress mark now. Storing the failure may take long, and if the partition moved meanwhile, its
-        // next owner would take the mark for a crash.
+        // The message was recorded as "in progress" to detect crashes. Clear that before storing the failure, which may
+        // take long: a consumer that took over the partition meanwhile would assume a crash.
         if (isMarked && !this.#isOver) await (this.#marking = marks.unmark(message, this.#reading))
         if (this.#isTriedInPlace(failure)) return this.#waitFor(sequence, failure)
       }

@@ -21,8 +21,8 @@ interface Range {
 }
 
 /**
- * Builds the record value, such as `17-18,21`, that lists the redriven or dropped letters of one partition. Offsets
- * must be added in ascending order.
+ * Builds a list such as `17-18,21` of the dead letters in one partition that were resent for processing or dropped.
+ * Offsets must be added in ascending order.
  */
 export class SettledNote {
   readonly #ranges: Range[] = []
@@ -34,7 +34,7 @@ export class SettledNote {
     this.#isInterrupted = false
   }
 
-  /** Ends the current range of offsets, because the next dead letter is neither redriven nor dropped. */
+  /** Makes the next {@link add} begin a new range. Call it for a dead letter that must be left out of the list. */
   interrupt (): void {
     this.#isInterrupted = true
   }

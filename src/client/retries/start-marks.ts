@@ -30,15 +30,15 @@ const markAt = ({ topic, partition, offset }: NextOffset, metadata: string): Nex
 export class StartMarks {
   readonly #messagesMax: number
   #generation: Generation | undefined
-  /** The committed offsets at the start of the generation, by partition. */
+  /** Each partition's committed offset at the time of the consumer group's last rebalance. */
   #committed: ReadonlyMap<string, NextOffset> = new Map()
   readonly #begun = new Set<string>()
-  /** For each partition, the offset that this generation has committed with a crash counter (`starts=N`). */
+  /** For each partition, the offset committed with a crash counter (`starts=N`) since the last rebalance. */
   readonly #marks = new Map<string, NextOffset>()
   #oneAtATimeCount = 0
   /**
-   * The offset that this process last marked in each partition. The process is still alive, so that message did not
-   * crash it.
+   * For each partition, the last offset at which this process recorded that it was starting work. Finding that record
+   * again does not indicate a crash, because the process is still alive.
    */
   readonly #own = new Map<string, number>()
 
@@ -56,7 +56,8 @@ export class StartMarks {
   }
 
   /**
-   * Counts a start in the offset metadata of each partition that is processed for the first time in this generation.
+   * Increments the `starts` counter that is stored with each partition's committed offset, so that repeated crashes
+   * there can be detected. This happens once per partition after each rebalance.
    * @returns the messages that crashed the process, and must not be processed again
    */
   async begin (
@@ -81,7 +82,7 @@ export class StartMarks {
       const starts = mark.startsWith(startsPrefix) ? Number(mark.slice(startsPrefix.length)) + 1 || 1 : 1
       const isGivenUp = mark === working && offset === message.offset && this.#own.get(name) !== offset
       if (isGivenUp) givenUp.add(message)
-      // A message that crashed the process keeps its `working` mark until it is stored as a dead letter.
+      // Count this start, unless the message crashed the process. That stays recorded until it is a dead letter.
       else {
         const started = markAt(message, startsPrefix + starts)
         this.#marks.set(name, started)

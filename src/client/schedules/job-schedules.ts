@@ -129,7 +129,7 @@ export class JobSchedules {
       if (errorCode === ErrorCode.INVALID_REQUEST && api !== scheduleSet) {
         throw new RingMQError('INVALID_ARGUMENT', errorMessage!)
       }
-      // A denial that mentions a schedule is about a tube other than `fields.tube`, so do not name that in the error.
+      // If the broker's error mentions a schedule, access to another tube was denied, so do not blame `fields.tube`.
       const isOwnTube = fields.tube !== '' && errorMessage?.includes('schedule') !== true
       check(errorCode, errorMessage, isOwnTube ? { tube: [right, fields.tube], user } : {})
       return response

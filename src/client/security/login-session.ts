@@ -108,7 +108,7 @@ export class LoginSession {
     }
     const reply = await this.#step(writeBearer(secret))
     if (reply.authBytes.length === 0) return reply
-    // A challenge means that the token was rejected. The broker gives its reason after the acknowledgement.
+    // A non-empty reply means that the token was rejected. The broker says why once the client acknowledges the reply.
     await this.#step(bearerAcknowledgement)
     throw new SaslError('the broker rejected the token')
   }

@@ -60,8 +60,8 @@ export class TableFollower {
   /** The reader of the topic that keeps the entries current, or undefined while the table is loading. */
   #replay: TableReplay | undefined
   /**
-   * Whether `onChange` is being called for the keys of a load that has just completed. The listener may already write
-   * to the table, but `ready`, `catchUp` and writes do not resolve until all keys are reported.
+   * Whether the table has just been loaded and is reporting the changed keys to `onChange`. The listener may already
+   * write to the table, but `ready`, `catchUp` and writes do not resolve until all keys are reported.
    */
   #isPublishing = false
   #failure: { readonly error: unknown } | undefined

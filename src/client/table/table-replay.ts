@@ -28,7 +28,7 @@ export interface TopicExtent {
 interface Cleanup {
   /** The topic's `delete.retention.ms`. */
   readonly tombstoneMs: number
-  /** Whether the policy is `compact,delete`. */
+  /** Whether the topic's `cleanup.policy` is `compact,delete`, so that retention also removes old messages. */
   readonly hasRetention: boolean
 }
 
@@ -45,15 +45,15 @@ export interface ReplayOptions {
 /** How often to check for added partitions and changed settings. */
 const refreshMs = 10_000
 /**
- * The smallest `delete.retention.ms` that the check for missed tombstones assumes. Even a healthy table is up to one
- * fetch behind, so with a smaller value it would reload again and again.
+ * A table reloads if it lags by more than `delete.retention.ms`, as it may have missed deletions. That setting counts
+ * as at least this much, because even a healthy table is up to one fetch behind and would keep reloading.
  */
 const tombstoneMsMin = 2000
 
 /**
- * Returns a topic and the current offset range of each partition. The ends are high watermarks, because the last stable
- * offset could miss committed messages: they can follow an open transaction, and a committed transaction looks open
- * until its marker arrives. Leaders confirm their role first, because one that is cut off lacks its successor's writes.
+ * Returns a topic and the current offset range of each partition. The ranges include open transactions, because
+ * stopping at the first one could miss committed messages: they may follow it, or it may be committed already and only
+ * await its commit record. Each leader first confirms that it still leads, as a replaced one lacks the newest writes.
  */
 export async function findExtent (cluster: Cluster, name: string): Promise<TopicExtent> {
   return await retrying(cluster.timeoutMs, async inTime => {
@@ -104,7 +104,7 @@ export class TableReplay {
     this.#topic = topic
     this.#cleanup = cleanup
     this.#cluster = cluster.apart(fetchTimeoutMs)
-    // No rack is given, so fetches go to the leader: only its end offset proves that no tombstone was missed.
+    // Omit `rack` so that all fetches go to the leader. Only its end offset proves that no deletion was missed.
     this.#fetcher = new PartitionFetcher(this.#cluster, [], {
       isolation: 'read-committed',
       onOutage: onError,
@@ -134,8 +134,8 @@ export class TableReplay {
   }
 
   /**
-   * Removes the entries whose messages retention has deleted, which leaves no tombstone. It does nothing until the
-   * table has read to the end offsets in `extent`, or a key with a newer, unread message would briefly disappear.
+   * Removes the entries whose messages have expired from the topic, which no deletion record announces. The table must
+   * first have read to the end of `extent`, so that a key with a newer, unread message does not briefly disappear.
    */
   async expire (extent: TopicExtent): Promise<void> {
     const moved = [...extent.offsets].filter(([partition, { start }]) => start > (this.#starts[partition] ?? 0))

@@ -44,8 +44,7 @@ export class TableWriter {
     const position = follower.replay.positions[partition] ?? 0
     const { offset } = await this.#producer.send({ topic: this.#topic, partition, key, value })
     try {
-      // If the table had passed this offset before the write, the topic was recreated and the table has not noticed
-      // yet.
+      // A new message below the table's read position means that the topic was recreated without the table noticing.
       if (offset < position) await follower.catchUp()
       else await follower.until(({ positions }) => (positions[partition] ?? 0) > offset)
     } catch (cause) {

@@ -60,7 +60,6 @@ export interface RequestRetryEvent {
   readonly error: unknown
 }
 
-/** A channel that takes events of one type. */
 interface EventChannel<E> {
   readonly hasSubscribers: boolean
   publish(event: E): void

@@ -15,7 +15,6 @@ import { RingMQError } from '../errors/error.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 import type { SentMessage } from '../producer/message-to-send.ts'
 
-/** The client that a span belongs to. */
 export interface SpanClient {
   readonly clientId: string
   /**
@@ -69,7 +68,7 @@ export async function sendInSpan<M extends RawMessage, R> (
   const isWithin = trace.getSpan(active) !== undefined
   const given = isWithin ? messages.map(message => 'offset' in message ? withoutTrace(message) : message) : messages
   const origins = given.map(({ headers }) => originOf(headers))
-  // The kind is PRODUCER if consumers will continue this span, and CLIENT if all messages already carry a context.
+  // Use the kind PRODUCER if this span's trace context goes into a message, and CLIENT if all have their own.
   const kind = origins.includes(undefined) || given.length === 0 ? SpanKind.PRODUCER : SpanKind.CLIENT
   const [origin] = origins
   const parent = isWithin || given.length !== 1 || origin === undefined ? active : trace.setSpanContext(active, origin)

@@ -52,7 +52,7 @@ export class OpenTransaction implements Transaction {
   #isBegun = false
   /** One acknowledged message. {@link isCommitted} tries to read it to learn whether the transaction committed. */
   #stored: SentMessage | undefined
-  /** Whether a batch failed with an unknown outcome, so that its sequence numbers may or may not be used. */
+  /** Whether a failed batch may have been stored after all, which makes the next sequence number uncertain. */
   #hasLostBatch = false
   #failure: { readonly error: unknown } | undefined
   /** Whether the commit has begun. */

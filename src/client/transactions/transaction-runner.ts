@@ -57,7 +57,7 @@ export class TransactionRunner {
 
   /**
    * See `Producer.transaction`.
-   * @param isPart  whether this is a step of a call in flight, which may finish even while the client is closing
+   * @param isPart  whether this is part of a call that has already begun, so that a closing client still allows it
    */
   async run<T> (work: Work<T>, signal: AbortSignal | undefined, isPart = false): Promise<T> {
     if (this.#working.getStore()?.isOpen === true) {
@@ -97,7 +97,8 @@ export class TransactionRunner {
         )
       )
     }, this.#transactionMs)
-    // Abort when a timed-out `close` drops the connections: no commit can follow, and the timer would delay the exit.
+    // Also abort when the client's `close` times out and drops the connections. The transaction can no longer commit
+    // then, and its timer would keep the process alive.
     const { closed } = this.#router.cluster
     // Avoid AbortSignal.any, which would keep each transaction's signal alive while the callback has a listener on it.
     const causes = signal === undefined ? [closed] : [closed, signal]
@@ -119,8 +120,8 @@ export class TransactionRunner {
       return result
     } catch (error) {
       transaction.fail(error)
-      // The callback can also throw OUTCOME_UNKNOWN, from another call. Only an unknown outcome of the commit itself
-      // rules out an abort.
+      // Do not abort if the commit itself has an unknown outcome, because it may have succeeded. An OUTCOME_UNKNOWN
+      // that the callback threw comes from some other call, so the transaction is aborted as usual.
       if (!transaction.isBegun || (isCommitting && isUnknown(error))) throw error
       const aborting = turn.lastRequest = session.abort(identity, error, transaction.hasLostBatches)
       const isUrgent = error instanceof ConnectionError || (signal?.aborted === true && error === signal.reason)

@@ -64,9 +64,9 @@ export interface TransactionSessionOptions {
  */
 const levelWaitMsMax = 10_000
 /**
- * After this much idle time, the producer requests a new epoch before its next transaction, which also detects whether
- * it was fenced. The old epoch may be invalid, because coordinators forget an id that is unused for a week, or earlier
- * when they reach their capacity.
+ * After this much idle time, the producer registers with its coordinator again (gets a new epoch) before its next
+ * transaction. Coordinators forget a transactional id that is unused for a week, or earlier when they are full.
+ * Registering also reveals whether another producer has taken over the id.
  */
 const idleMsMax = 10_000
 const inputsMax = 10_000
@@ -106,11 +106,11 @@ export class TransactionSession {
   readonly #options: TransactionSessionOptions
   readonly #coordinator: Coordinator
   #identity: TransactionIdentity | undefined
-  /** Whether the next transaction needs a new epoch, because the state that the last one left behind is unknown. */
+  /** Whether the producer must initialize again (get a new epoch), as its last transaction's state is unknown. */
   #needsNewEpoch = false
   /**
-   * When the coordinator last confirmed the identity. It uses the wall clock, which keeps running while the machine
-   * sleeps.
+   * When the coordinator last confirmed the producer id and epoch. It uses the wall clock, which keeps running while
+   * the machine sleeps.
    */
   #confirmedAtMs = 0
   #fenced: RingMQError | undefined
@@ -193,8 +193,8 @@ export class TransactionSession {
   }
 
   /**
-   * Whether a broker's software supports transactions, so that a rejected InitProducerId is worth retrying. The
-   * cluster's current feature level would not explain the rejection, because it may have risen since.
+   * Whether a broker's software supports transactions, so that a rejected InitProducerId is worth retrying. It ignores
+   * whether the cluster has enabled them, because that may have changed since the rejection.
    */
   async #supportsTransactions (): Promise<boolean> {
     try {
@@ -239,7 +239,7 @@ export class TransactionSession {
     return error
   }
 
-  /** Adds partitions to the transaction, which version 1 requires before the first write. */
+  /** Adds partitions to the transaction. Version 1 of the transaction protocol requires this before writing to them. */
   async join (
     { producerId, epoch: producerEpoch }: TransactionIdentity,
     partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }>
@@ -334,9 +334,10 @@ export class TransactionSession {
   }
 
   /**
-   * Checks that no input topic was deleted or recreated, since TxnOffsetCommit carries only names. If the broker that
-   * handled the request still has the same ids afterwards, it had them during the request too. Omitting the offsets
-   * instead would not be safe: only through them does the group fence a member that has lost its partitions.
+   * Checks that no consumed topic was deleted or recreated, since an offset commit identifies topics only by name. If
+   * the broker that handled the commit still has the same topic ids afterwards, it had them during the commit too. Just
+   * omitting a deleted topic's offsets would be unsafe, because the offset commit is the group's only chance to reject
+   * a member that has lost its partitions.
    */
   async #checkInput (connection: Connection, offsets: readonly NextOffset[], topicIds: TopicIds): Promise<void> {
     const names = topicsOf(offsets)
@@ -346,8 +347,9 @@ export class TransactionSession {
   }
 
   /**
-   * Throws if a topic that another client has read was recreated. Unless the program gives the topic id, the first
-   * offsets sent after the recreation count as stale. The abort makes the program reread from the committed offsets.
+   * Throws if the offsets, which another client has read, may belong to a topic that has since been recreated. It
+   * compares the topic's id with the one that the program gave, or else with the one seen at the previous call. The
+   * transaction then aborts, so that the program rereads from the committed offsets.
    */
   async #checkForeignInput (connection: Connection, offsets: readonly NextOffset[], namedIds: TopicIds): Promise<void> {
     const present = [...idsOf(await this.#cluster.existingTopics(topicsOf(offsets), connection))]
@@ -355,7 +357,7 @@ export class TransactionSession {
     if (this.#inputIds.size >= inputsMax) this.#inputIds.clear()
     for (const [name, id] of present) this.#inputIds.set(name, id)
     if (replaced === undefined) return
-    // The error must not invite a retry, which would commit the old offsets.
+    // Throw an error that is not retriable, because a retry would commit the deleted topic's offsets.
     throw new RingMQError(
       'UNKNOWN_TOPIC_ID',
       `the transaction was aborted because topic ${replaced[0]} was recreated; read it again from the committed offsets`
@@ -364,8 +366,8 @@ export class TransactionSession {
 
   /**
    * Resolves when the transaction is definitely committed.
-   * @throws RingMQError  OUTCOME_UNKNOWN if it may be committed. If the cause satisfies {@link isEpochError}, it has
-   *   ended one way or the other. After any other error it is not committed
+   * @throws RingMQError  OUTCOME_UNKNOWN if it may have been committed; if that error's cause satisfies
+   *   {@link isEpochError}, the transaction is at least no longer open. Any other error means that it is not committed.
    */
   async commit (identity: TransactionIdentity): Promise<void> {
     const uncertainAttempts = { count: 0 }
@@ -394,7 +396,8 @@ export class TransactionSession {
    */
   async abort (identity: TransactionIdentity, failure: unknown, hasLostBatches: boolean): Promise<unknown> {
     const isLost = isOneOf(lostErrors, failure)
-    // In version 2 each transaction has its own epoch, so late batches are rejected anyway.
+    // Batches of the aborted transaction may still arrive. A new producer epoch makes the brokers reject them. Only
+    // protocol version 1 has to request one, as version 2 changes the epoch with every transaction.
     if (identity.version === 1 && (isLost || hasLostBatches)) this.#needsNewEpoch = true
     try {
       await this.#end(identity, false)

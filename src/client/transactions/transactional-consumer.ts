@@ -90,8 +90,8 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
         transactionMs
       })
       const onAssigned = async (assignment: Assignment): Promise<void> => {
-        // An empty transaction aborts any that a previous process with this id left open, which would block fetching
-        // the group's offsets.
+        // A previous process with this id may have left a transaction open, which would block fetching the group's
+        // offsets. Running an empty transaction aborts it.
         await transactions.run(() => {}, undefined)
         await this.options.onAssigned?.(assignment)
       }

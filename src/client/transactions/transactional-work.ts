@@ -54,7 +54,7 @@ export class TransactionalWork implements ReadingWork {
       }, context.abandoned)
     } catch (error) {
       const isLate = deadline?.aborted === true && error === deadline.reason
-      // If the event loop was blocked, the brokers may abort the transaction before this process's timer fires.
+      // An abort can also be a timeout: if the event loop was blocked, the brokers' timer may have fired first.
       const isAborted = error instanceof RingMQError && error.code === 'TRANSACTION_ABORTED'
       if (isLate || isAborted || isGenerationError(error)) this.#size.lost()
       if ((isLate || isAborted) && watch?.wasTooSlow === true) {
@@ -63,7 +63,8 @@ export class TransactionalWork implements ReadingWork {
           `in the handler for offset ${offset} in partition ${partition} of ${topic}`
         throw new RingMQError('TRANSACTION_TIMEOUT', message, { canRetry: true, cause: error })
       }
-      // A timeout not blamed on one message uses up no retry, as a smaller batch or the end of an outage may cure it.
+      // If the transaction timed out and no single message is to blame, do not count that against the retry limit. The
+      // next attempt may succeed with a smaller batch, or once an outage is over.
       throw isLate ? new PassingFailure(error) : error
     }
     this.#size.succeeded(messages.length)
@@ -73,8 +74,8 @@ export class TransactionalWork implements ReadingWork {
 const stalledMs = 1000
 
 /**
- * Determines whether a transaction timed out because its handler was slow. The brokers are blamed instead if a single
- * send was pending for the final {@link stalledMs}, or for the second half of the timeout if that is shorter.
+ * Determines whether a transaction timed out because of a slow handler or slow brokers. The brokers are to blame if one
+ * send was pending throughout the last {@link stalledMs} before the deadline (at most half the timeout).
  */
 class HandlerWatch {
   wasTooSlow = false

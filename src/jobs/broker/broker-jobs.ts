@@ -27,7 +27,7 @@ export function stored (
   }
 }
 
-/** Converts a broker's job to a list of one, which is empty if the job is done: a storage shows only its status. */
+/** Converts a broker's job. Returns an empty list if it is done, because storages do not list finished jobs. */
 export function seen (job: SeenJob): JobInfo[] {
   const { state, remainingMs, lastError, stack, parent } = job
   if (state === 'done') return []
@@ -55,7 +55,7 @@ export const storedChild = (child: JobStatus): StoredChild => ({
   ...storedStatus(child)
 })
 
-/** Converts the brokers' job counts. A storage includes failed jobs in `blocked`, whereas the brokers do not. */
+/** Converts the brokers' job counts to those of `JobStorage`, in which `blocked` also includes the failed jobs. */
 export const countsOf = ({ delayed, ready, reserved, buried, blocked, failed }: TubeCounts): JobCounts => ({
   delayed,
   ready,

@@ -43,7 +43,7 @@ interface CallOptions {
   readonly full?: ReadonlySet<string>
   /** Whether the call waits for jobs, in which case `close()` does not wait for it. */
   readonly waits?: boolean
-  /** Whether `open()` makes the call. An unsupported version then means no job queue, not one missing feature. */
+  /** Set for the request that `open()` sends. UNSUPPORTED_VERSION then means that the brokers have no job queue. */
   readonly opens?: boolean
 }
 
@@ -81,7 +81,7 @@ export class BrokerStorage implements JobStorage {
   #closing: Promise<void> | undefined
   /** Counts the calls of `close()`, so that `open()` can tell whether the storage was closed while it waited. */
   #closes = 0
-  /** Whether to check if an unknown job is only hidden by ACLs. False during a check, and after the one warning. */
+  /** Whether to test if a "job not found" is due to missing permissions. False during a test and after warning once. */
   #examinesUnknown = true
 
   /** @throws RingMQError  INVALID_ARGUMENT */
@@ -102,7 +102,8 @@ export class BrokerStorage implements JobStorage {
     this.#jobs?.close()
     this.#cluster?.close()
     this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
-    // Users never start the queue of `client.jobs()`, so its later calls reach the brokers and report outages.
+    // The queue of `client.jobs()` shares the client's connections and opens implicitly. Put off contacting the brokers
+    // until the user makes a call, which can then report an outage.
     this.#isReached = !(source instanceof Cluster)
     if (!this.#isReached) return
     try {
@@ -217,7 +218,7 @@ export class BrokerStorage implements JobStorage {
     return status.isGone ? { state: 'unknown' } : storedStatus(status)
   }
 
-  /** Warns if a job seems unknown only because of ACLs: its status needs Read, but finding it needs only Write. */
+  /** Warns if a job's status is `unknown` only for lack of Read permission. `find` can tell, as it needs only Write. */
   async #warnIfUnreadable (id: number): Promise<void> {
     if (this.#jobs?.isSecured !== true || !this.#examinesUnknown) return
     this.#examinesUnknown = false
@@ -241,7 +242,7 @@ export class BrokerStorage implements JobStorage {
 
   async children (id: number): Promise<StoredChild[]> {
     const [children, { state }] = await Promise.all([this.#children.add(id), this.#statuses.add(id)])
-    // The brokers list even a finished job's remaining children, for the web console. A storage must list none.
+    // This method must return no children for a finished job, but brokers still list them for the web console.
     return state === 'done' ? [] : children.map(storedChild)
   }
 
@@ -314,7 +315,8 @@ export class BrokerStorage implements JobStorage {
     try {
       finished = await this.#finishes.add(job, job.value?.length)
     } catch (error) {
-      // Old brokers reject the whole batch if another job in it reports progress, so retry this job alone.
+      // Jobs are sent in batches, and old brokers reject a whole batch if any job in it reports progress. If this job
+      // was not the cause, retry it alone.
       if (!isUnsupported(error) || job.value !== undefined) throw error
       finished = (await this.#client(async client => await client.finish([job])))[0]!
     }
@@ -342,7 +344,7 @@ export class BrokerStorage implements JobStorage {
     return await this.#client(request)
   }
 
-  /** The first calls wait for a leader together, because separate retries would change their order. */
+  /** Waits until the queue's leader is first reached. All early calls share this wait, so that they stay in order. */
   #reach (client: JobClient): Promise<void> {
     return (this.#reaching ??= client.reach().then(() => {
       this.#isReached = true

@@ -1,4 +1,4 @@
-/** Caches the numbers that brokers use in place of claim tokens. Hashing once per job would be a tenth of its cost. */
+/** Hashes reservation tokens to the numbers that brokers use. A cache saves about a tenth of each job's cost. */
 import { createHash } from 'node:crypto'
 
 const tokensMax = 1000
@@ -6,7 +6,7 @@ const tokensMax = 1000
 export interface BrokerToken {
   /** 53 bits of a hash, which makes collisions negligible. */
   readonly number: number
-  /** The jobs already finished with this token. The brokers cannot tell a second completion from a retried request. */
+  /** The jobs finished with this token. The client must reject a second finish, as brokers take it for a retry. */
   readonly ended: Set<number>
 }
 

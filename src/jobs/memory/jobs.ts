@@ -58,7 +58,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   readonly topics = new Map<string, MemoryTopic>()
   readonly bytesMax: number
   readonly #rows = new Map<number, Row>()
-  /** The finished jobs that may be removed because no parent needs their results, by expiry and by age. */
+  /** The finished jobs whose results no parent needs. This heap orders them by expiry, and the next one by age. */
   readonly #expiring = new Heap<Row>()
   readonly #byAge = new Heap<HeapItem>()
   /** The buried jobs with `keepFailedMs`, by expiry. */

@@ -25,7 +25,7 @@ export class MemorySchedules implements ScheduleStore {
   /** The schedules that need processing now. All others wait in the heap `#later`. */
   readonly #due = new Set<Entry>()
   readonly #later = new Heap<Entry>()
-  /** The latest time at which a next run in `#later` was computed. It reveals a clock that was set back. */
+  /** The latest time at which a run in `#later` was planned. If the clock shows less, it has been set back. */
   #sinceMs = 0
   #lastId = 0
 
@@ -67,7 +67,8 @@ export class MemorySchedules implements ScheduleStore {
     }
     while (this.nextTickMs <= nowMs) this.#place(this.#later.first!, nowMs)
     const page = this.#due.values().drop(offset).take(sweepStepsMax).toArray()
-    // A schedule may be here only because the clock was set back. Return it to the heap once the clock catches up.
+    // After the clock was set back, `#due` may also hold schedules whose next run is in the future. Check these again,
+    // so that they return to `#later` once the clock has caught up.
     for (const entry of page) if (entry.rank > nowMs) this.#place(entry, nowMs)
     return page.map(({ schedule }) => schedule.id)
   }

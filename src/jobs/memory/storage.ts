@@ -141,7 +141,7 @@ export class MemoryStorage implements JobStorage {
       for (; left > 0 && (delayed.first?.rank ?? Infinity) <= now; left--) this.#jobs.release(delayed.first!, due)
       for (; left > 0 && (reserved.first?.rank ?? Infinity) <= now; left--) this.#expire(reserved.first!)
     }
-    // The wait needs a second pass: expiring a reservation may have unblocked a job in a topic visited earlier.
+    // Compute the wait in a separate loop, as an expired reservation may have unblocked a job in an earlier topic.
     for (const name of names) {
       const topic = topics.get(name)
       if (topic !== undefined) waitMs = Math.min(waitMs, this.#waitMs(topic, now))

@@ -21,7 +21,7 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   isResultDropped: boolean
   /** Whether a schedule has put the job. */
   isRun: boolean
-  /** The entry in the eviction heap, once the job is finished and no parent needs it. `rank` is the finish time. */
+  /** The heap entry that orders finished jobs for eviction, by finish time. It is set once no parent needs the job. */
   age: HeapItem | undefined
 }
 

@@ -67,7 +67,6 @@ const idleMsMax = 30_000
 export class MySQLConnection implements Session {
   readonly #driver: Driver
   readonly #timeoutMs: number
-  /** Why the connection has ended. */
   #problem: Error | undefined
   #failStep: (error: Error) => void = () => {}
   #idleTimer: NodeJS.Timeout | undefined
@@ -101,7 +100,7 @@ export class MySQLConnection implements Session {
     return await this.#step(done => this.#driver.execute(sql, values, done)) as Result
   }
 
-  /** Closes an idle connection gracefully. A hung server does not respond, and must not keep this process alive. */
+  /** Closes an idle connection gracefully. The socket is unref'd, so a hung server cannot keep this process alive. */
   end (): void {
     if (!this.isOpen) return
     this.#problem = new RingMQError('CLOSED', 'the connection to the database was closed')

@@ -104,7 +104,8 @@ export class MySQLDatabase {
       const result = await work(session, isRetry)
       onCommit()
       await session.run('COMMIT').catch(error => {
-        // Only `rejectionCodes` prove that the commit failed. A proxy or replication may report an error after it.
+        // A proxy or replication may report an error although the commit succeeded. So unless the server's error is one
+        // of `rejectionCodes`, the outcome is unknown.
         throw rejectionCodes.has(errnoOf(error)) || errnoOf(error) <= 0 ? error : failure(error, 'UNAVAILABLE')
       })
       return result

@@ -20,10 +20,10 @@ import type { MySQLResults } from './results.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { type NewJob, sweepJobsMax } from '../storage/storage.ts'
 
-/** Jobs that a transaction has just inserted as blocked. */
+/** Newly inserted jobs with debounce ids. They start out blocked, until they replace the earlier job with that id. */
 interface DebouncedPut {
   readonly jobs: ReadonlyArray<{ readonly id: number, readonly key: Buffer }>
-  /** When the put began by the monotonic clock, if the transaction has restarted since. */
+  /** The monotonic time of the put's first attempt. It is set only when the transaction is being retried. */
   readonly startMs: number | undefined
 }
 
@@ -60,7 +60,8 @@ export class MySQLDebounces {
   async settle (session: Session, keys: readonly Buffer[], put?: DebouncedPut): Promise<void> {
     if (keys.length === 0) return
     const { debounces, jobs } = this.#tables
-    // How long ago a retried put began. It errs low, so that the put never loses to one that ended before it began.
+    // A retried put is cancelled if a newer put has been stored meanwhile, so work out how long ago it began. The age
+    // is underestimated, so that a put which finished before this one began never counts as newer.
     const ageMs = put?.startMs === undefined ? 0 : Math.floor(systemClock.monotonicMs() - put.startMs)
     const rows = await session.rows(`SELECT *, ${now} AS now_ms FROM ${debounces} WHERE name IN (?)`, [keys])
     const holders = await session.rows(
@@ -107,7 +108,7 @@ export class MySQLDebounces {
     })
   }
 
-  /** Unblocks debounced jobs whose predecessor an older RingMQ version ended. Returns whether any still wait. */
+  /** Unblocks debounced jobs that older RingMQ versions left waiting for an ended job. True if any job still waits. */
   async repair (): Promise<boolean> {
     const rows = await this.#database.rows(`${this.stuck} LIMIT ${sweepJobsMax}`)
     await this.change(rows.map(row => row['name'] as Buffer))

@@ -18,7 +18,7 @@ import type { AddedJob } from '../storage/storage-control.ts'
 import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
 import type { Outcome } from '../storage/storage.ts'
 
-/** A job's place in its flow, which never changes. */
+/** A job's position in its flow (a tree of jobs), which never changes. */
 interface Place {
   readonly id: number
   readonly root: number
@@ -31,7 +31,7 @@ export interface Change {
   readonly condition: Sql
   readonly token?: string | undefined
   readonly outcome: Outcome
-  /** Whether a cancellation also ends the job's reserved relatives. */
+  /** Whether cancelling the job also ends related jobs in its flow that workers have already reserved. */
   readonly interrupts?: boolean
 }
 
@@ -99,7 +99,8 @@ export class MySQLFlows {
     if ((await this.#database.run(...move)).affectedRows === 1) return true
     return await tables.checkUpgraded() && await this.#database.transact(async session => {
       const locked = await this.#lock(session, id)
-      // The job does not exist, so nothing is locked. Stop here, or a job committed just now could change unlocked.
+      // The job was not found, so no lock is held. Stop here: if its insert commits just now, the code below would
+      // change it without the lock.
       if (locked === undefined) return false
       const { place, keys } = locked
       const isChanged = await this.#change(session, id, place, change)
@@ -191,7 +192,10 @@ export class MySQLFlows {
     await this.#results.store(session, ended, ending, idsOf(released))
   }
 
-  /** Locks the unfinished subtree of `top` and returns the jobs to cancel. Those left running are marked 'orphan'. */
+  /**
+   * Locks job `top` and its unfinished descendants, and returns those to cancel. Unless `interrupts` is set, running
+   * jobs are not cancelled but marked as 'orphan'.
+   */
   async #cancellable (session: Session, top: number, interrupts: boolean): Promise<number[]> {
     const { jobs, flows } = this.#tables
     const ids: number[] = []
@@ -213,7 +217,8 @@ export class MySQLFlows {
     if (orphans.size > 0) {
       await session.run(`UPDATE ${jobs} FORCE INDEX (PRIMARY) SET kind = 'orphan' WHERE id IN (?)`, [[...orphans]])
     }
-    // `ids` includes jobs that an older RingMQ version deleted, so cancelling the root removes their flow rows too.
+    // An older RingMQ version may have deleted a job but left its row in the table of flows. Such ids are returned too,
+    // so that cancelling the root job cleans up those rows.
     return ids.filter(id => !orphans.has(id))
   }
 

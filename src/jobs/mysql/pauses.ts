@@ -13,7 +13,7 @@ export class MySQLPauses {
     this.#tables = tables
   }
 
-  /** Returns SQL for "this topic is not paused". It depends on no job row, so a paused topic's jobs are not read. */
+  /** Returns SQL for "this topic is not paused". MySQL can evaluate it without reading any of the topic's jobs. */
   isRunning (topic: Buffer): string {
     const { hasControl, pauses } = this.#tables
     return hasControl ? `(SELECT COUNT(*) FROM ${pauses} WHERE name = X'${topic.toString('hex')}') = 0` : 'TRUE'

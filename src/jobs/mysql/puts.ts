@@ -62,7 +62,7 @@ export class MySQLPuts {
     return (await this.#add(session, jobs, areNew)).map(({ id }) => id)
   }
 
-  /** Finds a job by idempotency key. Jobs only move to the results table, so reading that table last misses none. */
+  /** Finds a job by idempotency key. The results table is read last, in case the job finishes between the reads. */
   async findId (topic: string, uniqueId: string): Promise<number | undefined> {
     const tables = this.#tables
     await tables.add('unique_id')
@@ -117,8 +117,9 @@ export class MySQLPuts {
   }
 
   /**
-   * Restarts the transaction if a job with this idempotency key finished between the lookup and the insertion, which no
-   * unique index detects because results have their own table. From the insertion on, the new row prevents duplicates.
+   * Restarts the transaction if a finished job has this idempotency key. Such a job may have moved to the results table
+   * between the duplicate check and the insert, so that the unique index missed it. After the insert, the new row
+   * prevents duplicates.
    */
   async checkNoResult (session: Session, topic: string, uniqueId: string): Promise<void> {
     if (!this.#tables.isUpgraded) return

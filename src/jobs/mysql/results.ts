@@ -3,8 +3,8 @@
  * results, and so does storing a new one, so the table stays bounded while no worker runs. A result that its flow still
  * needs counts only toward the byte limit, because dropping it would not free its row.
  *
- * The totals are spread over several rows, or all completions would wait for each other's commit. Completions that run
- * at once do not see each other, so each may exceed the budget by its own result.
+ * The running totals are spread over several rows, because one row's lock would serialize all job completions.
+ * Concurrent completions do not see each other, so each may exceed the limits by its own result.
  */
 import { resultsBytesMax, resultsMax } from '../storage/bounds.ts'
 import type { Session } from './connection.ts'
@@ -27,9 +27,9 @@ interface Amount {
 }
 
 const totalsSlots = 16
-/** How many results each attempt to make space looks at. The first attempt nearly always suffices. */
+/** How many stored results each successive attempt at eviction reads. The first nearly always frees enough. */
 const evictionSteps = [16, 1000, 10_000]
-/** Finishing a job removes expired results only if they are this overdue. Normally, sweeps remove them in bulk. */
+/** Periodic sweeps remove expired results. If they fall this far behind, each finishing job removes some too. */
 const sweepLagMs = 5000
 
 export class MySQLResults {
@@ -45,7 +45,8 @@ export class MySQLResults {
   }
 
   /**
-   * Replaces locked jobs with their results. It must be the transaction's last step, because it locks the totals.
+   * Replaces jobs, which the caller has locked, with their results. Call it last in the transaction, because it locks a
+   * row of counters that other workers need too.
    *
    * @param released  the jobs of a flow whose results may expire from now on; undefined if the job is in no flow
    */
@@ -66,7 +67,7 @@ export class MySQLResults {
     const isDropped = ending.isResultDropped === true || (hasResult && result === null)
     const error = ending.state !== 'failed' || ending.error === undefined ? null : Buffer.from(ending.error)
     const uniqueId = ending.state === 'cancelled' ? 'NULL' : 'unique_id'
-    // A result that would expire at once is not inserted, so its job can finish even when the database is full.
+    // Skip results that would expire at once, so that their jobs can finish even when the database is full.
     const unneeded = [0, ...released ?? ids]
     let { affectedRows: expiring } = await session.run(
       `

@@ -29,7 +29,6 @@ import type { MySQLFlows } from './flows.ts'
 import { bodyPartBytesMax, checkBodies, type MySQLPuts } from './puts.ts'
 import { type MySQLTables, now } from './tables.ts'
 
-/** A schedule with the time at which it was read. */
 interface Read extends Schedule {
   readonly nowMs: number
 }
@@ -40,7 +39,7 @@ const isDueBy = (time: 'due' | 'since'): string =>
   dueRanges(now).filter(range => range[0] === time).map(([, from, to]) => `${time}_ms BETWEEN ${from} AND ${to}`).join(
     ' OR '
   )
-/** The limit for a new schedule's `rule` column. It leaves room for the numbers that later runs store there. */
+/** The size limit of a new schedule's `rule` column, leaving room for numbers that are added as the schedule runs. */
 const ruleBytesMax = 730
 
 export class MySQLSchedules {
@@ -259,7 +258,7 @@ const readOf = (row: Row): Read => ({
   nowMs: Number(row['now_ms'])
 })
 
-/** Returns the values in the order of `changing`. */
+/** Returns the SQL values for a schedule's mutable columns, in the order in which `changing` lists them. */
 function valuesOf (schedule: Schedule): Value[] {
   const { rule, dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks } = rowOf(schedule)
   return [Buffer.from(rule), dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks]

@@ -1,6 +1,7 @@
 /**
  * Limits the total size of stack traces in MySQL. A trace is stored in its job's row, so any RingMQ version deletes it
- * with the job. It is prefixed with its error to detect a stale trace, because older versions update only the error.
+ * with the job. Older versions update a job's error without its trace, so each trace is prefixed with its error
+ * message, and is ignored if the two no longer match.
  *
  * Each program measures the total now and then, and adds what it stores meanwhile. Programs may therefore exceed the
  * budget by what the others store within a few seconds.

@@ -54,7 +54,8 @@ export class MySQLStatuses {
     const [where, values] = topic === undefined ? ['', []] : ['WHERE topic = ?', [Buffer.from(topic)]]
     const byState = `SELECT topic, state, COUNT(*) AS jobs FROM ${jobs} ${where} GROUP BY topic, state`
     let rows = await this.#database.rows(byState, values)
-    // Blocked jobs may be failed ones. Count those in one statement with all states, so that the numbers agree.
+    // A blocked job counts as failed if one of its descendants is buried. Count those too, and recount the states in
+    // the same statement, so that all numbers are from the same moment.
     if (rows.some(isBlocked)) {
       rows = await this.#database.rows(
         `${this.#withFailed('')} ${byState} UNION ALL
@@ -100,8 +101,8 @@ export class MySQLStatuses {
   }
 
   /**
-   * Reads the rows of unfinished jobs. Blocked jobs need a second query for their first buried descendant, which also
-   * reads their state again, because their flow may have ended meanwhile.
+   * Reads the unfinished jobs. For those that wait for child jobs, a second query finds the first buried descendant. It
+   * also rereads their own state, which may have changed since the first query.
    */
   async #unfinished (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Row[]> {
     const { jobs, flows } = this.#tables

@@ -1,10 +1,10 @@
 /**
  * Stores jobs in MySQL or MariaDB, for programs on any machine.
  *
- * `sort_key` orders the jobs within a state. It is the priority of a ready job, the deadline of a delayed or reserved
- * job, the end of the delay of a blocked job, and the expiry of a buried job or 0, so one index serves claims, sweeps
- * and peeks. Claims depend on that index: a locking read that has to sort locks all ready jobs, and other workers then
- * find none.
+ * The column `sort_key` orders the jobs within each state, so that one index serves reserving, expiring and peeking. It
+ * holds a ready job's priority, a delayed or reserved job's deadline, the end of a blocked job's delay, or a buried
+ * job's expiry (0 for none). Without that index, reserving would sort and thereby lock all ready jobs, and other
+ * workers would find none.
  */
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, type RingMQError } from '../../client/errors/error.ts'
@@ -155,7 +155,8 @@ export class MySQLStorage implements JobStorage {
     const canStore = this.#tables.canStore(jobs)
     return await this.#rounds.run(canStore ? 'put' : 'alone', async () => {
       if (!canStore) await this.#tables.prepareFor(jobs)
-      // Watch for debounced jobs that stay blocked. The repair covers all topics at once, so no topic is named.
+      // Workers of older versions never unblock a debounced job, so this producer does it periodically. One repair
+      // serves all topics, so the topic name is left empty.
       if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
       return await this.#puts.put(jobs)
     })
@@ -317,7 +318,10 @@ export class MySQLStorage implements JobStorage {
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
   }
 
-  /** Reserves jobs. Returns undefined if another program has since upgraded the schema, so topics may be paused. */
+  /**
+   * Reserves jobs. Returns undefined if another program has upgraded the schema, since that program may have paused
+   * topics in a way that this query did not check.
+   */
   async #claim (
     session: Session,
     shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
@@ -342,7 +346,7 @@ export class MySQLStorage implements JobStorage {
     )
     if (rows.length === 0) return []
     if ('stack' in rows[0]! && !this.#tables.has('stack')) return undefined
-    // `crashes` is capped at `attempts`, because older RingMQ versions reset only `attempts` when they kick a job.
+    // Older RingMQ versions reset `attempts` but not `crashes` when they requeue a buried job, so cap `crashes` here.
     await session.run(
       `
       UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'reserved', sort_key = ${now} + ttr_ms, wait_ms = ttr_ms,

@@ -19,7 +19,7 @@ const clockStepMs = 10_000
 const clampJobsMax = 10_000
 const expiredHex = `X'${Buffer.from(expiredText).toString('hex')}'`
 
-/** The database's time now, the time last saved to detect clock jumps, and each kind's next deadline or Infinity. */
+/** `now` is the database's time, and `clock` its last saved time, to detect jumps. Absent deadlines are Infinity. */
 interface Times {
   readonly now: number
   readonly clock: number
@@ -27,7 +27,7 @@ interface Times {
   readonly nextTick: number
   readonly nextExpiry: number
   readonly nextFailure: number
-  /** Whether a debounced job waits for one that is no longer reserved. */
+  /** Whether a debounced job is still blocked, although the job that it waited for is no longer running. */
   readonly isStuck: boolean
 }
 
@@ -98,8 +98,8 @@ export class MySQLSweeps {
   }
 
   /**
-   * Records the clock. If it was set back, deadlines are first clamped so that no job waits longer than its delay or
-   * TTR from now. Several programs may do this at once.
+   * Saves the database's current time. If its clock was set back, first shortens deadlines so that none is further away
+   * than the job's delay or time to run. Several programs may do this at once.
    */
   async #setClock (times: Times): Promise<void> {
     if (times.now < times.clock) {
@@ -139,7 +139,7 @@ export class MySQLSweeps {
     for (const id of idsOf(leftOut.filter(({ name }) => name === null))) await this.#parts.flows.cancel(id, isDue)
   }
 
-  /** Makes those of the jobs ready whose delay or reservation has expired, and returns their number. */
+  /** Makes each of these jobs ready if its delay or reservation has expired. Returns how many became ready. */
   async #moveDue (session: Session, ids: readonly number[], condition: string): Promise<number> {
     const tables = this.#tables
     const onExpiry = (column: string, value: string): string =>

@@ -20,8 +20,8 @@ const stateColumn = "state ENUM('delayed', 'ready', 'reserved', 'buried', 'block
 
 /**
  * The `kind` of a job that keeps its result or belongs to a flow; a plain job has none. An `orphan` is a reserved child
- * whose parent was cancelled. A debounced job is `kept`, if only for 0 ms, or older versions could kick it while it is
- * blocked.
+ * whose parent was cancelled. A debounced job is always marked `kept`, even if it keeps its result for 0 ms. That stops
+ * older RingMQ versions from making it ready while it is blocked.
  */
 export type Kind = 'kept' | 'root' | 'child' | 'orphan'
 
@@ -175,7 +175,7 @@ export class MySQLTables {
     return this.#isUpgraded
   }
 
-  /** Records the schema version that another query has read in passing, which saves a query of its own. */
+  /** Records the schema version that a caller has read along with other data, which saves a separate query. */
   noteVersion (found: unknown): void {
     this.#isUpgraded ||= Number(found) >= version
   }

@@ -34,7 +34,7 @@ export class MySQLViews {
     const inState = `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}'`
     const values = [Buffer.from(topic), count]
     if (state !== 'buried') return await this.#see(`${inState} ORDER BY sort_key, id LIMIT ?`, values)
-    // Buried jobs without an expiry (`sort_key` 0) are already indexed by id, so only the others need sorting.
+    // Query in two parts: the index has jobs that never expire (`sort_key` 0) in id order, so only the rest is sorted.
     const heads = ['= 0', '> 0'].map(key =>
       `(SELECT id FROM ${this.#tables.jobs} ${inState} AND sort_key ${key} ORDER BY id LIMIT ?)`
     )
@@ -74,7 +74,8 @@ export class MySQLViews {
     const read = async (parent: string): Promise<Row[]> =>
       await this.#database.rows(`SELECT *, ${now} AS now_ms, ${parent} AS parent FROM ${jobs} AS job ${choice}`, values)
     const rows = await read('NULL')
-    // Children in a flow also need their parent's id. Reread the jobs with it, as the flow may have ended meanwhile.
+    // Child jobs also need their parent's id from the table of flows. Their flow may have ended since the first query,
+    // so read the jobs again together with those ids.
     return (rows.some(isChild) ? await read(`(SELECT parent_id FROM ${flows} WHERE id = job.id)`) : rows).map(seenJob)
   }
 }

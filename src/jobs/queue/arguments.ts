@@ -131,7 +131,7 @@ export function checkedBuffer (name: string, content: unknown): Buffer {
 function checkedKeep (keep: Duration = 0): number | undefined {
   const ms = durationMs(keep)
   if (ms === undefined || ms > jobBounds.keepMsMax) throw invalidDuration('keep', keep, 'up to 7d')
-  // Even a large number such as 3600 or 86400 probably means seconds here, unless it is a multiple of 1000.
+  // Numbers are milliseconds, but 3600 or 86400 was probably meant as seconds. Warn unless it is a multiple of 1000.
   if (ms % 1000 !== 0) warnIfSeconds('keep', keep, Infinity)
   return ms === 0 ? undefined : ms
 }
@@ -183,7 +183,7 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
   return ms
 }
 
-/** A string of digits is usually seconds from `Retry-After`. The error suggests a unit, as a number would mean ms. */
+/** Builds the error. It suggests seconds for a string of digits, which usually comes from a `Retry-After` header. */
 function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
   return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
     ? rejection(`${name}: a text needs a unit, such as '${duration}s' for seconds`)
@@ -199,7 +199,6 @@ export function warnIfSeconds (name: string, ms: Duration | undefined, usualMsMi
   )
 }
 
-/** Returns the `timeout` option of a storage, in milliseconds. */
 export const checkedTimeout = (timeout: Duration | undefined): number =>
   checkedDuration('timeout', timeout, 1) ?? 10_000
 

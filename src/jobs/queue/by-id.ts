@@ -25,11 +25,13 @@ export async function deleteById (core: QueueCore, id: number): Promise<void> {
   if (handler?.job.id === id) {
     const { job, owners } = handler
     const own = owners.find(owner => owner instanceof QueueCore)!
-    // The handler may call another JobQueue than its own. If its token is valid there too, the id means the same job.
+    // A handler may be calling another JobQueue, where this id could belong to a different job. It is the handler's own
+    // job if that queue's storage accepts its reservation token.
     if (own === core || await core.storage.extend(job, job.token)) return await complete(own, id, job)
   }
   if (core.held.isTaken(id)) return await complete(core, id, hold?.job)
-  // Without a kept result, cancelling looks the same as deleting, which any storage can do with the handler's token.
+  // If a handler of this queue is running the job and no result is kept, deleting the job has the same effect as
+  // cancelling it. Every storage supports deleting with the handler's reservation token.
   if (hold?.hasHandler === true && hold.job.keepsResult !== true && await core.store(hold.job, deleted)) {
     return hold.onCancelled?.()
   }

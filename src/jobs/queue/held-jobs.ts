@@ -26,9 +26,9 @@ export class HeldJobs {
   readonly #holds = new Map<number, Hold>()
   /** The ids of jobs from `reserve` whose reservations have expired. Their workers may still complete them late. */
   readonly #lapsed = new Set<number>()
-  /** The number of running handlers. A handler may keep running after it has finished its job. */
+  /** The number of running handlers. It is counted separately, as a handler may run on after completing its job. */
   #handlers = 0
-  /** The size of `#holds` at which expired entries are removed. Workers that never finish their jobs leave them. */
+  /** When `#holds` reaches this size, the expired reservations of jobs that were never finished are removed. */
   #cleanAt = cleanAtMin
   #whenIdle: PromiseWithResolvers<void> | undefined
 
@@ -97,7 +97,7 @@ export class HeldJobs {
     if (this.isIdle) this.#wake()
   }
 
-  /** Must be followed by {@link endHandler}. */
+  /** Records that a handler has started on the job. It must be followed by {@link endHandler}. */
   beginHandler (job: Job, onCancelled: () => void): Hold {
     this.#handlers++
     const hold = this.hold(job)

@@ -1,6 +1,6 @@
 /**
- * The state that a queue shares with its tasks: its storage, the jobs that it holds and its calls in flight, from the
- * start to the stop. It takes arguments that have been validated.
+ * The state that a queue shares with its tasks: its storage, its reserved jobs and its calls in flight. Callers must
+ * validate arguments before passing them in.
  */
 import { unlessAborted } from '../../client/arguments.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -170,7 +170,7 @@ export class QueueCore {
     this.changed(id)
   }
 
-  /** Throws unless the queue is open. While it closes, calls pass as long as workers have jobs and may need them. */
+  /** Throws unless the queue is open. A closing queue still accepts calls while its workers are finishing jobs. */
   checkAccepting (): void {
     if (this.#isClosed || this.held.isIdle) this.#checkOpen()
   }
@@ -200,7 +200,7 @@ export class QueueCore {
       throw error
     }
     this.#isStarted = true
-    // The queue was stopped while the storage was opening, and the stop did not wait.
+    // If the queue was stopped while the storage was still opening, the storage has to be closed here.
     if (this.#isClosed) await this.#closeStorage()
   }
 
@@ -227,7 +227,7 @@ export class QueueCore {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
     if (!this.held.isIdle) {
       await within(reactMsMax, this.held.idle())
-      // Jobs from a direct `reserve` call stay reserved, because their worker may continue, even in another process.
+      // Jobs that the program took with `reserve` stay reserved, as it may still finish them, even in another process.
       for (const { job, hasHandler, outcome } of this.held.all()) {
         if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
       }

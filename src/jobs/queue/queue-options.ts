@@ -23,8 +23,8 @@ export interface ReleaseOptions {
   /** The job cannot be reserved again before this time has passed; no delay by default. */
   readonly delay?: Duration | undefined
   /**
-   * If true, the release does not use up an attempt. The default is true after the timeout of `close` has expired, and
-   * when a task's handler releases its job. Handlers still see such attempts in `job.attempts`.
+   * If true, this attempt does not count against the job's retries, although `job.attempts` still shows it. It defaults
+   * to true when a task's handler releases its job, and after the timeout of `close` has expired.
    */
   readonly postpone?: boolean | undefined
   /** Why the attempt has failed: a text or an Error. The job keeps it as its `lastError` and `stack`. */

@@ -14,13 +14,13 @@ import type { StoredStatus } from '../storage/storage-features.ts'
 import { withFeature } from './support.ts'
 
 const waitersMax = 10_000
-/** Limits the final status read after `waitFor` times out, which the storage might retry through a long outage. */
+/** After `waitFor` times out, it reads the status once more. This limits that read, which an outage could prolong. */
 const lastReadMsMax = 3000
 
 class Waiter implements StatusWatcher {
   readonly id: number
   readonly result = Promise.withResolvers<StoredStatus>()
-  /** `expired` means that the timeout has passed, so the next status or error ends the wait. Then it is `left`. */
+  /** `expired` means that the time is up, so the next status or error ends the wait. `left` means that it has ended. */
   state: 'waiting' | 'expired' | 'left' = 'waiting'
   readonly #onProgress: WaitForOptions['onProgress']
   #shown: Buffer | undefined
@@ -139,7 +139,7 @@ export class StatusWaiters {
       const startedMs = systemClock.monotonicMs()
       const waiting = waiter.state === 'waiting' ? signal : undefined
       await this.#storage.status!(waiter.id, waiting).then(status => {
-        // Ignore `pending` from an aborted long poll, which says so even in an outage. The loop reads the status again.
+        // An aborted long poll returns `pending` even if the storage is down. Ignore that, and read the status again.
         if (waiting?.aborted !== true || status.state !== 'pending') waiter.onStatus(status)
       }, error => waiter.onError(error))
       // Calls start at least `pollMs` apart, so after a long poll the storage is asked again at once.

@@ -4,20 +4,20 @@ import { warnOnce } from '../../client/warnings.ts'
 import type { HeldJobs } from './held-jobs.ts'
 import type { JobStorage } from '../storage/storage.ts'
 
-/** The pause between sweeps. It is well below the shortest delay after which a scheduled run counts as missed. */
+/** The pause between checks for due jobs. It is far too short to make a scheduled run count as missed. */
 const busyPauseMs = 500
 
 /**
- * Warns if a sweep fails permanently, as when a MySQL user lacks the rights for the table of schedules, because no
- * other call may show that. An outage needs no warning: workers get the error when they ask for jobs.
+ * Warns if the periodic check for due jobs and schedules fails permanently, for example for lack of a MySQL permission.
+ * No other call may reveal that. An outage needs no warning, because workers get its error when they ask for jobs.
  */
 export function noteSweepFailure ({ code, message }: RingMQError): void {
   if (code === 'STORAGE_FAILED') warnOnce(`delayed jobs and schedules wait while sweeps fail: ${message}`, 'sweep')
 }
 
 /**
- * Sweeps the topics of a queue's reserved jobs, so that their schedules advance during a slow handler. Otherwise a run
- * that comes due meanwhile would not be skipped as an overlap, and a later one would count as missed.
+ * Keeps a topic's schedules running while a slow handler works on one of its jobs. Runs that come due meanwhile must be
+ * processed on time, so that one which overlaps the job is skipped, and later ones do not count as missed.
  */
 export class BusySweeps {
   readonly #storage: JobStorage
@@ -40,7 +40,7 @@ export class BusySweeps {
     this.#sweepIn(busyPauseMs)
   }
 
-  /** The timer does not keep the process alive, because a program may exit with a job that it has reserved. */
+  /** Schedules a sweep. The timer is unref'd, so that a program can exit even while it has a job reserved. */
   #sweepIn (ms: number): void {
     setTimeout(async () => await this.#sweep(), ms).unref()
   }

@@ -12,8 +12,8 @@
  * If a wait ends while its claim is in flight, the worker still gets the response, including any job. After an abort or
  * a stop it waits only briefly for that response, and jobs that arrive later are released.
  *
- * An aborted long-polling claim returns no jobs even if the storage is unreachable. After a timeout, one more claim
- * that does not wait is therefore needed to prove that there is no job.
+ * An aborted long poll returns no jobs even if the storage is unreachable, so it does not prove that there are none.
+ * When a worker's wait times out, the storage is therefore asked once more, without waiting.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -39,7 +39,6 @@ interface Worker {
   readonly count: number
   readonly resolve: (jobs: Job[]) => void
   readonly reject: (reason: unknown) => void
-  /** Whether the timeout has expired. */
   isExpired: boolean
   /** Whether the timeout is 0. */
   readonly isImmediate: boolean
@@ -68,7 +67,7 @@ const workersMax = 10_000
 const claimJobsMax = 1000
 /** The interval for polling jobs that other processes have put. */
 const pollMs = 200
-/** The reason for aborting a long poll. Without one, each abort would create a costly error with a stack trace. */
+/** Passed to `abort()` to end a long poll. Without an argument, each call would create a costly error object. */
 const changed = 'the waiting workers have changed'
 
 export class WaitingWorkers {
@@ -237,7 +236,7 @@ export class WaitingWorkers {
     return Math.min(await sweeping, ...await Promise.all(claims))
   }
 
-  /** Reserves jobs for the workers. Returns their shortest TTR, so that the caller checks again when it expires. */
+  /** Reserves jobs for the workers. Returns the jobs' shortest time to run, after which one may be ready again. */
   async #claimFor (line: Line, workers: readonly Worker[]): Promise<number> {
     for (const worker of workers) worker.isRequested = true
     const token = `${this.#instanceId}-${++this.#claims}`
@@ -254,7 +253,7 @@ export class WaitingWorkers {
         if (!line.workers.has(worker)) continue
         const jobs = found.slice(given, given += worker.count)
         if (jobs.length > 0) this.#remove(line, worker, () => worker.resolve(jobs))
-        // Ask again before this worker times out: a storage may return fewer jobs than are ready.
+        // This worker got no job and is about to time out. Ask again, as a storage may return only some ready jobs.
         else if (found.length > 0 && (worker.isExpired || worker.isImmediate) && worker.end === undefined) {
           line.mustRetry = true
         } else if (!mayHaveMore) {

@@ -224,7 +224,7 @@ export class RedisConnection {
       clusterRetryStrategy: null,
       // Otherwise ioredis resends a command whose response was lost.
       retryDelayOnFailover: 0,
-      // An unresponsive node must leave time to try the others.
+      // Give each node only part of the timeout, so that there is time to try the others if it does not respond.
       slotsRefreshTimeout: connectTimeout / 4,
       // With TLS, keep ioredis from replacing host names with IP addresses, which the certificate would not match.
       ...hasTls ? { dnsLookup: (host: string, done: (error: null, host: string) => void) => done(null, host) } : {},

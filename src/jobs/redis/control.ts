@@ -10,7 +10,7 @@
  *   :paused                 exists while the topic is paused
  * ```
  *
- * Older versions change jobs without these keys, so every entry is checked against its job before it is used:
+ * Older RingMQ versions change jobs without updating these keys, so each entry is checked against its job before use:
  *
  * | an older program | this version |
  * |---|---|
@@ -107,7 +107,7 @@ return 'cancelled'
     "if ARGV[1] == '1' then redis.call('SET', base .. 'paused', 1) else redis.call('DEL', base .. 'paused') end"
   ),
 
-  /** Unblocks some debounced jobs whose predecessor no longer runs. Returns 1 if any are still blocked. */
+  /** Unblocks some jobs that waited for a running job with the same debounce id. Returns 1 if any still wait. */
   settleSuccessors: changing(`
 settleSome(own.successors)
 return redis.call('EXISTS', own.successors)

@@ -169,7 +169,7 @@ local function statusOf (at, id, job)
 end
 `
 
-/** The Lua function that stores a flow whose root is in the script's topic. `putting` must come before it. */
+/** The Lua function that stores a flow whose root job is in the script's topic. Include `putting` before it. */
 export const puttingFlow = `
 -- Reads the arguments from this index on: the failure policy, the root's unique id or '', and for each job what jobAt
 -- reads, and the index of its parent or ''. Returns the id of the root, or of the job that has its unique id.

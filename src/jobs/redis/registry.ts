@@ -23,7 +23,7 @@ import type { RedisConnection } from './connection.ts'
 const leaseMs = 60_000
 const renewalMs = 10_000
 
-/** Scripts with `allow-oom` replace plain commands here, because workers must go on when Redis is out of memory. */
+/** Workers must go on when Redis is out of memory, so even simple commands run as scripts with `allow-oom`. */
 const header = `#!lua flags=allow-oom
 local now = redis.call('TIME')[1] * 1000
 `
@@ -70,7 +70,7 @@ export class RedisRegistry {
     return this.#run(listing, [this.#set], topics).catch(() => {})
   }
 
-  /** Registers a topic that is in use, in the background and only now and then. */
+  /** Keeps a topic in use registered. It renews the lease in the background, once per `renewalMs` period at most. */
   renew (topic: string): void {
     const nowMs = systemClock.monotonicMs()
     if (nowMs > this.#renewedSinceMs + renewalMs) {

@@ -1,6 +1,6 @@
 /**
- * The scripts for schedules in Redis. A schedule is stored in its topic, so that one script can advance it and
- * put the job. A *directory*, which may be on another node of a cluster, finds the topics by name:
+ * The scripts for schedules in Redis. A schedule is stored under its topic's keys, so that one script can advance it
+ * and put the job. An index (the *directory*), possibly on another cluster node, maps schedule names to topics:
  *
  * ```
  *   topic       :schedules, :templates    hashes by id: the schedule's record, and the body of its job
@@ -43,8 +43,8 @@ end
 
 /**
  * Begins a script that changes a schedule by compare-and-set. It takes an id, the record that the client has read or
- * '', and the new record with its `due` and `since` times. It returns 0 if the schedule has changed since. The job is
- * not compared, or programs that keep setting the schedule as they are deployed would prevent every run.
+ * '', and the new record with its `due` and `since` times. It returns 0 if the schedule has changed since. Changes to
+ * the schedule's job are ignored, since programs that keep setting it during a deployment would prevent every run.
  */
 const comparing = `
 local id = ARGV[1]
@@ -73,7 +73,7 @@ local function advance ()
 end
 `
 
-/** Follows `comparing` in a script: stores the schedule's record, and the body of its job from ARGV[6]. */
+/** A Lua fragment that stores a schedule and its job's body (ARGV[6]). It must come after the fragment `comparing`. */
 const writing = `
 redis.call('HSET', base .. 'templates', id, ARGV[6])
 return store(ARGV[3])
@@ -109,12 +109,12 @@ return { now, found }
 
   addSchedule: script('', comparing, writing),
 
-  /** Replacing works in a full Redis, so a program that sets schedules at startup can still work off the backlog. */
+  /** Allowed in a full Redis, so that a program which sets its schedules at startup can start and process jobs. */
   replaceSchedule: script('allow-oom', comparing, writing),
 
   advanceSchedule: script('allow-oom', comparing, 'return advance()'),
 
-  /** Puts one run and advances the schedule. ARGV[6..] is as for `putFlow`, with the policy '' for a single job. */
+  /** Adds a schedule's job or flow, and advances it. ARGV[6..] is as for `putFlow`, but ARGV[6] is '' for one job. */
   runSchedule: script(
     '',
     comparing,
@@ -133,7 +133,10 @@ return advance()
 `
   ),
 
-  /** Deletes a schedule by id and returns 1. If also given its current record, it only stops the schedule's runs. */
+  /**
+   * Deletes the schedule with the id ARGV[1], and returns 1. If ARGV[2] is given, nothing is deleted and 0 is returned:
+   * the schedule is only stopped from firing, provided that its stored record equals ARGV[2].
+   */
   endSchedule: script(
     'allow-oom',
     `
@@ -146,7 +149,7 @@ return redis.call('HDEL', base .. 'schedules', ARGV[1])
 `
   ),
 
-  /** Finds the schedules with a name in all topics, as pairs of id and topic. ARGV[2] limits the alias ids. */
+  /** Finds the schedules named ARGV[1] in all topics, as pairs of id and topic. It returns at most ARGV[2] + 1. */
   namedSchedules: script(
     'no-writes',
     `
@@ -161,8 +164,8 @@ return found
   ),
 
   /**
-   * Adds a schedule to the index by name. Takes the name, an alias to use as id if another topic has that name, the
-   * topic and a new version stamp. Returns the id and 1 if it is new, or nil if there are too many schedules.
+   * Adds a schedule to the index of names. Takes its name, a fallback id in case a schedule of another topic has that
+   * name, its topic and a new version stamp. Returns `{ id, 1 if new }`, or nil if there are too many schedules.
    */
   registerSchedule: script(
     'allow-oom',
@@ -178,7 +181,7 @@ return { id, known and 0 or 1 }
 `
   ),
 
-  /** Removes a schedule from the index by name. Takes its name, id, and the topic and stamp it must still have. */
+  /** Takes a schedule's name, id, topic and version. Removes it from the name index if the last two still match. */
   unregisterSchedule: script(
     'allow-oom',
     `

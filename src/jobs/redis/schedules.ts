@@ -41,7 +41,7 @@ interface ScheduleRecord extends Omit<Template, 'body'> {
   readonly droppedTicks: number
 }
 
-/** A schedule at the moment in which it was read. */
+/** A schedule as read from Redis, with the time of the read. */
 interface Read extends Schedule {
   readonly text: string
   readonly nowMs: number
@@ -52,7 +52,7 @@ interface Read extends Schedule {
 
 type Place = Pick<Schedule, 'id' | 'topic'>
 
-/** The most compare-and-set attempts. One fails only if another succeeded, so this many writers can compete. */
+/** The limit on compare-and-set attempts. Each conflict has a winner, so it suffices for this many writers at once. */
 const triesMax = 1000
 
 export class RedisSchedules {
@@ -134,13 +134,13 @@ export class RedisSchedules {
     throw contended(name)
   }
 
-  /** Runs a page of the topic's due schedules. Returns the milliseconds to wait before the next sweep. */
+  /** Runs one batch of the topic's due schedules. Returns the milliseconds to wait before checking again. */
   async tick (topic: string): Promise<number> {
     const { schedules } = await this.#read(topic, 'due', this.ticking.offset(topic))
     try {
       const changes = await Promise.all(schedules.map(async schedule => await this.#step(schedule)))
       const pauseMs = this.ticking.turnPage(topic, changes)
-      // If nothing was due, another program got there first. Sweep again now to learn the topic's next deadline.
+      // If no schedule was due, another process has run them already. Return 0 to look up the next due time at once.
       return pauseMs === Infinity ? 0 : pauseMs
     } catch (error) {
       return this.ticking.failed(error)
@@ -156,7 +156,8 @@ export class RedisSchedules {
       this.#read(topic, 'body', id)
     ])
     const plan = found && this.ticking.plan(found, found.nowMs, found.isRunning)
-    // The schedule has left this topic. Stop it but keep its record, which an older version moving it may still read.
+    // If the index no longer lists the schedule under this topic, stop its runs here. Keep its record, because an older
+    // RingMQ version may be moving it to another topic, and still need to read it.
     if (home !== topic) await this.#topics.run('endSchedule', topic, [id, text])
     else if (id !== name && homeOfName === topic) await this.#remove(due)
     else if (plan !== undefined && (plan.tickMs === undefined || await this.#run(found!, plan) === 'taken')) {
@@ -165,7 +166,7 @@ export class RedisSchedules {
     return true
   }
 
-  /** Puts a run and returns its job id, 'stale' if the schedule changed, or 'taken' if its idempotency key exists. */
+  /** Adds the schedule's job. Returns its id, 'stale' if the schedule changed, or 'taken' if it is a duplicate. */
   async #run (schedule: Read, plan: Plan): Promise<number | 'stale' | 'taken'> {
     const { jobs, onChildFailure = '' } = runOf(schedule, schedule.template, plan.tickMs!)
     const [{ registry }, topics] = [this.#topics, [...new Set(jobs.map(({ topic }) => topic))]]
@@ -225,7 +226,7 @@ export class RedisSchedules {
     return { id: String(entry[0]), isNew: entry[1] === 1 }
   }
 
-  /** Removes a schedule from the index by name, unless its topic still has a record of it. */
+  /** Removes a schedule from the name-to-topic index, unless the schedule is still stored in its topic. */
   async #unregister (name: string, { id, topic }: Place): Promise<void> {
     const [stamp] = await this.#entries('stamps', [id])
     if ((await this.#read(topic, 'one', id)).schedules.length > 0) return
@@ -249,7 +250,7 @@ export class RedisSchedules {
   }
 }
 
-/** Returns the script arguments that compare-and-set a schedule. `more` has the fields that runs never change. */
+/** Returns the arguments of the script that compare-and-sets a schedule. `more` holds the schedule's static fields. */
 function wordsOf (before: Read | undefined, after: Schedule, more?: object): Argument[] {
   const { id, topic, rule, lastRun, droppedTicks, ...position } = rowOf(after)
   const record = { name: id, rule, position, lastRun, lastTopic: topic, droppedTicks, ...more }

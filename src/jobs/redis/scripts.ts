@@ -236,7 +236,7 @@ return tick and (next < 0 or tick - now < next) and tick - now or next
   /** Takes an id. Returns a list with the job, or an empty one. */
   see: script('no-writes', seeing, 'return (see(ARGV, math.huge))'),
 
-  /** Takes a state or `failed`, and a count. Returns the first jobs. */
+  /** Takes a state and a count, and returns that many of the first jobs in the state; for `failed`, random ones. */
   seeFirst: script(
     'no-writes',
     seeing,
@@ -247,7 +247,7 @@ return (see(ids, math.huge))
 `
   ),
 
-  /** Reads a page of a search. Takes an `HSCAN` cursor and the ids still unread. Returns both anew, and the jobs. */
+  /** Takes an `HSCAN` cursor and the last page's unread ids. Returns the new cursor, unread ids and a page of jobs. */
   seeNext: script(
     'no-writes',
     seeing,
@@ -263,7 +263,10 @@ return { cursor, rest, found }
 `
   ),
 
-  /** Finds jobs' topics. Takes a count, that many ids, and topic key prefixes. Returns [id, prefix] index pairs. */
+  /**
+   * Finds each job's topic. Takes a count, that many job ids, and the key prefixes of the topics to search. Returns a
+   * pair for each job found: the index of its id, and the index of its topic's prefix.
+   */
   locate: script(
     'no-writes',
     `

@@ -77,7 +77,7 @@ export class RedisStorage implements JobStorage {
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
   readonly #statuses = new TurnBatch((jobs: PolledJob[]) => this.#results.statuses(jobs))
   #connection: RedisConnection | undefined
-  /** The latest put's request for job ids, while it is in flight. Claims wait for it so as not to overtake the put. */
+  /** The latest `put`'s pending request for job ids. A later reserve waits for it, so as not to overtake the put. */
   #drawing: Promise<unknown> | undefined
   // `open` creates these.
   #topics!: RedisTopics
@@ -138,7 +138,7 @@ export class RedisStorage implements JobStorage {
     if (jobs.length === 0) return []
     const { registry } = this.#topics
     const topics = topicsOf(jobs)
-    // Allocate the job ids before any `await`, because the ids decide which of two debounced puts is the newer.
+    // Request the ids before any `await`, to keep them in call order. Debouncing uses them to find the newer job.
     const drawing = this.#drawing = Promise.all([
       jobs.some(({ keepMs, debounceId }) => (keepMs ?? debounceId) !== undefined) && this.#results.upgrade(),
       registry.newIds(jobs.length, topics)
@@ -167,7 +167,8 @@ export class RedisStorage implements JobStorage {
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
-    // Wait so as not to overtake an earlier put. If that put meets an outage, fail too rather than time out again.
+    // Wait for an earlier put, so that this call does not overtake it. If that put finds Redis unavailable, fail with
+    // the same error instead of waiting for a second timeout.
     if (this.#drawing !== undefined) {
       await this.#drawing.catch((error: RingMQError) => {
         if (error.code === 'UNAVAILABLE') throw error
@@ -178,7 +179,7 @@ export class RedisStorage implements JobStorage {
       const shares = await this.#shares(topics, count)
       const results = await Promise.allSettled(shares.map(([topic, count]) => this.#claim(topic, count, token)))
       const claimed = results.flatMap(result => result.status === 'fulfilled' ? result.value : [])
-      // Jobs that are reserved must reach their workers, even if the node of another topic has failed.
+      // Ignore one topic's failure if jobs were reserved in another, because those jobs must reach their workers.
       const failed = results.find(result => result.status === 'rejected')
       if (claimed.length === 0 && failed !== undefined) throw failed.reason
       if (claimed.length > 0 || shares.length === 0) {
@@ -280,7 +281,8 @@ export class RedisStorage implements JobStorage {
   }
 
   async setPaused (topic: string, isPaused: boolean): Promise<void> {
-    // This set exists only to limit the paused topics. Pause and resume both take two requests, so they stay in order.
+    // This Redis set serves only to cap the number of paused topics. Pausing and resuming both update it first and the
+    // topic second, so that neither call can overtake the other.
     const key = `${this.#prefix}:paused`
     const admitted = await this.#topics.request(client =>
       isPaused ? client.eval(admittingPause, 1, [key], [topic]) : client.srem(key, topic)

@@ -29,9 +29,12 @@ export interface ScheduleStore {
   readonly nextTickMs: number
   all(): Schedule[]
   get(id: string): Schedule | undefined
-  /** Returns the schedules with a name. Given a topic, that topic's and the one whose id is the name suffice. */
+  /**
+   * Returns the schedules with this name. If `topic` is given, it may leave out those of other topics, except for the
+   * schedule that uses the plain name as its id.
+   */
   named(name: string, topic?: string): Schedule[]
-  /** Returns the ids of a page of the schedules that are due, or need a new run time as the clock was set back. */
+  /** Returns one page of the ids of due schedules, including those to be replanned because the clock was set back. */
   due(offset: number): string[]
   /** Returns the job that the schedule puts. Its body is a copy, which the caller may keep. */
   template(schedule: Schedule): Template

@@ -31,7 +31,7 @@ export interface ScheduleRow extends Position {
 export const shiftMs = 1e15
 const timingFields = 7
 
-/** Returns, as SQL or Lua, the inclusive ranges of stored times that mean a due schedule or a clock set back. */
+/** Returns inclusive time ranges, as SQL or Lua, that find schedules which are due or whose clock was set back. */
 export const dueRanges = (now: string): Array<readonly [time: 'due' | 'since', from: string, to: string]> =>
   [shiftMs, 0].flatMap(shift => [
     ['due', `${shift}`, `${now} + ${shift}`] as const,
@@ -46,7 +46,7 @@ export const aliasOf = (name: string, topic: string): string => `~${digest(name)
 export const aliasRange = (name: string, topic: string | undefined): [string, string] =>
   topic === undefined ? [`~${digest(name)}`, `~${digest(name)}g`] : [aliasOf(name, topic), aliasOf(name, topic)]
 
-/** Returns a new schedule's id: its name, or a hash of name and topic if another topic's schedule has that id. */
+/** Returns a new schedule's id. That is its name or, if another topic has taken that, a hash of name and topic. */
 export const freeId = (name: string, topic: string, namesakes: readonly Schedule[]): string =>
   namesakes.some(({ id }) => id === name) ? aliasOf(name, topic) : name
 

@@ -58,8 +58,8 @@ export const withPause = (schedule: Schedule, nowMs: number, isPaused: boolean):
 })
 
 /**
- * Picks from the schedules with one name those of `topic`, or of the only topic that has any. A topic has two only if
- * an older RingMQ version has moved a schedule there. The first one returned is then the valid one.
+ * Filters schedules that share a name by `topic`, which may be omitted if all are in one topic. There are two results
+ * only if an older RingMQ version has moved a schedule into the topic, and the first is then the valid one.
  * @throws RingMQError  INVALID_ARGUMENT if the name is ambiguous
  */
 export function chosen<S extends Schedule> (namesakes: readonly S[], topic: string | undefined): S[] {

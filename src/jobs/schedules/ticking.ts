@@ -24,12 +24,12 @@ export class Ticking {
   readonly #offsets = new Map<string, number>()
   readonly #warned = new Set<string>()
   #warnedFromMs = 0
-  /** Since when this process could run schedules, by the storage's clock. Infinity until a run is first due. */
+  /** The storage's time since which schedules have run here without an outage. Infinity until one is first due. */
   #ableFromMs = Infinity
 
   /**
-   * Notes that a sweep has failed, so that late runs of schedules are attributed to an outage. Returns the pause before
-   * the next sweep if the storage is full, and throws any other error.
+   * Records that a check for due schedules has failed, so that late runs are attributed to an outage. If the storage is
+   * full, it returns the pause before the next check. Any other error is rethrown.
    */
   failed (error: unknown): number {
     this.#ableFromMs = Infinity

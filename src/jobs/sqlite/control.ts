@@ -37,7 +37,7 @@ export class SQLiteControl {
     )
   }
 
-  /** Unblocks debounced jobs that still wait for a job that an older RingMQ version has ended or released. */
+  /** Unblocks debounced jobs that an older RingMQ left waiting when it ended or released the job ahead of them. */
   unblockSuccessors (): void {
     const sql = `
       SELECT id FROM {jobs} AS job INDEXED BY ringmq_jobs_debounced

@@ -72,12 +72,12 @@ export class SQLiteFile {
     this.latestMs = Infinity
   }
 
-  /** Whether the file has the tables and columns of results, flows, keys, limits and schedules. */
+  /** Whether the file's schema was upgraded to support results, flows, fairness keys, limits and schedules. */
   get hasFeatures (): boolean {
     return this.#schema!.version === featuresVersion
   }
 
-  /** Upgrades the schema, which locks older RingMQ versions out. Call it only once the change cannot be rejected. */
+  /** Upgrades the schema. Older RingMQ versions then cannot use the file, so validate the user's request first. */
   requireFeatures (): void {
     if (this.hasFeatures) return
     addFeatures(this.#database!, this.#schema!)
@@ -161,7 +161,7 @@ export class SQLiteFile {
     if (this.#isPlanned) setImmediate(async () => await this.#commit())
   }
 
-  /** Runs calls in the open transaction. A failing call, such as a put on a full disk, is isolated by bisection. */
+  /** Runs calls in one transaction. If SQLite rejects it, retries each half separately to isolate the failing call. */
   async #runTogether (calls: readonly Call[]): Promise<void> {
     try {
       if (this.#schema !== undefined) this.#followSchema(this.#schema)
@@ -171,7 +171,7 @@ export class SQLiteFile {
     } catch (error) {
       this.#rollBack()
       this.latestMs = Infinity
-      // Retry only if SQLite clearly rejected the change. After a failed sync, the commit may still take effect.
+      // Retry only if SQLite certainly stored nothing. A commit whose fsync failed may still take effect.
       if (!isRejection(error)) throw error
       if (calls.length === 1) return calls[0]!.reject(failure(error, this.path))
       for (const half of [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)]) {
@@ -185,7 +185,8 @@ export class SQLiteFile {
     try {
       this.#database?.exec('ROLLBACK')
     } catch (error) {
-      // SQLite rolls back some transactions by itself, such as when the disk is full. Node 22.15 cannot ask if it has.
+      // ROLLBACK fails if SQLite has already rolled back by itself, as on a full disk. Node 22.15 offers no way to
+      // check for that first, so ignore the error.
       if (codeOf(error) !== sqliteError) throw error
     }
   }

@@ -53,7 +53,7 @@ interface SeenRow extends Row {
   readonly stack: string | null
 }
 
-/** A ready job, with its priority as the rank. */
+/** A ready job near the front of its queue. `rank` is its priority. */
 export interface Head {
   readonly id: number
   rank: number
@@ -78,7 +78,7 @@ export class SQLiteJobs {
   nowMs = 0
   readonly #file: SQLiteFile
   readonly #clock: Clock
-  /** The most stack traces to store. Each is assumed to have the maximum size, so a cheap count limits their bytes. */
+  /** The most stack traces to store: their byte limit divided by the largest size, as counting them is cheap. */
   readonly #stacksMax: number
 
   constructor (file: SQLiteFile, clock: Clock, bytesMax: number) {
@@ -87,7 +87,7 @@ export class SQLiteJobs {
     this.#clock = clock
   }
 
-  /** Sets `nowMs`. If the clock was set back, it moves deadlines so that no job waits over its full delay or TTR. */
+  /** Sets `nowMs`. If the clock was set back, deadlines are capped at one full delay or time to run from now. */
   readClock (): void {
     const now = this.nowMs = this.#clock.wallMs()
     const file = this.#file
@@ -183,7 +183,8 @@ export class SQLiteJobs {
   }
 
   /**
-   * Makes overdue jobs ready. In schema version 2, it leaves reserved jobs and those with a fairness key to the caller.
+   * Makes jobs ready whose delay or reservation has ended. In schema version 2, the caller must handle the reserved
+   * jobs and those with a fairness key.
    *
    * @returns their number
    */

@@ -39,7 +39,7 @@ export class SQLiteLimits {
     const limits = JSON.parse(row.limits) as StoredLimits
     if (row.starts === null) return { limits, tokens, atMs }
     const starts = JSON.parse(row.starts) as RecentStarts
-    // If the clock was set back, `atMs` has been corrected already. Keep the job start times from exceeding it.
+    // After the clock was set back, job start times can lie in the future. Cap them at `atMs`, which is corrected.
     for (const start of starts) start[0] = Math.min(start[0], atMs)
     return { limits: { ...limits, isStrict: true }, tokens, atMs, starts }
   }

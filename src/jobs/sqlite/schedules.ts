@@ -82,7 +82,10 @@ export class SQLiteSchedules implements ScheduleStore {
     return { body: bufferOf(body), priority, ttrMs, key: key ?? undefined, keepMs: keepMs ?? undefined }
   }
 
-  /** Only new schedules need free space, so a program that sets its schedules can start and empty a full file. */
+  /**
+   * Stores a schedule. Replacing an existing one works even if the file is full, so that a program that sets its
+   * schedules at startup can still start and work off the jobs.
+   */
   set (schedule: Schedule, { priority, ttrMs, key, keepMs, body }: Template): void {
     const { id, topic } = schedule
     if (this.get(id) === undefined) this.#checkCapacity()

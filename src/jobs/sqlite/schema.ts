@@ -8,7 +8,6 @@
  */
 import { RingMQError } from '../../client/errors/error.ts'
 
-/** The names of the tables in one file. */
 interface Tables {
   readonly jobs: string
   readonly bodies: string

@@ -62,8 +62,8 @@ export interface SQLiteStorageOptions {
 const defaultBytesMax = 16 * 1024 ** 3
 
 /**
- * Stores jobs in a SQLite file, for any number of processes on one machine. After the first use of `keep`, keys,
- * limits, flows or schedules, versions of this library without them can no longer change the file.
+ * Stores jobs in a SQLite file, for any number of processes on one machine. Once `keep`, keys, limits, flows or
+ * schedules have been used, older versions of this library that lack these features can no longer change the file.
  */
 export class SQLiteStorage implements JobStorage {
   readonly isShared = true

@@ -26,7 +26,7 @@ export class CallRounds<Kind extends string> {
   #respondedMs = 0
 
   /**
-   * @param roundCallsMax  how many calls of a kind run at once; a round has one kind only
+   * @param roundCallsMax  how many calls of each kind may run at once; different kinds never run together
    * @param silentMsMax    a call fails with `UNAVAILABLE` if it has waited this long and no call has succeeded
    *   meanwhile
    */
@@ -61,7 +61,7 @@ export class CallRounds<Kind extends string> {
   }
 
   async #runAll (): Promise<void> {
-    // Any delay so far came from a blocked event loop, and must not count as silence of the database.
+    // Restart the response timeout. These calls have waited only for the event loop so far, not for the database.
     this.#respondedMs = systemClock.monotonicMs()
     while (this.#calls.length > 0) await Promise.all(this.#nextRound().map(async call => await this.#start(call)))
     this.#isRunning = false

@@ -31,7 +31,7 @@ export interface FairTopic {
   readonly tokens: number
   /** The number of reserved jobs for each fairness key that has any. */
   readonly reserved: ReadonlyMap<string, number>
-  /** Yields the fairness keys that have ready jobs: the empty key, then the others by priority and by `served`. */
+  /** Yields the fairness keys with ready jobs: the empty key, then the others by priority and round-robin order. */
   lanes(): Iterable<Lane>
   /** Returns the next ready job of a fairness key, with its priority as the rank. */
   head(key: string): HeapItem | undefined
@@ -79,7 +79,8 @@ class Picker {
     for (const { key, priority, served } of topic.lanes()) {
       const subrank = reserved.get(key) ?? 0
       this.#add({ key, rank: priority, subrank, id: served })
-      // A key with no reserved job beats all later keys, so stop once there is one such key for each job to take.
+      // The fairness keys come in priority order, and one with no running job is served before all that follow it. So
+      // stop once there are as many such keys as jobs to take.
       if (key !== '' && subrank === 0 && ++unreserved === this.#takenMax) break
     }
     this.#look()
@@ -108,7 +109,7 @@ class Picker {
   }
 }
 
-/** The limits of a topic, with the content of its rate limit's token bucket at the time `atMs`. */
+/** The limits of a topic, and the number of tokens that its rate limiter had left at the time `atMs`. */
 export interface Limited {
   readonly limits: StoredLimits
   readonly tokens: number
@@ -134,7 +135,7 @@ export function charged (before: Limited, count: number, nowMs: number): Limited
   return { limits, tokens, atMs: nowMs, starts }
 }
 
-/** Applies new limits. Recent job starts still count, or setting limits at each deployment would grant a burst. */
+/** Changes the limits without refilling the rate allowance, so that setting them on each deploy causes no burst. */
 export function withLimits (before: Limited, limits: StoredLimits, nowMs: number): Limited {
   const tokens = tokensAt(before, nowMs)
   const spent = Math.ceil((before.limits.burst ?? 0) - tokens)
@@ -144,7 +145,7 @@ export function withLimits (before: Limited, limits: StoredLimits, nowMs: number
 
 export const hasLimits = (limits: StoredLimits): boolean => Object.values(limits).some(limit => limit !== undefined)
 
-/** The shortest wait while tokens remain, or workers blocked by a concurrency limit would poll at each new token. */
+/** The minimum wait while the rate limit is not used up, so that workers blocked by another limit poll less often. */
 const unusedTokensMsMin = 10
 
 /**
@@ -156,7 +157,8 @@ export function nextTokenMs (limited: Limited, nowMs: number): number {
   if (rate === undefined) return Infinity
   const tokens = tokensAt(limited, nowMs)
   if (limited.starts !== undefined) {
-    // Assume that workers take all jobs allowed now. The next job must wait until the oldest start leaves the window.
+    // A strict limit counts the job starts in a sliding time window. Assume that workers now start all the jobs that it
+    // allows. The next job must then wait until the oldest start has left the window.
     return nextStartMs(limited.starts, windowOf({ rate: rate - tokens, perMs: perMs! }), nowMs) || perMs!
   }
   return Math.max(tokens < 1 ? 1 : unusedTokensMsMin, Math.ceil((1 - tokens % 1) * perMs! / rate))

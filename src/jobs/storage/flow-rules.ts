@@ -1,7 +1,7 @@
 /**
- * Decides how deleting, burying or releasing a job affects its kept result and its relatives in a flow. It is for the
- * memory and SQLite storages, whose synchronous, atomic changes let them keep counters of children. A job with `keep`
- * outside a flow is treated as a job without relatives.
+ * Decides how deleting, burying or releasing a job affects its stored result and the other jobs of its flow (a tree of
+ * jobs). Only the memory and SQLite storages use it, as its counters of children need synchronous, atomic changes. A
+ * lone job whose result is kept (`keep`) is treated as a flow of one job.
  */
 import { tickOfRunKey } from '../../base/timing/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
@@ -11,7 +11,7 @@ import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredStatus } from '
 
 export type Ending = 'done' | 'failed' | 'cancelled'
 export type NodeState = JobState | 'blocked' | Ending
-/** An outcome that leaves its job unfinished. */
+/** An outcome that moves a job to another state, such as ready or buried, instead of deleting it. */
 export type Move = Exclude<Outcome, { to: 'deleted' }>
 export type Counter = 'unfinishedChildren' | 'buriedDescendants'
 
@@ -40,9 +40,9 @@ export interface JobNodes<Node extends JobNode> {
   content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
   move(job: Node, outcome: Move): void
   remove(job: Node): void
-  /** Stores the job as finished, safe from removal until `unpin`. Cancelling also frees its idempotency key. */
+  /** Marks the job as finished, and keeps it at least until `unpin`. A cancelled job gives up its idempotency key. */
   finish(job: Node, ending: Ending, outcome: Outcome): void
-  /** Lets a finished job expire. The call may be repeated. */
+  /** Allows a finished job to be removed once its result expires. It is safe to call more than once. */
   unpin(job: Node): void
   unblock(job: Node): void
   count(id: number, counter: Counter, change: number): void
@@ -59,7 +59,7 @@ export function childCounts (jobs: readonly NewFlowJob[]): number[] {
 }
 
 /**
- * Deletes, buries or releases a job, and updates its relatives. The caller must have checked the reservation's token.
+ * Deletes, buries or releases a job, and updates the rest of its flow. The caller must have checked its token.
  *
  * @returns false if the job's state does not allow the outcome
  */
@@ -100,7 +100,7 @@ export function debounce<Node extends JobNode> (jobs: JobNodes<Node>, { topic, d
   return earlier.some(({ state }) => state === 'reserved')
 }
 
-/** Returns the debounced job that waits for this one. */
+/** Returns the job with the same debounce id that waits for this running job to end, if there is one. */
 function successorOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node): Node | undefined {
   if (job.debounceId === '' || job.state !== 'reserved') return undefined
   return jobs.debounced(job).find(({ state }) => state === 'blocked')
@@ -157,7 +157,7 @@ function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, how: End): 
   for (const id of [job.id, ...children]) maybeUnpin(jobs, id)
 }
 
-/** Lets a finished job expire, unless its parent needs the result or a running child must see the cancellation. */
+/** Lets a finished job expire, unless it has an unfinished parent or child that still needs its outcome. */
 function maybeUnpin<Node extends JobNode> (jobs: JobNodes<Node>, id: number): void {
   const job = jobs.node(id)
   if (job === undefined || !isFinished(job.state) || job.unfinishedChildren > 0) return
@@ -208,8 +208,8 @@ export interface ResultBudget {
   /** The limit of the whole storage. Results get a quarter of it, so that they never keep new jobs out. */
   readonly bytesMax: number
   /**
-   * Returns the number and size of the finished jobs. One that its flow still needs counts only its result's bytes, as
-   * its row cannot be freed. Otherwise many waiting parents would cause all later results to be dropped.
+   * Returns the number and size of the finished jobs. A job that its parent or child still needs cannot be evicted, so
+   * only its result's bytes count. Counted in full, such jobs could leave no room for any later result.
    */
   totals(): { readonly count: number, readonly bytes: number }
   /** Removes an expired result, or else the oldest that no flow still needs. Returns false if there is none. */
@@ -234,7 +234,7 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
   return { result, isDropped: isResultDropped }
 }
 
-/** The overhead counted for a finished job toward the size limit for results, once no flow needs the job. */
+/** The fixed size that each finished job adds to the total size of results, unless its flow still needs the job. */
 export const finishedJobBytes = 500
 
 /**

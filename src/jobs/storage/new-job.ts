@@ -16,8 +16,8 @@ export interface NewJob {
   /** How long the job may stay buried before it is cancelled; never 0. Only a `ControlStorage` receives it. */
   readonly keepFailedMs?: number | undefined
   /**
-   * The job replaces the waiting job with this id, of up to 255 bytes. Only a `ControlStorage` receives it, and never
-   * with a `uniqueId` or in a flow.
+   * If a waiting job has the same debounce id (up to 255 bytes), the new job replaces it. Only a `ControlStorage`
+   * receives this field, and never with a `uniqueId` or in a flow.
    */
   readonly debounceId?: string | undefined
   /** The producer's trace context, in up to 1 KiB. A storage that cannot keep it ignores it. */

@@ -60,8 +60,9 @@ export interface ResultStorage {
 }
 
 /**
- * The effect of a buried or cancelled child. With `fail`, its ancestors count as failed until it is kicked, or
- * are cancelled with it. With `run`, the child has finished for good, and its parent runs without its result.
+ * What happens to a flow when a child job is buried or cancelled. With `fail`, the ancestors of a buried child count as
+ * failed until it is retried (kicked), and those of a cancelled child are cancelled too. With `run`, the child has
+ * finished for good, and its parent runs without its result.
  */
 export type ChildFailurePolicy = 'fail' | 'run'
 
@@ -119,7 +120,7 @@ export interface StoredLimits {
   readonly perMs?: number | undefined
   /** The size of the rate limit's token bucket: how many jobs may start at once after the topic was idle. */
   readonly burst?: number | undefined
-  /** True if no period may have more than `rate` reservations. A storage that can ensure that ignores `burst`. */
+  /** Whether `rate` is a hard limit for each period, not an average. Storages that support this ignore `burst`. */
   readonly isStrict?: boolean | undefined
   /** When a reservation expires and the job has had this many attempts, the storage buries it. */
   readonly attemptsMax?: number | undefined
@@ -171,9 +172,9 @@ export interface JobScheduleInfo {
   readonly name: string
   readonly topic: string
   readonly timing: Timing
-  /** The time of the next run, in milliseconds since 1970. During a pause, it presumes that you resume now. */
+  /** The next run's time, in milliseconds since 1970. For a paused schedule, it is computed as if it resumed now. */
   readonly nextTickMs: number
-  /** How many runs put no job, because they were missed or the last run had not ended. */
+  /** How many scheduled runs were skipped, because they were too late or the previous run had not ended. */
   readonly droppedTicks: number
   /** The job that the schedule has put last, and the planned time of that run if it is known. */
   readonly lastRun?: { readonly jobId: number, readonly tickMs?: number | undefined } | undefined
@@ -199,9 +200,9 @@ export interface JobScheduleInfo {
  */
 export interface ScheduleStorage {
   /**
-   * Creates or replaces a schedule. If it ticks at the same times as before, its next tick stays, even if that is
-   * overdue. Otherwise its overdue ticks merge into the newest, which stays due. The last run and the count of dropped
-   * ticks stay in any case.
+   * Creates or replaces a schedule. If its run times are unchanged, the next run stays as planned, even if it is
+   * overdue. If they have changed, only the newest overdue run stays due. The last run and the count of dropped runs
+   * are kept in both cases.
    *
    * @throws RingMQError  QUEUE_FULL if there are too many schedules
    */

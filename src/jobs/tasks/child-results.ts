@@ -6,13 +6,13 @@ import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
-/** The topic of each task. A property `topic` on `Task` would collide with those of users' subclasses. */
+/** Maps each task to its topic. It is not a property of `Task`, as a user's subclass may define its own `topic`. */
 export const taskTopics = new WeakMap<object, string>()
 
 export class ChildResults {
   readonly #core: QueueCore
   readonly #job: Job
-  /** A child whose `result` the handler has read, although that result could not be stored. */
+  /** A child job whose result could not be stored, and whose `result` property the handler tried to read. */
   #missed: StoredChild | undefined
   #hasChecked = false
 

@@ -24,13 +24,16 @@ export class Isolation {
   /** The workers that are reserving or running a job. A stalled job waits for them, so that it can run alone. */
   readonly #workers = new Set<symbol>()
   #closing = new AbortController()
-  /** Resolves when workers may reserve again. It is lazy so that an old Node.js gets as far as the version check. */
+  /**
+   * Resolves when workers may reserve jobs again. It is created on demand, because an old Node.js lacks
+   * `Promise.withResolvers` and would fail on import, before the version check could explain why.
+   */
   #opening: PromiseWithResolvers<void> | undefined
-  /** The worker that has the stalled job. */
+  /** The worker whose job must run alone, because that job may have crashed an earlier worker. */
   #stalledWorker: symbol | undefined
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
-  /** How long stalled jobs have kept other jobs waiting. At `phaseMsMax`, stalled jobs must pause for as long. */
+  /** How long stalled jobs have blocked all others. Once it reaches `phaseMsMax`, no stalled job runs for as long. */
   #closedMs = 0
   #restEndMs = -Infinity
 
@@ -39,7 +42,7 @@ export class Isolation {
     this.#clock = clock
   }
 
-  /** Aborted while no worker may reserve because a stalled job must run alone. A new signal replaces it afterwards. */
+  /** Aborted to stop workers reserving while a job suspected of a crash runs alone. It is replaced afterwards. */
   get closed (): AbortSignal {
     return this.#closing.signal
   }
@@ -53,7 +56,7 @@ export class Isolation {
     await unlessAborted(signal, async () => await (this.#opening ??= Promise.withResolvers()).promise).catch(() => {})
   }
 
-  /** Registers a worker before it reserves. It must {@link leave} when it has no job, or waits for another job. */
+  /** Registers a worker that is about to reserve a job. Call {@link leave} when it is idle or awaits another job. */
   enter (): symbol {
     const worker = Symbol('worker')
     this.#workers.add(worker)
@@ -69,7 +72,8 @@ export class Isolation {
   }
 
   /**
-   * Runs a stalled job once all other workers have finished their jobs. The caller has checked {@link admitsStalled}.
+   * Runs a job that may have crashed its previous worker, once all other workers have finished their jobs. The caller
+   * has checked {@link admitsStalled}.
    *
    * @param signal  ends the wait for the others; `run` is called all the same
    */

@@ -6,12 +6,15 @@
  */
 export type Json<T> = OnceKnown<T, Parsed<T>>
 
-/** Is `Then` for a concrete `T`. For a generic `T`, the condition stays open, and the index signature yields `T`. */
+/**
+ * Resolves to `Then` once `T` is a concrete type. While `T` is a type parameter, TypeScript cannot evaluate the
+ * condition, and falls back to the index signature, which yields `T`.
+ */
 type OnceKnown<T, Then> = ({ known: Then } & Record<string, T>)[[T] extends [unknown] ? 'known' : string]
 
 type Method = (...args: never[]) => unknown
 
-/** `T` must never follow `extends` here, or `Task<Order, Invoice>` would not be a `Task<Order, unknown>`. */
+/** Never write `extends T` here: `Task<Order, Invoice>` would no longer be assignable to `Task<Order, unknown>`. */
 type Parsed<T> = T extends string | number | boolean ? T
   : T extends { toJSON(): infer Plain } ? Parsed<Plain>
   : T extends symbol | Method ? undefined

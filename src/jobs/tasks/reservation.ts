@@ -50,7 +50,7 @@ export class Reservation implements StatusWatcher {
   #isProgressRejected = false
   #hasInvalidProgress = false
   #touchedMs = -Infinity
-  /** Whether a TTR renewal is in flight or imminent, so that new progress need not schedule another one. */
+  /** Whether the reservation is being or about to be renewed. If so, a progress update schedules no extra renewal. */
   #isTouchNear = false
 
   /** Must be followed by {@link close}. */
@@ -118,7 +118,7 @@ export class Reservation implements StatusWatcher {
     if (!this.hasOutcome && this.#showsCancellation(status)) this.#cancel()
   }
 
-  /** Ignores a failed status poll, as TTR renewals also notice outages and cancellations. Unsupported polls stop. */
+  /** Stops polling if it is unsupported. Other errors are ignored: TTR renewals also detect outages and cancels. */
   onError ({ code }: RingMQError): void {
     if (code === 'NOT_SUPPORTED') this.#queue.cancellations?.remove(this)
   }
@@ -139,7 +139,7 @@ export class Reservation implements StatusWatcher {
     if (!this.#isTouchNear && !this.#isOver && !this.signal.aborted) this.#touchSoon()
   }
 
-  /** Aborts the handler because the timeout of `close` has expired, and soon stops waiting for it to return. */
+  /** Aborts the handler when `close` has timed out, and waits at most `reactMsMax` for it to return. */
   cut (reason: unknown): void {
     if (this.#isCut) return
     this.#isCut = true
@@ -161,7 +161,7 @@ export class Reservation implements StatusWatcher {
         await this.#queue.finish(this.job, earlier ?? outcome)
       } catch (error) {
         const { code, canRetry } = error as RingMQError
-        // Neither is a failure: an earlier request has probably finished the job, or the closed queue has released it.
+        // Ignore these two errors: either an earlier attempt has probably finished the job, or closing has released it.
         if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
         if (code === 'NOT_RESERVED' && await this.#wasCancelled()) return
         if (!canRetry || this.#isCut) throw error
@@ -206,9 +206,9 @@ export class Reservation implements StatusWatcher {
   }
 
   /**
-   * Aborts the handler's signal. If the handler keeps running, the worker stops waiting shortly before the TTR expires,
-   * in time to store a failure. Otherwise the job would count as stalled, and each further attempt would run alone,
-   * holding back all tasks of the process.
+   * Tells the handler to abort. If it keeps running, the job is failed shortly before its reservation expires. An
+   * expired reservation would look like a worker crash, and each retry of such a job runs alone, blocking all other
+   * tasks of the process.
    */
   #timeOut (msMax: number): void {
     const { id } = this.job
@@ -222,8 +222,8 @@ export class Reservation implements StatusWatcher {
   }
 
   /**
-   * Restarts the timers after the job's TTR has started anew. `requestedMs` is the earliest time at which the storage
-   * may have started the TTR, however late its response was read.
+   * Restarts the timers after the storage has restarted the job's time to run (TTR). The storage's response may have
+   * been delayed, so `requestedMs` gives the earliest time at which the new TTR can have begun.
    */
   #renew (requestedMs: number): void {
     const { id, ttrMs } = this.job

@@ -138,7 +138,8 @@ export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): T
   for (const [name, callback] of Object.entries({ handler, onError })) {
     if (callback !== undefined && typeof callback !== 'function') throw invalidArgument(name, callback, 'a function')
   }
-  // Scale the delay up, as jitter only shortens it and a job must wait the full `backOff`, such as for a rate limit.
+  // A job must wait at least `backOff`, for example to respect a rate limit. Jitter shortens each delay by up to
+  // `jitterFraction`, so lengthen the delay to make up for that.
   const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
   warnIfSeconds('timeout', options.timeout)
   return {

@@ -23,7 +23,7 @@ import { json, type TaskContext, type TaskSettings } from './task-options.ts'
 
 /** The back-off between attempts to reserve while the storage is failing. */
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
-/** How long a stalled job is postponed if it cannot run alone right now (see isolation.ts). */
+/** A job whose last worker died must run alone (see isolation.ts). If it cannot now, it is postponed this long. */
 const stalledDelayMs = 5000
 /** This is only a warning: some handlers deliberately work until their timeout, and return to complete the job. */
 const returnedLate = "a task's handler has returned after its timeout, which completes its job; " +
@@ -36,11 +36,14 @@ export class TaskWorkers {
   readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: () => this.#release() })
   /** Aborted when this task or its queue stops. */
   readonly #stopping: AbortSignal
-  /** Aborted with `#stopping`, and also when a stalled job must run alone. */
+  /** Aborted to stop reserving jobs: when the task stops, or when a job whose last worker died must run alone. */
   #reserving = AbortSignal.abort()
   readonly #reservations = new Set<Reservation>()
   readonly #turns = new EventLoopTurns()
-  /** Maps stalled jobs that ran here without a crash to their crash counts. Their retries need not run alone. */
+  /**
+   * A job that may have crashed a worker is run in isolation. If it then causes no crash, its id and crash count are
+   * kept here, so that its retries can run alongside other jobs.
+   */
   readonly #cleared = new Map<number, number>()
   #workers: Promise<void> | undefined
 
@@ -128,11 +131,12 @@ export class TaskWorkers {
     await untilAborted(reservation.unfinished, this.#stopping)
   }
 
-  /** Decides whether the job runs now, runs alone, or does not run. */
+  /** Runs, postpones or buries the job. A job that may have crashed an earlier worker runs while all others wait. */
   async #dispatch (reservation: Reservation, worker: symbol): Promise<void> {
     const { job } = reservation
     const { id, attempts, crashes = 0 } = job
-    // The second test catches crashes that the storage or an older RingMQ version recorded only as attempts.
+    // Bury a job that has crashed too often. Some storages and older RingMQ versions count a crash only as an attempt,
+    // so also bury it if it has had more attempts than both retry limits together allow.
     if (
       crashes > this.#settings.crashRetries ||
       attempts - 1 - crashes > this.#settings.retries + this.#settings.crashRetries
@@ -180,15 +184,14 @@ export class TaskWorkers {
       if (reservation.isCancelled) return givenBack
       children.check()
       if (signal.aborted && !reservation.hasOutcome) {
-        // A handler aborted by `close` may have returned with its work undone. Run the job again, at no cost in
-        // attempts.
+        // If `close` aborted the handler, its work may be unfinished. Throw, to rerun the job without using a retry.
         if (reservation.isCut) throw signal.reason
         if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOnce(returnedLate)
       }
       // Serialize a result only if it is kept, because other handlers may return anything, such as a connection.
       return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
     } catch (error) {
-      // The returned outcome is only a placeholder: nothing is stored for a job that was cancelled.
+      // No outcome is stored for a cancelled job, so `givenBack` is only a placeholder here.
       if (reservation.isCancelled && !reservation.hasHung) return givenBack
       if (reservation.isCut && this.#settings.onError === undefined) printCut(job)
       else this.#report(error, job)
@@ -206,7 +209,7 @@ export class TaskWorkers {
     }
   }
 
-  /** Returns the outcome that completes a job. A result that cannot be stored is dropped, to avoid a second run. */
+  /** Returns the outcome that completes a job. An unstorable result is dropped, as failing would rerun the job. */
   #completion (job: Job, result: unknown): Outcome {
     try {
       return { to: 'deleted', result: checkedContent('result', JSON.stringify(result) ?? '') }

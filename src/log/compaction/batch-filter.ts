@@ -47,7 +47,7 @@ export class BatchFilter {
     this.#mapEnd = mapEnd
   }
 
-  /** The tombstones, markers and unreadable batch found so far that remain for later compaction rounds. */
+  /** What this compaction round has had to leave for later rounds so far, such as deletion records (tombstones). */
   get left (): Left {
     return { purgeFrom: this.#purgeFrom, tombstones: this.#tombstones, unreadable: this.#unreadable }
   }
@@ -128,7 +128,7 @@ export class BatchFilter {
   #removeObsolete (base: number, end: number): void {
     const records = this.#records
     const keys = this.#keys
-    // Keep all tombstones after an unreadable batch, because that batch may hold the values that they delete.
+    // An unreadable batch may hold values that later tombstones (deletion records) delete, so keep those tombstones.
     const purgeBelow = this.#unreadable === undefined ? this.#request.purgeBelow : 0
     const isCovered = keys.covers(base, end)
     if (!isCovered) keys.prefetch(records)
@@ -151,8 +151,8 @@ export class BatchFilter {
   }
 
   /**
-   * Records that a tombstone or marker at `offset` remains for a later round to remove. One below `purgeBelow` is not
-   * recorded: this round could not remove it, so it would trigger useless rounds for ever.
+   * Records that a tombstone, commit or abort record is left for a later compaction to remove. One below `purgeBelow`
+   * is ignored: it was kept although old enough, so it would keep triggering compactions that cannot remove it.
    */
   #hold (offset: number): void {
     if (offset >= this.#request.purgeBelow && offset < this.#purgeFrom) this.#purgeFrom = offset
@@ -171,8 +171,8 @@ export class BatchFilter {
   }
 
   /**
-   * Returns the producer id of a removed batch if the partition no longer tracks that producer; otherwise -1. For a gap
-   * batch, returns the highest such id among the batches that it replaced.
+   * Returns the producer id of a removed batch if the partition no longer tracks that producer; otherwise -1. For a
+   * placeholder that an earlier compaction left, returns the highest such id among the batches that it replaced.
    */
   #forgottenIn (batch: Uint8Array): number {
     if (controlTypeOf(batch, 0) === ControlType.gap) return forgottenMaxOf(batch, 0)

@@ -18,20 +18,20 @@ export interface Cleaned {
    * inside a batch.
    */
   readonly cleanEnd: Offset
-  /** An offset up to which this replica had compacted its log at least `delete.retention.ms` ago. */
+  /** The log below this offset has been compacted on this replica for at least `delete.retention.ms`. */
   readonly agedEnd: Offset
   /**
-   * A value of `cleanEnd`, and the wall-clock time by which compaction had reached it. It becomes `agedEnd` once
-   * `delete.retention.ms` has passed.
+   * The next value of `agedEnd`. Compaction had reached this offset by the wall-clock time `agingSinceMs`, and it takes
+   * effect `delete.retention.ms` after that.
    */
   readonly agingEnd: Offset
   readonly agingSinceMs: number
   /**
-   * The offset of the first tombstone or transaction marker below `cleanEnd` that a later round may remove; Infinity if
-   * there is none.
+   * The offset of the first tombstone, commit record or abort record below `cleanEnd` that a later compaction may
+   * remove; Infinity if there is none.
    */
   readonly purgeFrom: number
-  /** The number of tombstones that the last round left below `cleanEnd`. */
+  /** The number of tombstones (records that delete a key) that the last compaction left below `cleanEnd`. */
   readonly tombstones: number
   /**
    * Identifies the version of the leader's compacted log that this log began to copy when it was empty; undefined if

@@ -26,9 +26,9 @@ import {
 } from './round.ts'
 import { SegmentCopy } from './segment-copy.ts'
 
-/** A throttled round notices within this time that it must stop. */
+/** The longest single sleep of a throttled compaction, so that it soon notices a request to stop. */
 const sleepMsMax = 50
-/** A throttled round skips shorter sleeps and lets them add up, because each sleep leaves the CPU caches cold. */
+/** The throttle lets delays add up to at least this before it sleeps, as each sleep leaves the CPU caches cold. */
 const sleepMsMin = 100
 /** The burst size: unused throttle budget accumulates for at most this long. */
 const savedMs = 100
@@ -60,9 +60,7 @@ export class Cleaning implements CleanerTurn {
   #keys: KeyMap | undefined
   /** The results of {@link map}, which {@link copy} needs. */
   #mapped: { readonly request: MapRequest, readonly batches: InputBatches, readonly filter: BatchFilter } | undefined
-  /**
-   * The time at which the bytes processed so far would be finished at the throttled rate. The round sleeps until then.
-   */
+  /** Compaction sleeps until this time, so that the bytes processed so far stay within its rate limit. */
   #paidUntilMs = -Infinity
 
   constructor (limits: CleaningLimits, ports: CleaningPorts) {
@@ -86,7 +84,7 @@ export class Cleaning implements CleanerTurn {
             }
           })
         ).catch((error: unknown) => {
-          // Ignore a missing file, which retention may have deleted. Otherwise, the copy step will fail on it later.
+          // Retention may have deleted the file, so skip it. If it is missing for another reason, `copy` will fail.
           if (!isMissing(error)) throw error
         })
       }
@@ -115,8 +113,8 @@ export class Cleaning implements CleanerTurn {
           drain: copy.drain
         })
       }
-      // If the segment no longer holds aborted batches, replace it even if no batch changed. Only that removes its
-      // `.aborted` file, which keeps it from being merged with other segments.
+      // A segment cannot be merged while it has an `.aborted` file, and only replacing the segment removes that file.
+      // So once it has no aborted batches left, replace it even if no batch changed.
       if (inputs[0]!.hasAborted && !hasAborted) copy.change()
       const output = await copy.finish()
       return { state: 'copied', output: output === undefined ? undefined : { ...output, hasAborted }, ...filter.left }

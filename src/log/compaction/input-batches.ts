@@ -18,7 +18,7 @@ import { type Input, Interruption } from './round.ts'
 import { segmentPath } from '../segments/segment.ts'
 
 const readBytes = 1 << 20
-/** A batch above this size is read on its own, because a batch that is cut off by a read must be read again. */
+/** A batch above this size gets its own file read. In a fixed-size read it could be cut off, and then be read twice. */
 const largeBatchBytes = readBytes / 16
 
 /** Throttles compaction after counting the bytes read or written. @throws Interruption to stop the round */
@@ -54,7 +54,7 @@ export class InputBatches {
       for (let neededBytes = batchHeaderBytes, isLarge = false; offset < input.end;) {
         const wanted = isLarge ? neededBytes + batchHeaderBytes : readBytes
         const count = Math.min(wanted, input.size - position)
-        // Wait before the read, so that its bytes are still in the processor's cache when they are used.
+        // Throttle before the read rather than after it, so that the bytes are still in the CPU cache when used.
         await this.#pace(count)
         const bytes = this.#read(file, position, count)
         if (bytes.length < neededBytes) throw damaged(input, position, offset)

@@ -34,7 +34,7 @@ export class KeyMap {
   #used = 1
   #size = 0
   #firstOffset = 0
-  /** Receives what {@link prefetch} reads, so that the compiler keeps the reads. */
+  /** {@link prefetch} stores the values it reads here, only so that the compiler cannot optimize the reads away. */
   #fetched = new Int32Array(0)
 
   /** @param keysMax  an upper bound on the number of keys, so that a small round allocates only a small hash table */
@@ -74,7 +74,7 @@ export class KeyMap {
     return entry === 0 ? -1 : this.#firstOffset + this.#words[entry]!
   }
 
-  /** Whether all offsets in `[from, to)` lie within the bitmap that {@link isReplaced} reads. */
+  /** Whether {@link isReplaced} can answer for all offsets in `[from, to)`. Its bitmap has a limited size. */
   covers (from: number, to: number): boolean {
     return from >= this.#firstOffset && to - this.#firstOffset <= 32 * this.#replaced.length
   }

@@ -5,8 +5,8 @@
  *  clean-start            clean-map                        clean-copy   swap           clean-end
  *  sync log, checkpoint   wait for the cleaner, map keys   for each group of segments  save `cleaned`
  * ```
- * Each step is a job of the log, and its completion starts the next. A truncation does not wait for the map or a copy,
- * which read only committed, closed segments.
+ * Each step is a background job of the log, and its completion starts the next. A log truncation need not wait while
+ * keys are mapped or segments are copied, because those steps read only committed, closed segments.
  */
 import type { Clock } from '../../base/clock.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -46,7 +46,6 @@ export const cleanerSpace = { freeBytesMin: 64 << 20 } // lower in simulations, 
 const fullWaitMsMin = 10_000
 const fullWaitFactor = 10
 
-/** The parts of the log that compaction works with. */
 export interface CompactedLog {
   readonly files: LogFiles
   readonly jobs: LogJobs
@@ -59,13 +58,12 @@ export interface CompactedLog {
 
 type Bounds = Pick<Round, 'cleanTo' | 'limit' | 'purgeBelow'>
 
-/** The state of the round in flight. */
 interface Running {
   readonly round: Round
   readonly stop: StopFlag
   readonly startedMs: number
   turn: CleanerTurn | undefined
-  /** The exclusive end of the offsets whose keys this round maps. It is lowered if the key map fills up. */
+  /** The offset (exclusive) up to which this compaction collects keys. It is lowered if the key map fills up. */
   end: Offset
   isPartial: boolean
   keys: number
@@ -142,7 +140,7 @@ export class LogCompaction {
     return isKnown
   }
 
-  /** Whether a round with these bounds can start, and would compact more of the log or remove tombstones or markers. */
+  /** Whether compaction can start now, and has new data to compact or tombstones or transaction markers to remove. */
   hasWork (bounds: Bounds): boolean {
     if (this.isRunning || !this.#log.canSave()) return false
     if (this.#damaged !== undefined && this.#files.segments.includes(this.#damaged)) return false
@@ -157,7 +155,7 @@ export class LogCompaction {
    */
   start (round: Round, out: EffectSink): boolean {
     if (!this.hasWork(round)) return false
-    // First remove the segments below the log start. One of them could hold a value whose tombstone this round removes.
+    // First remove the segments below the log start, so that no value in them outlives the record that deletes it.
     this.#log.start.release(out)
     this.#running = {
       round,
@@ -196,7 +194,7 @@ export class LogCompaction {
     if (job === 'clean-end') return this.#ended(error === undefined ? value as RoundOutcome : failure(error))
     if (error instanceof SwapError) return 'broken'
     if (job === 'swap') {
-      // Segments below the log start could not be removed during the swap, so remove them now.
+      // No segment can be deleted while a compacted copy is swapped in, so delete those below the log start now.
       this.#log.start.release(out)
       if (error === undefined) return this.#swapped(running, value as Swapped | undefined, out)
     }
@@ -209,7 +207,7 @@ export class LogCompaction {
     return 'none'
   }
 
-  /** Returns the offset below which a round may change batches. */
+  /** Returns the offset below which this compaction pass may rewrite or remove batches. */
   #endOf ({ cleanTo, limit }: Bounds): Offset {
     const { segments, writing, highWatermark, keptFrom } = this.#files
     const bound = Math.min(limit, writing.base, highWatermark, keptFrom)
@@ -245,7 +243,7 @@ export class LogCompaction {
     if (running.turn === undefined || stop[0] === 1) return { state: 'stopped' }
     const { directory, segments, oldestSnapshotOffset, cleaned: { cleanEnd } } = this.#files
     const from = Math.min(cleanEnd, end) as Offset
-    // A tombstone is purged only after an earlier round has removed the values that it supersedes.
+    // Remove tombstones (records that delete a key) only where an earlier round has removed the key's old values.
     const purgeBelow = Math.min(round.purgeBelow, from)
     return await running.turn.map({
       directory,
@@ -254,8 +252,8 @@ export class LogCompaction {
       to: end,
       logStartOffset: this.#log.start.offset,
       purgeBelow,
-      // Keep the transaction markers above the oldest snapshot. A restart from that snapshot may find a transaction
-      // open, and needs the marker to end it.
+      // Keep the commit and abort records after the oldest snapshot. A restart from that snapshot needs them to end the
+      // transactions that were open when it was taken.
       markersBelow: Math.min(purgeBelow, oldestSnapshotOffset),
       producers: round.producers,
       freeBytesMin: freeBytesMin(round),
@@ -292,8 +290,8 @@ export class LogCompaction {
     const { segments, inputs } = running.group!
     const isInLog = this.#files.segments.includes(segments[0]!)
     if (!isInLog || (result.state === 'full' && inputs.length > 1)) {
-      // Retention has removed an input, or the merged copy does not fit on the disk. The round drops the copy and
-      // continues, in the second case without merging segments.
+      // Discard the compacted copy if retention has deleted one of its source segments, or if the disk is too full for
+      // it. Compaction continues, and on a full disk it copies one segment at a time instead of merging them.
       if (isInLog) running.merges = false
       return this.#log.jobs.start('swap', out, () => this.#removeCopy(running))
     }
@@ -312,8 +310,8 @@ export class LogCompaction {
       pass()
       return this.#copyNext(running, out)
     }
-    // Drop the cached batches first. Otherwise a follower could get an old value from memory, and then read from the
-    // compacted file, which lacks that value's tombstone.
+    // Compaction may have removed both a value and the record that deletes it. Drop the cached batches first, so that a
+    // follower cannot get the value from the cache and then miss its deletion in the compacted file.
     this.#log.appender.dropBelow(end)
     this.#log.jobs.start('swap', out, async (): Promise<Swapped | undefined> => {
       if (running.stop[0] === 1 || !await this.#files.swap(segments, output)) return await this.#removeCopy(running)
@@ -338,8 +336,8 @@ export class LogCompaction {
     this.#log.jobs.start('clean-end', out, async (): Promise<RoundOutcome> => {
       await this.#release(running)
       if (outcome.state === 'full' && running.group !== undefined) {
-        // An early retry requires more free space than is recorded here. Space may have been freed since the copy
-        // failed, so cap the value at what the copy needs.
+        // The disk was full. Record the free space, so that compaction can retry early once there is more. Enough may
+        // have been freed already, so record no more than the failed copy needs.
         const enoughBytes = freeBytesMin(running.round) + bytesOf(running.group.inputs)
         const freeBytes = Math.min(enoughBytes, await this.#files.freeBytes())
         const nowMs = this.#clock.monotonicMs()

@@ -3,7 +3,7 @@ import { segmentSpanMax } from '../segments/offset-index.ts'
 import type { Input, Round } from './round.ts'
 import type { Segment } from '../segments/segment.ts'
 
-/** At most this many segments are merged into one, because the log's other file work waits while they are replaced. */
+/** The most segments that are merged into one. Replacing them blocks the log's other file operations. */
 const inputsMax = 100
 
 /** Returns the segments that overlap `[from, to)`. They must be closed. */
@@ -20,8 +20,8 @@ export function inputsIn (segments: readonly Segment[], from: number, to: number
 }
 
 /**
- * Returns how many of the leading segments in `inputs` are merged into one copy. A segment with an `.aborted` file is
- * copied alone, so that the file stays valid.
+ * Returns how many of the first segments in `inputs` to merge into one. A segment with aborted transactions is never
+ * merged, so that the `.aborted` file that lists them stays valid.
  *
  * @param canJoin  whether the segment at this index may be merged with its successor
  */

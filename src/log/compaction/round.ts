@@ -15,15 +15,15 @@ export interface Round {
    */
   readonly limit: number
   /**
-   * Tombstones and transaction markers below this offset are removed. The log caps it at the end of the part that
-   * earlier rounds compacted, and for markers also at the offset of its oldest snapshot.
+   * Tombstones and commit or abort records below this offset are removed, but only where the log was compacted before.
+   * Commit and abort records must also lie before the log's oldest snapshot.
    */
   readonly purgeBelow: number
   /** The (base, end) pairs of the offset ranges whose aborted transactions are in `.aborted` files. */
   readonly filed: readonly number[]
   /**
-   * For each producer that the partition still tracks, the last offsets of the batches and markers that are needed to
-   * rebuild its state. Compaction keeps each of these, or a placeholder with its sequence numbers.
+   * For each known producer, the last offsets of the batches and commit or abort records from which its state is
+   * rebuilt. Compaction keeps each of these, or a placeholder with its sequence numbers.
    */
   readonly producers: ReadonlyMap<number, readonly number[]>
   /**
@@ -38,7 +38,7 @@ export interface Round {
 export type RoundOutcome =
   {
     readonly state: 'done'
-    /** Whether the key map filled up, so that another round must follow. */
+    /** Whether the compaction stopped early because its table of keys was full, so that another must follow. */
     readonly isPartial: boolean
     readonly keys: number
     /** The total size of the segments that the round processed, before and after compaction. */
@@ -51,8 +51,8 @@ export type RoundOutcome =
   /** The owner stopped the round, or the log was reset. */
   { readonly state: 'stopped' } |
   /**
-   * The disk lacks space for a copy. For a while, further rounds end immediately with this state, unless the free space
-   * or `cleanTo` grows.
+   * The disk has no space for the compacted copy of a segment. For a while, further attempts end at once with this
+   * state, unless space is freed or more of the log may be compacted (`cleanTo`).
    */
   { readonly state: 'full' } |
   /** A segment is damaged. No further round starts while it is in the log. */
@@ -92,19 +92,19 @@ export interface MapRequest extends Pick<Round, 'producers' | 'purgeBelow' | 'fr
 
 export interface Mapped {
   readonly state: 'mapped'
-  /** The offset of the first record that did not fit into the map, or the requested end. */
+  /** The offset up to which keys were mapped: the request's `to`, or less if the key map became full. */
   readonly end: Offset
   readonly keys: number
 }
 
-/** The tombstones, markers and unreadable batch that a round has found so far and left for later rounds. */
+/** What a compaction round leaves for later ones: tombstones, commit or abort records, and any unreadable batch. */
 export interface Left extends Pick<Cleaned, 'purgeFrom' | 'tombstones'> {
   readonly unreadable: Offset | undefined
 }
 
 export interface Copied extends Left {
   readonly state: 'copied'
-  /** Describes the synced file `<base>.log.new`. Undefined if nothing changed, in which case there is no such file. */
+  /** Describes the compacted, synced copy `<base>.log.new`. If compaction changed nothing, there is no such file. */
   readonly output: Output | undefined
 }
 

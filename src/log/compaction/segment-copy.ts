@@ -34,7 +34,7 @@ export class SegmentCopy {
   #buffered = 0
   #written = 0
   #synced = 0
-  /** The adjacent removed batches so far, which will be written as one gap batch. */
+  /** The current range of consecutive removed batches. One placeholder batch will be written for their offsets. */
   #gap: { -readonly [Field in keyof Gap]: Gap[Field] } | undefined
   #size = 0
   readonly #index: number[] = []
@@ -51,7 +51,7 @@ export class SegmentCopy {
     if (inputs.length > 1) this.change()
   }
 
-  /** Marks that the copy differs from the first input segment from the current position on, and must be written. */
+  /** Records that the copy differs from the original from here on. Until the first difference, nothing is written. */
   change (): void {
     this.#sameBytes ??= this.#size
   }

@@ -5,8 +5,8 @@
  * ```
  *  remove the first input's indexes | sync | rename the copy over it | sync | remove the others | sync | write indexes
  * ```
- * No journal is needed. A segment without indexes may be such a copy, so recovery scans it. If it ends exactly at the
- * base of a later segment, those in between are its other inputs.
+ * Recovery can finish this without a journal. It scans each segment that lacks indexes, as that may be a renamed copy.
+ * If it ends exactly where a later segment begins, it has replaced the segments in between, which are then deleted.
  */
 import type { Offset } from '../../base/ids.ts'
 import { type Disk, isDiskFull } from '../../disk/disk.ts'

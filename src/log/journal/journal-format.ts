@@ -10,7 +10,8 @@
  * record:  0 crc32c of 4..length u32 | 4 length u32 | 8 salt u32 | 12 file index u32 | 16 number f64 | 24 groups …
  * group:   0 ticket's n u32 | 4 length of the batches u32 | 8 position in the segment f64 | 16 batches
  * ```
- * The file index invalidates the old records of a reused file, and the salt keeps a message from posing as a record.
+ * A reused file gets a new index, so its old records no longer match. The salt keeps the bytes of a client's message
+ * from being mistaken for a journal record.
  */
 import { join } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
@@ -34,7 +35,7 @@ export interface JournalOwner {
 export interface TicketName {
   readonly segmentBase: Offset
   readonly journalId: string
-  /** Identifies the ticket within its journal, where each write of the ticket's log is tagged with this number. */
+  /** The tag on this log's writes in the shared journal, by which recovery tells them from those of other logs. */
   readonly number: number
 }
 

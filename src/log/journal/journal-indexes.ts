@@ -11,7 +11,7 @@ interface Found<Groups> {
 
 /** One log's writes in a journal, as triples: position in the journal file, length, and position in the segment. */
 export type TicketGroups = Found<readonly number[]>
-/** The writes of all logs in a journal, keyed by ticket number, which identifies a log's segment. */
+/** All writes in a journal, grouped by the log segment that they belong to. The key is the segment's ticket number. */
 type JournalIndex = Found<ReadonlyMap<number, readonly number[]>>
 
 export type FindGroups = (ticket: TicketName) => Promise<TicketGroups>

@@ -14,8 +14,8 @@ export async function removeJournal (disk: Disk, folder: string, id: string): Pr
 }
 
 /**
- * Returns the journals among `ids` to which no log's `.ticket` file refers, now or after a power loss. These journals
- * are out of use and issue no new tickets, so logs may open, close and be deleted during the search.
+ * Returns the journals among `ids` that no log refers to with a `.ticket` file, even after a power loss. The journals
+ * are out of use and gain no new references, so logs may open, close and be deleted during the search.
  */
 export async function unnamedJournals (disk: Disk, topicsFolder: string, ids: readonly string[]): Promise<string[]> {
   const unnamed = new Set(ids)
@@ -25,7 +25,7 @@ export async function unnamedJournals (disk: Disk, topicsFolder: string, ids: re
     for (const { journalId } of ticketsOf(await disk.list(join(topicsFolder, log)))) unnamed.delete(journalId)
     if (unnamed.size === 0) return []
   }
-  // Sync the folders, or a power loss could bring back a deleted `.ticket` file that refers to these journals.
+  // Logs release a journal by deleting their `.ticket` file. Sync the folders, so a power loss cannot undo that.
   for (const log of logs) {
     await disk.syncFolder(join(topicsFolder, log)).catch((error: unknown) => {
       if (!isMissing(error)) throw error

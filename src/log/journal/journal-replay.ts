@@ -1,6 +1,7 @@
 /**
- * Restores the writes that were durable only in the shared journal, before a log's own recovery runs. A `.ticket` file
- * in the log's folder names the journal. It remains only after an unclean close, so that journal no longer changes.
+ * Restores the writes that were durable only in the journal that logs share, before a log's own recovery runs. A
+ * `.ticket` file in the log's folder names the journal. The file is left behind only by an unclean close, so the
+ * journal is no longer being written.
  */
 import { syncFile } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'

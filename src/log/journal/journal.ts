@@ -6,8 +6,8 @@
  *   oldest                               current        spare
  *   [ records ][ records ][ records |  …      ]         the oldest file, renamed once its logs are synced
  * ```
- * A journal ends at its first failure. It then writes and reuses nothing more, so that it keeps every group that a log
- * may have lost.
+ * After its first failure, a journal accepts no more writes and overwrites none of its files, because they may hold
+ * batches that a log has lost.
  */
 import type { Offset } from '../../base/ids.ts'
 import { syncFile, writeAt } from '../../disk/checked-file.ts'
@@ -18,24 +18,24 @@ const recordBytesMax = 1 << 20
 
 /** What the journal needs from a log that uses it. */
 export interface TicketHolder {
-  /** The exclusive end of the batches that are synced in the segment itself. */
+  /** Returns the offset below which the log's own files are synced, so that it does not need the journal's copy. */
   syncedEnd(): Offset
   sync(): Promise<void>
-  /** Called when the journal accepts no more writes. The log must then sync itself and remove its ticket file. */
+  /** Called when the journal accepts no more writes. The log must then sync its segment and stop using the journal. */
   journalEnded(): void
 }
 
 /** Tells a log whether its write became durable in the journal. If not, the log must sync its segment instead. */
 export type OnRecorded = (isDurable: boolean) => void
 
-/** A log's permission to journal the writes to one segment. Recovery replays them if the `.ticket` file exists. */
+/** Registers a segment with the shared journal. While its `.ticket` file exists, recovery replays its writes. */
 export class Ticket implements TicketName {
   readonly journal: Journal
   readonly holder: TicketHolder
   readonly segmentBase: Offset
   readonly journalId: string
   readonly number: number
-  /** The end offset of the log's last write in the journal. `ends` has it per file, at `index % filesMax`. */
+  /** The offset up to which the journal has this log's writes. `ends[i % filesMax]` is the same for journal file i. */
   end = 0
   readonly ends = new Array<number>(filesMax).fill(0)
   /** The value of {@link end} at the last check for idle logs. If it is still the same, the log is idle. */
@@ -55,7 +55,7 @@ export interface JournalOptions {
   readonly disk: Disk
   readonly folder: string
   readonly id: string
-  /** A multiple of 4 KiB. */
+  /** The size of each journal file, which must be a multiple of 4 KiB. */
   readonly fileBytes: number
   /** Called when a journal record is durable, with the number of log writes that it holds. */
   readonly onRecord: (groups: number) => void
@@ -77,7 +77,7 @@ export class Journal {
   /** The next journal record, which is still collecting writes, and the tickets of the logs that wait for it. */
   #next: RecordBuilder
   #waiting: Ticket[] = []
-  /** The record being written, and the logs that wait for it. Each write swaps them with `#next` and `#waiting`. */
+  /** The journal record being written and the logs awaiting it. They swap with `#next` and `#waiting` at each write. */
   #previous: RecordBuilder
   #writing: Ticket[] = []
   /** Whether a record is in flight or about to start. */
@@ -89,7 +89,7 @@ export class Journal {
   /** The seconds since a log last added a write. `ThreadJournals` counts them to close an unused journal. */
   unusedTicks = 0
   hasEnded = false
-  /** Whether a log has closed with its `.ticket` file in place, so that it must replay this journal on reopening. */
+  /** Whether a closed log still needs this journal: it left a `.ticket` file, so it replays the journal on opening. */
   hasOrphans = false
 
   constructor (options: JournalOptions) {
@@ -112,7 +112,7 @@ export class Journal {
     return this.#tickets.size > 0
   }
 
-  /** Lets a log use the journal for one segment. The log must durably create the ticket's file before it writes. */
+  /** Lets a log use the journal for one segment. It must record that in a durable `.ticket` file before writing. */
   issue (holder: TicketHolder, segmentBase: Offset): Ticket {
     const ticket = new Ticket(this, holder, segmentBase, ++this.#ticketCount)
     this.#tickets.add(ticket)
@@ -124,7 +124,10 @@ export class Journal {
     this.#tickets.delete(ticket)
   }
 
-  /** Ends the journal because a closing log could not remove its ticket file. Resolves when replay is safe. */
+  /**
+   * Called if a closing log cannot remove the `.ticket` file that tells recovery to replay its writes from this
+   * journal. It stops the journal, and resolves once the journal can safely be replayed.
+   */
   async orphan (ticket: Ticket, error: unknown): Promise<void> {
     this.hasOrphans = true
     this.fail(error)
@@ -190,7 +193,7 @@ export class Journal {
     this.#whenIdle = undefined
   }
 
-  /** Switches to the spare file if the record needs it. Returns false if that file is not ready. */
+  /** Switches to the next journal file if `bytes` do not fit into this one. Returns false if it is not ready yet. */
   #makeRoom (bytes: number): boolean {
     const { fileBytes } = this.#options
     if (this.#position + bytes > fileBytes && this.#spare !== undefined) {
@@ -202,7 +205,7 @@ export class Journal {
       this.#position = 0
       this.#inBackground(async () => await full.close())
     }
-    // Prepare the next file. The first file must be half full for this, so that a little-used journal has only one.
+    // Prepare the next file in advance. The first time, wait until this one is half full, as it may never fill up.
     if (!this.#isSpareRequested && (this.#index > 0 || this.#position + bytes > fileBytes / 2)) {
       this.#isSpareRequested = true
       const index = this.#index + 1
@@ -213,7 +216,7 @@ export class Journal {
     return this.#position + bytes <= fileBytes
   }
 
-  /** Fills a new file with zeros, so that the sync of a record has no metadata to write. */
+  /** Creates a journal file filled with zeros, so that later syncs need not write file metadata such as its size. */
   async #createFile (index: number): Promise<DiskFile> {
     const { disk, folder, id, fileBytes } = this.#options
     const zeros = new Uint8Array(Math.min(recordBytesMax, fileBytes))
@@ -267,7 +270,7 @@ export class Journal {
     this.end()
   }
 
-  /** Stops accepting writes, and tells each log that uses the journal to sync itself and remove its ticket file. */
+  /** Stops accepting writes, and tells each log to fsync its own files and stop relying on this journal. */
   end (): void {
     this.hasEnded = true
     for (const { holder } of [...this.#tickets]) holder.journalEnded()

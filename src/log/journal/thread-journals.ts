@@ -18,7 +18,7 @@ export const journalPace = {
   fileBytes: 8 << 20,
   /** The journal is used once this many logs sync at the same time. With fewer, separate syncs are faster. */
   logsMin: 3,
-  /** Using the journal costs a log two folder syncs, so it starts only after this many writes that would benefit. */
+  /** A log joins the shared journal only after this many writes that would benefit, as it costs two folder syncs. */
   groupsBeforeTicket: 8,
   idleTicks: 5,
   /** A journal is closed after this many seconds without a write, so that it does not take disk space for ever. */
@@ -26,8 +26,8 @@ export const journalPace = {
   retryTicks: 30
 }
 /**
- * Logs stop using the journal after this many writes in a row that found too few other logs syncing. One such write
- * proves nothing, because the first write after each shared sync is always alone.
+ * The journal pays off only if several logs sync at once. Logs stop using it after this many writes in a row with too
+ * few others syncing. One is no evidence, because the first write after each shared sync is always alone.
  */
 const loneGroupsMax = 8
 const sweepTicksMax = 300
@@ -39,9 +39,9 @@ export interface ThreadJournalsOptions extends JournalOwner {
   readonly dataDir: string
   readonly threads: number
   readonly random: RandomSource
-  /** Whether the cluster's feature level allows journals. Replay does not depend on it. */
+  /** Whether the cluster's feature level allows writing journals. Existing journals are replayed in any case. */
   readonly isAllowed: () => boolean
-  /** Asks the thread that opened the data folder to call {@link markJournalUse}. Undefined on that thread itself. */
+  /** Marks the data folder as using journals, via the thread that opened the folder. Undefined on that thread. */
   readonly markUse?: (() => Promise<void>) | undefined
   /** Finds a log's writes in a journal, through an index shared by all threads. If unset, this thread scans it. */
   readonly findGroups?: FindGroups | undefined
@@ -80,8 +80,8 @@ export class ThreadJournals {
   }
 
   /**
-   * Counts a log write that needs a sync as in flight, until {@link groupEnded} is called.
-   * @returns whether enough logs are syncing to share a sync
+   * Records that a log has begun a write that needs an fsync. Call {@link groupEnded} when it is done.
+   * @returns whether enough logs sync concurrently that sharing one fsync through a journal is worthwhile
    */
   groupBegan (): boolean {
     if (++this.#syncsInFlight >= journalPace.logsMin) this.#loneGroups = 0

@@ -1,4 +1,4 @@
-/** Tracks the broker-only and aborted batches that a read skips, so that a fetch which finds no others can advance. */
+/** Tracks the internal and aborted batches that a read skips, so that a fetch advances even if it finds only those. */
 import {
   batchBytesOf,
   isHidden,
@@ -11,12 +11,15 @@ import {
 } from '../../record/record-batch.ts'
 import { markerBatch } from '../../record/transaction-marker.ts'
 
-/** The progress of a read that found nothing for the client. The fetch continues at `end`. */
+/** The batches that a read skipped without finding any that the client may see. The fetch continues at `end`. */
 export interface Passed {
-  /** The skipped batches from here to `end` are broker-only. Earlier ones may be aborted, and visible to others. */
+  /**
+   * From this offset to `end`, only internal batches were skipped, which no client sees. Before it, the read may also
+   * have skipped aborted batches, which read-uncommitted clients do see.
+   */
   readonly hiddenFrom: number
   readonly end: number
-  /** The term of the last skipped batch, with which the log checks that these batches were not replaced since. */
+  /** The Raft term of the last skipped batch. It lets the log detect that the batches have since been replaced. */
   readonly term: number
 }
 
@@ -25,9 +28,9 @@ export class PassedBatches implements Passed {
   end = 0
   term = 0
   bytes = 0
-  /** The file position after the last batch. */
+  /** The file position after the last skipped batch. */
   endPosition = 0
-  /** These four fields describe the last aborted batch that was skipped, and are used to build an abort marker. */
+  /** These four fields describe the last aborted batch skipped, to build an abort record that moves clients past it. */
   #producerId = -1
   #epoch = 0
   #abortedTerm = 0
@@ -37,7 +40,7 @@ export class PassedBatches implements Passed {
     this.hiddenFrom = offset
   }
 
-  /** Adds the batch whose header is at `at`, and which lies at `position` in its file. */
+  /** Records a skipped batch. `at` is its start in `bytes`, and `position` is its start in the segment file. */
   add (bytes: Uint8Array, at: number, position: number): void {
     const size = batchBytesOf(bytes, at)
     this.bytes += size
@@ -53,9 +56,9 @@ export class PassedBatches implements Passed {
   }
 
   /**
-   * Returns an abort marker at the last aborted offset, which moves a client past the aborted batches; undefined if
-   * there were none. The log usually has that transaction's marker there. It is built instead of read, because the
-   * stored one may lie above the last stable offset, which the client must reach all the same.
+   * Builds an abort record with the last skipped aborted offset, so that a client which receives it advances past the
+   * aborted batches. Returns undefined if there were none. The log usually has such a record at that offset, but it may
+   * also lie above the last stable offset (the client's read limit), so the stored one cannot be relied on.
    */
   abortMarker (): Uint8Array | undefined {
     if (this.#producerId < 0) return undefined

@@ -13,7 +13,7 @@ const smallBytes = 16384
 export interface ReadLease {
   /** Whole batches, the first of which contains the requested offset. They are valid until `release`. */
   readonly bytes: Uint8Array
-  /** Set if the read skipped batches but found none for the client. `bytes` then holds at most an abort marker. */
+  /** Set if the read found only batches that the client must not see. `bytes` is then empty or one abort record. */
   readonly passed?: Passed | undefined
   release(): void
 }

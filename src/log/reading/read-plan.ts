@@ -30,16 +30,17 @@ export interface ReadPlan {
   /** Whether to omit the control batches that only brokers read. True in reads for clients. */
   readonly visibleOnly: boolean
   /**
-   * Set if no broker-only batch lies after `position`. It is the position of a batch near the read's end, to which the
-   * reader may jump without checking each header; see {@link OffsetIndex.landmark}. It is 0 unless `indexed`.
+   * The position of a batch near the read's end, to which the reader may jump without checking each batch header; see
+   * {@link OffsetIndex.landmark}. It is set only if no batch after `position` must be hidden from clients, and is 0
+   * unless `indexed`.
    */
   readonly landmark: number | undefined
   /**
-   * The offset ranges of the aborted transactions to omit between `offset` and `endOffset`, ordered by first offset,
-   * for a reader of committed messages. If null, the reader loads them from the segment's `.aborted` file.
+   * The offset ranges of aborted transactions between `offset` and `endOffset`, sorted by first offset. A
+   * read-committed consumer must not get their records. If null, they are loaded from the segment's `.aborted` file.
    */
   readonly aborted: readonly AbortedRange[] | null
-  /** Whether more data follows in a later segment. A read stays in one segment, so the fetch should not wait. */
+  /** Whether a later segment has more data. If so, the fetch should not wait for more, even if this read is short. */
   readonly continues: boolean
   /** If set, the reader reads nothing and returns a placeholder batch with this term; see {@link planFiller}. */
   readonly fillerTerm: Term | undefined
@@ -77,8 +78,8 @@ export function planRead (
     indexed: exact || segment.index !== undefined,
     version: segment.version,
     bytes: segment.writtenSize - position,
-    // `memory` may begin after `offset`, because it skips broker-only batches. Advance the offset to match, or a read
-    // of the file would start past the wanted offset and conclude that the file was replaced.
+    // The cached bytes in `memory` may begin after `offset`, as broker-only batches are skipped. Advance the offset to
+    // match, because a reader that finds a later offset than planned concludes that the file was replaced.
     offset: exact ? Math.max(offset, baseOffsetOf(memory, 0)) as Offset : offset,
     endOffset,
     highWatermark,

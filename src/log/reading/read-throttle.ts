@@ -31,7 +31,7 @@ export interface ReadThrottleOptions {
 export class ReadThrottle {
   readonly #options: ReadThrottleOptions
   #waiting: Waiting[] = []
-  /** Tells whether the first waiting read may start. Only it reserves tokens, so that other threads get a share. */
+  /** Tells whether the first queued read may start. The rest reserve no bandwidth yet, so other threads get some. */
   #isDue: (() => boolean) | undefined
   #stop: (() => void) | undefined
 

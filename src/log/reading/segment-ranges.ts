@@ -32,8 +32,8 @@ import type { OpenFile } from './segment-reading.ts'
 /** The minimum size for `sendfile`. For a smaller range, the extra system calls cost more than copying it. */
 export const rangeBytesMin = 64 * 1024
 /**
- * If batches average less than this, reading each header costs as much as copying them, so `sendfile` is not used. A
- * few small batches, such as transaction markers, are tolerated.
+ * `sendfile` is not used if the average batch is smaller than this, because reading all the headers would cost as much
+ * as copying the batches. A few small batches, such as commit or abort records, are tolerated.
  */
 const averageBatchBytesMin = 8 * 1024
 const smallBatchesMax = 4
@@ -41,7 +41,7 @@ const smallBatchesMax = 4
 const endBatchesMax = 8
 /** Probing one byte in this many shows whether a range is cached, as the kernel caches and evicts in large chunks. */
 const sampleBytes = 256 * 1024
-/** The bytes to copy when `sendfile` makes no progress: many if the file is not cached, few if the socket is full. */
+/** If `sendfile` stalls, bytes are copied instead: up to 64 KiB for an uncached file, or 1 KiB for a full socket. */
 const pieceBytesMax = 64 * 1024
 const waitingPieceBytes = 1024
 
@@ -52,7 +52,7 @@ export interface CachedFiles {
   sendAhead(socket: number, bytes: Uint8Array): number
 }
 
-/** Identifies a range's last batch. If the file still has it at `position`, the earlier ones are unchanged too. */
+/** Identifies the last batch of a file range. If that batch is still at `position`, the whole range is unchanged. */
 interface LastBatch {
   position: number
   nextOffset: number
@@ -93,7 +93,7 @@ export class SegmentRanges {
     const { fd } = open.file
     const end = plan.position + plan.bytes
     if (fd === undefined || end - position < rangeBytesMin || maxBytes < rangeBytesMin) return undefined
-    // Send only committed batches: the kernel reads the pages after `sendfile` returns, and others may change by then.
+    // The kernel may read the file after `sendfile` returns, so use it only for committed batches, which never change.
     if (!plan.visibleOnly || plan.endOffset > plan.highWatermark) return undefined
     const lent = this.#lent.get(open) ?? 0
     if (lent === 0 && this.#lent.size >= this.parts.filesMax) return undefined
@@ -131,7 +131,8 @@ export class SegmentRanges {
         countMax = count + 1 + endBatchesMax
       }
     }
-    // The loop jumped ahead to `landmark` but accepted no batch there, so the end of the range is unverified.
+    // The loop skipped the headers up to position `landmark`, and then accepted no further batch. Give up, because the
+    // last batch of the range was never checked.
     if (countMax < Infinity && last.position < landmark) return undefined
     if (at - start < rangeBytesMin) return undefined
     // Check that the file holds the whole range by reading its last byte, unless the header after it was just read.
@@ -163,7 +164,7 @@ export class SegmentRange {
   readonly #last: LastBatch
   /** A released range must not be read: its file may be closed, and the descriptor reused for another file. */
   #isReleased = false
-  /** Whether the last {@link sendTo} found its bytes cached. */
+  /** Whether the last {@link sendTo} found its bytes in the page cache. */
   #wasReady = false
 
   constructor (ranges: SegmentRanges, open: OpenFile, position: number, length: number, last: LastBatch) {
@@ -240,7 +241,8 @@ export class SegmentRange {
     const start = this.position + at
     const end = start + bytes
     const headerAt = this.#last.position
-    // Probe the page cache at intervals. The last batch's header is read anyway, so near the end it counts as a probe.
+    // Test one byte every `sampleBytes` to see whether the range is still in the page cache. The last batch's header is
+    // read below anyway, so if it lies near the end, it replaces the test there.
     const isSample = headerAt >= Math.max(start, end - pieceBytesMax) && headerAt < end
     for (let sample = isSample ? headerAt - sampleBytes : end - 1; sample >= start; sample -= sampleBytes) {
       if (cache.peek(fd, sample, 1) === undefined) return false

@@ -38,13 +38,13 @@ const piecesInFlight = 4
  */
 const sliceMs = 3
 /**
- * If one slice of synchronous reads takes longer than this, the thread leaves all reads to libuv's pool for a while;
- * see {@link ReadPace}.
+ * If synchronous reads block the event loop for longer than this, the thread leaves all reads to libuv's pool for a
+ * while; see {@link ReadPace}.
  */
 const stallMs = 100
 const sliceReadsMin = 32
 
-/** The limit on aborted transactions that one read filters out. The read ends where the next one begins. */
+/** The most aborted transactions that one read filters out. If there are more, the read stops before them. */
 const abortedMax = 1000
 
 /** A byte range of a file. */
@@ -176,10 +176,9 @@ export class SegmentReader {
   }
 
   /**
-   * Reads the pieces synchronously in slices of a few milliseconds, and yields between slices by making one read in
-   * libuv's pool. If a slice completes few reads, the file is taken to be outside the page cache, and the remaining
-   * pieces are read in the pool. The duration of a single read could not show this, because the thread may have been
-   * descheduled.
+   * Reads the byte ranges synchronously for a few milliseconds at a time, with one asynchronous read in between so that
+   * the event loop can run. If few reads finish in that time, the file is probably not in the page cache, and the rest
+   * is read asynchronously. One slow read would not prove that, because the thread may have been descheduled.
    */
   #readPieces (open: OpenFile, pieces: readonly Piece[], into: Uint8Array, done: (bytes: Uint8Array) => void): void {
     let next = 0
@@ -216,10 +215,7 @@ export class SegmentReader {
     readOn()
   }
 
-  /**
-   * Copies borrowed bytes, such as a plan's `memory`, into a buffer that stays valid until it is released. Returns
-   * undefined if memory is short.
-   */
+  /** Copies short-lived bytes into a buffer that is valid until released. Returns undefined if memory is short. */
   copy (bytes: Uint8Array): ReadLease | undefined {
     const buffer = this.#buffers.take(bytes.length, false)
     if (buffer.bytes.length < bytes.length) return undefined
@@ -253,14 +249,12 @@ export class SegmentReader {
     await Promise.all([...this.#files.values()].map(open => this.#evict(open)))
   }
 
-  /**
-   * Opens the file and marks it as in use until the caller's read ends, since other reads may evict it from the cache
-   * meanwhile.
-   */
+  /** Opens the file and marks it as in use, so that a cache eviction cannot close it during the caller's read. */
   async #open (directory: string, key: string, plan: ReadPlan): Promise<OpenFile> {
     const present = this.#opening.get(key)
     if (present !== undefined) {
-      // Another read is opening this path. Ignore its failure, because it may expect a file that has been replaced.
+      // Another read is already opening this path, so wait and share its file. If that fails, try again here: the other
+      // read may have wanted an older file that has since been replaced.
       const open = await present.catch(() => undefined)
       if (open !== undefined && canServe(open, plan)) return this.#use(open)
       return this.#open(directory, key, plan)
@@ -402,12 +396,12 @@ export class SegmentReader {
   }
 
   /**
-   * Ends a read. If it found batches, it ended at (nextOffset, nextPosition), which becomes a hint for the next read.
-   * Only committed offsets are remembered, because others may be truncated and rewritten.
+   * Ends a read. If it found batches, the file position of `nextOffset` is cached so that the next read can start
+   * there. Only committed offsets are cached, because others may be truncated and rewritten.
    */
   finished (open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void {
     if (nextOffset >= 0 && nextOffset <= plan.highWatermark) addHint(open, nextOffset, nextPosition)
-    // Nothing was found, so forget the cached positions. After a disk failure, other batches may be in their place.
+    // If the read found no batch, drop the cached file positions: a disk failure may have made them wrong.
     if (nextOffset < 0) open.hints.fill(-1)
     this.#unuse(open)
   }
@@ -424,7 +418,7 @@ function readNow (file: DiskFile, position: number, into: Uint8Array): void {
   try {
     file.readNow(into, position)
   } catch {
-    // The caller detects the failure by the bytes that stay 0, as it does after an asynchronous read.
+    // Ignore the error. The unread bytes stay 0, which the caller checks for, as after an asynchronous read.
   }
 }
 
@@ -438,8 +432,8 @@ function canServe (open: OpenFile, plan: ReadPlan): boolean {
 }
 
 /**
- * Whether the plan has a start position, or the matching index is loaded. The size is compared as well as the version,
- * because versions restart at 1 when another thread reopens the log.
+ * Whether the read can find its start in the file: either the plan has the position, or the right index is loaded.
+ * Index versions restart at 1 when another thread reopens the log, so the size is compared too.
  */
 function canSearch (open: OpenFile, plan: ReadPlan): boolean {
   return plan.indexed ||

@@ -19,8 +19,8 @@ import type { AbortedRanges } from '../aborted-ranges.ts'
 import { replacedError } from './stale-plans.ts'
 
 /**
- * The number of bytes to read beyond `maxBytes`, because the start position may lie an index interval before the wanted
- * batch.
+ * The number of bytes to read beyond `maxBytes`. The offset index is sparse, so a read may have to start up to one
+ * index interval before the wanted batch.
  */
 export const slackBytes = 16384
 /**
@@ -32,9 +32,9 @@ const hereBytesMax = (1 << 20) + 5 * slackBytes
 const passedBytesMax = 4 << 20
 
 /**
- * The callback of a read. `lease` is undefined if there is no batch, or none that fits within `maxBytes`. `position` is
- * the file position of the lease's first byte, which is useful to readers that omit no batches. It is
- * `stalePosition` if the plan's file has been replaced or removed.
+ * The callback of a read. `lease` lends the bytes, and is undefined if there is no batch that fits within `maxBytes`.
+ * `position` is where those bytes start in the file, which is useful only if the read omits no batches. It is
+ * `stalePosition` if the file was replaced or removed after the read was planned.
  */
 export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
 
@@ -49,7 +49,7 @@ export interface OpenFile extends Paced {
   index: OffsetIndex | undefined
   indexVersion: number
   indexedBytes: number
-  /** The segment's aborted transactions, loaded on demand from its `.aborted` file, and its version at that time. */
+  /** The aborted transactions, loaded on demand from the `.aborted` file. `abortedVersion` shows if they are stale. */
   aborted: AbortedRanges | undefined
   abortedVersion: number
   /** The number of reads that use the file or are about to. The descriptor stays open for them even after eviction. */
@@ -119,8 +119,8 @@ export class Reading {
   }
 
   /**
-   * Reads `wanted` bytes from the current position. `exactly` means that fewer bytes would be useless, so the buffer
-   * may exceed the memory limit.
+   * Reads up to `wanted` bytes from the current position, or fewer if memory is short. With `exactly`, the buffer has
+   * the full size even if that exceeds the memory limit.
    */
   start (wanted: number, exactly = false): void {
     this.#buffer = this.#buffers.take(wanted, exactly)
@@ -192,7 +192,10 @@ export class Reading {
     }
     const start = at
     let end = at
-    /** Kept batches are moved down over omitted ones. These are the last kept batch's new start and its old end. */
+    /**
+     * The loop removes the batches that the client must not see, by moving later ones forward in the buffer. For the
+     * last batch that is kept, `last` is its start after the move, and `lastEnd` is its end before the move.
+     */
     let last = at
     let lastEnd = at
     do {

@@ -10,8 +10,8 @@ import type { ReadPlan } from './read-plan.ts'
 /** A read reports this position, with no error or batches, if its file was replaced or removed since planning. */
 export const stalePosition = -1
 /**
- * For this long after the first miss, a missing or replaced file is blamed on an outdated read plan. After that it
- * counts as an error.
+ * Compaction or retention may replace or remove a file just before it is read. So a read that misses its file counts as
+ * an error only once reads have been missing that file for this long.
  */
 const staleMsMax = 5000
 const filesMax = 1000

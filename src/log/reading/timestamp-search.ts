@@ -107,7 +107,8 @@ export async function findTimestamp (
       if (!isMissing(error)) throw error
       return undefined
     })
-    // Files are opened by path, so the result is valid only if no searched segment was replaced during the search.
+    // Compaction may have replaced a segment file during the search. Accept the result only if no searched file
+    // changed.
     const searched = plan.timestamp === Infinity
       ? segments
       : segments.filter(({ base, maxTimestamp = Infinity }) =>
@@ -167,7 +168,8 @@ async function findMaxTimestamp (
   for (const view of plan.segments) {
     candidates.push({ view, timestamp: view.maxTimestamp ?? await loadMaxTimestamp(disk, plan, view) })
   }
-  // After a truncation a segment's largest timestamp may be too high. The real one is then read from its batches.
+  // A segment's recorded largest timestamp may be too high after a truncation. If no record has it, read the true one
+  // from the segment's batches and choose again.
   for (let tries = 0; tries <= plan.segments.length; tries++) {
     const best = candidates.reduce((a, b) => b.timestamp > a.timestamp ? b : a, {
       view: undefined as SegmentView | undefined,

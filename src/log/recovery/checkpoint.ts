@@ -46,8 +46,8 @@ export interface CheckpointState {
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
   /**
-   * Whether each write was synced before the next began (flush mode `always`). If so, invalid bytes before a later
-   * write are damage, not a torn tail.
+   * Whether each write was synced before the next began (flush mode `always`). If so, a crash can have interrupted only
+   * the last write, so invalid bytes in an earlier one mean that the file is damaged.
    */
   readonly ordered: boolean
   /** This and the next two fields describe the segment that contains `written`, so that recovery need not scan it. */
@@ -55,13 +55,16 @@ export interface CheckpointState {
   readonly maxTimestampOffset: Offset
   readonly indexEntries: number
   /**
-   * The time at which the segment that contains `written` began, so that restarts do not postpone its roll. Undefined
-   * in checkpoints of earlier versions.
+   * When the segment that contains `written` was started. Segments are closed by age, and a restart must not reset that
+   * age. Undefined in checkpoints of earlier versions.
    */
   readonly firstMs?: number | undefined
-  /** Where the client-visible batches end below the log start and the high watermark. Old checkpoints lack this. */
+  /**
+   * Where the last client-visible batch ends before the log start (`start`) and before the high watermark (`end`).
+   * Checkpoints of older versions lack this.
+   */
   readonly visible?: { readonly start: Offset, readonly end: Offset } | undefined
-  /** The longest range of broker-only batches, so that fetches can skip it. It is saved only with `visible`. */
+  /** The longest range of internal batches that clients never see, so fetches can skip it. It requires `visible`. */
   readonly longestRun?: HiddenRun | undefined
 }
 
@@ -88,7 +91,7 @@ export class Checkpoint {
     this.#sequence = sequence
   }
 
-  /** Writes the state into the older slot. Calls must not overlap. */
+  /** Overwrites the older of the two checkpoints in the file. Calls must not overlap. */
   async write (state: CheckpointState, sync: boolean): Promise<void> {
     const sequence = this.#sequence + 1
     const bytes = new Uint8Array(usedBytes)
@@ -124,7 +127,8 @@ export class Checkpoint {
       view.setUint32(168, crc32c(bytes.subarray(visibleAt, 168)))
     }
     const path = checkpointPath(this.#directory)
-    // Create the file atomically, so that its block is on disk. After a failed sync, rewriting a slot then suffices.
+    // The first save creates the whole file atomically, which gives it its disk block. Later saves overwrite one of its
+    // two slots in place, so a failed sync can be repaired simply by writing again.
     if (this.#sequence === 0) await replaceWhole(this.#disk, path, [new Uint8Array(slotBytes), bytes])
     else {
       const file = this.#file ??= await this.#disk.open(path, 'write')
@@ -175,8 +179,8 @@ export interface FoundCheckpoint {
   readonly state: CheckpointState
   readonly sequence: number
   /**
-   * How far the log can be trusted: `written` if every write was made durable and the machine has not rebooted since,
-   * otherwise `durable`. Unsynced data can vanish without a reboot, if the kernel failed to write it.
+   * The point up to which recovery may trust the log. It is `state.written` if every write was synced and there was no
+   * reboot since, or else `state.durable`. Unsynced data is never trusted, as the kernel may have failed to write it.
    */
   readonly trusted: LogPoint
   readonly sameBoot: boolean

@@ -16,8 +16,8 @@ export class Checkpointer {
   #visibleStart = 0 as Offset
   #last: Promise<void> = Promise.resolve()
   /**
-   * Whether the log has left the flush mode `always`. If so, no checkpoint claims that writes are `ordered` until the
-   * log is reopened, even if it returns to that mode.
+   * Whether the log has left the flush mode `always` since it was opened. Writes may then have reached the disk out of
+   * order, so checkpoints no longer set the `ordered` flag, even if the log returns to that mode.
    */
   #relaxed = false
   /** The last state that was written. */
@@ -40,7 +40,8 @@ export class Checkpointer {
       this.#visibleStart = state.visible?.start ?? state.logStartOffset
     }
     const { version } = epochs
-    // Encode the epochs now, to match the state: the log may be truncated while an earlier checkpoint is being written.
+    // The write below waits for earlier checkpoints, and the log may be truncated meanwhile. Encode the leader epochs
+    // now, so that they still match `state`.
     const terms = version === this.#epochsSaved ? undefined : epochs.encode()
     const saved = this.#last.then(async () => {
       const write = (): Promise<void> =>

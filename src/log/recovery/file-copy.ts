@@ -5,13 +5,12 @@ import type { Disk, DiskFile } from '../../disk/disk.ts'
 export const blockBytes = 4096
 const copyBytes = 1 << 20
 
-/** A part of a file; by default all of it. */
 interface FilePart {
   readonly start?: number
   readonly end?: number
   /**
-   * From this position on, a block that stays unreadable while the disk accepts writes is copied as zeros. Once the
-   * kernel has evicted a page that it failed to write, ext4 can fail all reads of it, and no retry brings it back.
+   * Where the unsynced data begins. After a failed write, ext4 can permanently fail all reads of such data. From here
+   * on, a block that stays unreadable is therefore copied as zeros, provided that the disk accepts writes.
    */
   readonly unsyncedFrom?: number
 }
@@ -53,7 +52,8 @@ export async function copyRange (
       const failedAt = await tryRead(from, piece, at) ? undefined : await readBlocks(from, piece, at)
       if (failedAt !== undefined && failedAt < unsyncedFrom) throw readError(fromPath, failedAt)
       lostAt ??= failedAt
-      // Sync the first chunk to fail early on a bad disk. A long copy could evict the original from the page cache.
+      // Sync the first chunk, so that a disk that is still failing is noticed at once. A long, futile copy could evict
+      // the original from the page cache, which may be the only place that has its unsynced data.
       await writeAt(to, [piece], position + at - start, at === start && at + piece.length < end)
     }
     await syncFile(to)

@@ -1,6 +1,6 @@
 /**
- * Reports the records that a recovered log lacks, as far as its files show them. This runs before recovery removes
- * anything, because a crash must not destroy the evidence before the owner has recorded it.
+ * Works out from a log's files which records were lost, and reports them. This runs before recovery deletes anything,
+ * so that another crash cannot destroy the evidence before the loss has been recorded.
  */
 import type { Offset } from '../../base/ids.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -28,7 +28,7 @@ export type OnLoss = (loss: LogLoss | undefined) => Promise<void>
 export interface LossOptions {
   readonly disk: Disk
   readonly directory: string
-  /** The end of the acknowledged batches as recorded after a failed sync; 0 if unknown, undefined if none failed. */
+  /** After a failed sync, the offset up to which writes had been acknowledged (0 if unknown). Otherwise undefined. */
   readonly markedEnd: number | undefined
   readonly onLoss: OnLoss | undefined
 }
@@ -48,7 +48,7 @@ export async function reportLoss (
   { disk, directory, markedEnd, onLoss }: LossOptions,
   { end, tailBytes, later, checkpoint, names }: Remains
 ): Promise<LogLoss | undefined> {
-  // Whether writes were acknowledged without a sync. If not, invalid bytes belong to an unacknowledged write.
+  // Whether the log acknowledged writes before syncing them. Only then can a torn tail have held acknowledged data.
   const isRelaxed = checkpoint?.state.ordered === false
   const ends = [markedEnd ?? 0, checkpoint?.state.written.offset ?? 0]
   let bytes = tailBytes
@@ -57,19 +57,20 @@ export async function reportLoss (
   // Trailing zeros count as harmless padding, except after a failed sync: then they probably stand for lost data.
   const isPadded = isRelaxed && markedEnd === undefined && await isPadding(disk, endPath, end.segmentSize, tailBytes)
   const isCut = later.length > 0 || (bytes > 0 && !isPadded)
-  // The lost offsets must be estimated from the files, unless the log recorded the end of its acknowledged batches.
+  // If the log did not record how far it had acknowledged unsynced writes, estimate that from the remaining files.
   const isEstimated = isRelaxed && (markedEnd ?? 0) === 0
   if (isEstimated) ends.push(...names.flatMap(name => offsetOfName(name, 'snapshot') ?? []))
   if (isEstimated && isCut) {
     const base = later.at(-1)
     const path = segmentPath(directory, base ?? end.segmentBase, 'log')
     ends.push(await endOfBatchesAfter(disk, path, base === undefined ? end.segmentSize : 0, base ?? end.offset))
-    // After a reboot, assume that at least one record was lost. Without one, the tail is probably an unfinished write.
+    // The log ends in invalid bytes. If the machine has rebooted, assume that at least one record was lost. If only the
+    // process died, they are probably an unfinished write.
     if (!checkpoint.sameBoot) ends.push(end.offset + 1)
   }
   const endOffset = Math.max(...ends, later.at(-1) ?? 0) as Offset
   const loss = endOffset > end.offset ? { fromOffset: end.offset, endOffset, bytes, segments: later.length } : undefined
-  // Also report a loss that is possible but unproven. After a reboot, zeros that look like padding may be lost data.
+  // Also report a loss that is only suspected. After a reboot, zeros at the end of the file may be lost batches.
   const isUnsure = isCut || markedEnd === 0 || (isPadded && checkpoint?.sameBoot === false)
   if (loss !== undefined || (isEstimated && isUnsure)) await onLoss?.(loss)
   return loss

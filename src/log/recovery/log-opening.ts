@@ -30,13 +30,13 @@ export interface LogOptions {
   readonly config: LogConfig
   /** An id that changes with each reboot or remount. Without it, unsynced data is scanned at every start. */
   readonly bootId?: string
-  /** Lets the log share syncs with other logs. Once used, it must always be passed, as recovery may need a journal. */
+  /** The journals through which logs share an fsync. Once a log has used them, always pass them, for recovery. */
   readonly journals?: ThreadJournals | undefined
   readonly onGroup?: OnGroup
   readonly onExpired?: OnExpired
   /**
-   * Returns an offset at and after which the owner needs the files, even if they lie below the log start. Called
-   * whenever segments could be deleted or compacted.
+   * Returns the offset from which segment files must be kept, even if they lie below the log's start offset. It is
+   * called whenever segments could be deleted or compacted.
    */
   readonly keptFrom?: () => number
   /** Runs the scans of whole segments. By default they run on this thread, a chunk at a time. */
@@ -48,7 +48,7 @@ export interface LogOptions {
   readonly onLoss?: OnLoss
   /** Called when recovery has replaced the files whose sync had failed. */
   readonly onRepaired?: () => void
-  /** The folders of logs whose sync failed and that could not record this in a file; see {@link SegmentSyncs}. */
+  /** The folders of logs that need a repair after a failed sync, but could not save that fact: {@link SegmentSyncs}. */
   readonly unmarked?: Set<string>
 }
 
@@ -123,7 +123,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   )
   try {
     await openSegment(disk, directory, files.writing)
-    // Sync what the previous process may have left unsynced, in flush mode `os` or if it was killed before a sync.
+    // The previous process may have left data unsynced, if it was killed or used flush mode `os`. Sync that data now.
     if (!wasSuspect) await syncSegments(disk, directory, segments, checkpoint, logEndOffset)
     const isOutdated = checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')
     if (isOutdated || wasSuspect || recovered.loss !== undefined) await files.saveState()

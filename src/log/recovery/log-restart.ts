@@ -35,7 +35,7 @@ export interface LogRestart {
   readonly visibleStart?: Offset | undefined
 }
 
-/** Extracts {@link LogRestart.visibleStart} from the state snapshot that an interrupted log reset has saved. */
+/** Reads {@link LogRestart.visibleStart} from a snapshot. Recovery needs it to finish an interrupted log reset. */
 export type VisibleStartIn = (states: Uint8Array) => Offset | undefined
 
 /** The name of the file that records a log reset in progress, so that the reset is completed after a crash. */

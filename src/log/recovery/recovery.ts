@@ -144,7 +144,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
     const found = await recoverSegment(options, segment, stat.size, checkpoint, next)
     scannedBytes += found.scannedBytes
     logEndOffset = found.endOffset
-    // Take terms from the scanned batches, except in segments below the checkpoint, where the epoch file is trusted.
+    // Correct the saved list of Raft terms from the scanned batches. For segments before the checkpoint it is trusted.
     if (base >= scanFrom) epochs.correct(found.terms)
     if (found.endOffset === next) {
       // If the disk is too full for the indexes, readers scan the segment instead, and the next start tries again.
@@ -172,11 +172,11 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
 }
 
 /**
- * Reads the leader epoch file. If its terms contradict the batches below the checkpoint, they are rebuilt from those
- * batches.
+ * Reads the leader epoch file, which lists the first offset of each Raft term. If it contradicts the batches below the
+ * checkpoint, the list is rebuilt from those batches.
  *
- * A lost file is rebuilt in the same way if the log starts at offset 0. Otherwise only the file knew the term before
- * the first batch, so its loss is damage. An operator accepts that loss by deleting the checkpoint.
+ * A missing file is rebuilt too if the log starts at offset 0. Otherwise the term before the first batch cannot be
+ * recovered, so the log counts as damaged. An operator can accept that loss by deleting the checkpoint.
  */
 async function readEpochs (
   options: RecoveryOptions,
@@ -188,13 +188,13 @@ async function readEpochs (
   const saved = await readChecked(disk, epochsPath(directory), epochsFormatVersion)
   if (saved !== undefined) {
     const epochs = LeaderEpochs.decode(saved)
-    // Skip leftover segments below the log start, because the epoch list may no longer have their terms.
+    // Do not check leftover segments below the log start, because the file may no longer list their Raft terms.
     const first = bases.findLast(base => base <= (checkpoint?.state.logStartOffset ?? 0)) ?? bases[0]!
     const suspect = await contradicted(options, epochs, bases.filter(base => base >= first), end)
     if (suspect.length === 0) return epochs
     const read = new LeaderEpochs(epochs.entries)
-    // If the terms in the batches descend, the batches are damaged, since no checksum covers that field. The list from
-    // the file is then kept.
+    // Re-read the terms from the batch headers. No checksum covers that field, so if the terms ever decrease, the
+    // headers are damaged and the saved list is kept.
     return await readTerms(options, read, suspect, end) === undefined ? read : epochs
   }
   const lost = (segmentBase: Offset, position: number, offset: Offset): DamageError => new DamageError({
@@ -251,7 +251,7 @@ async function firstTerm (disk: Disk, path: string): Promise<Term | undefined> {
 }
 
 /**
- * Corrects `epochs` from the batches of these segments, up to `end`.
+ * Corrects `epochs`, the list of where each Raft term starts, by reading these segments' batches up to `end`.
  * @returns the point at which the batches became invalid, if that is before `end`
  */
 async function readTerms (
@@ -337,8 +337,8 @@ interface SegmentEnd extends Pick<ScanResult, 'endOffset' | 'terms'> {
 const noTerms: ScanResult['terms'] = []
 
 /**
- * Returns how many bytes after invalid data a valid batch must lie to prove that the data is damage and not a torn
- * tail.
+ * Invalid bytes are either an interrupted last write or real damage. A valid batch far enough after them proves damage,
+ * and this function returns that distance in bytes.
  *
  * A killed process leaves a prefix of its last write, so without a reboot any later batch is proof. After a power loss,
  * the parts of one write may survive in any combination, but the next write began only once that one was synced. So a

@@ -12,8 +12,8 @@ import { segmentPath, type Segment } from '../segments/segment.ts'
  */
 export interface LogReplay {
   /**
-   * Returns the initial state when the log is created. The state is saved durably, because the owner might return a
-   * different one later.
+   * Returns the state that a newly created log starts with. The log saves it durably, because this callback might
+   * return a different state after a restart.
    */
   readonly first?: () => Uint8Array
   /** Receives the newest snapshot, which covers the log below `offset`. Called at most once, before any batch. */
@@ -23,8 +23,8 @@ export interface LogReplay {
    */
   readonly gap?: () => void
   /**
-   * Returns the first offsets of the transactions that have no marker below `end`, in ascending order. The log calls it
-   * after the replay, and for as long as it is open.
+   * Returns the first offsets of the transactions that are still open at offset `end`, in ascending order. The log may
+   * call it at any time from the end of the replay until the log is closed.
    */
   readonly openTransactions?: (end: number) => readonly number[]
   /** Receives each batch after the snapshot, in order. */

@@ -39,8 +39,8 @@ export interface ScanRequest {
   readonly stopPosition?: number
   readonly indexIntervalBytes: number
   /**
-   * A valid batch at least this many bytes after invalid data proves that the data was once completely written, and so
-   * is damage and not a torn tail.
+   * Tells corruption from a write that a crash cut short. If a valid batch lies at least this many bytes after invalid
+   * data, that data was once completely written, so it is corrupt.
    */
   readonly proofDistance: number
   /**
@@ -56,7 +56,7 @@ export interface ScanResult {
   readonly endOffset: Offset
   /** Whether invalid bytes follow `endPosition`. Zeros that reach to the end of the scan do not count as invalid. */
   readonly fault: boolean
-  /** Whether a valid batch lies at least `proofDistance` after the invalid bytes, which rules out a torn tail. */
+  /** Whether a valid batch lies `proofDistance` or more past the invalid bytes, ruling out an interrupted write. */
   readonly batchAfterFault: boolean
   /**
    * Index entries about every `indexIntervalBytes`, as a flat array of (offset, position, largest timestamp so far,

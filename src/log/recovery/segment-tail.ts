@@ -21,7 +21,7 @@ const tailPattern = /^(\d{20})-(\d+)\.tail$/
 
 export const isTailName = (name: string): boolean => tailPattern.test(name)
 
-/** Moves a segment's bytes after `syncedBytes`, its synced size before the failed sync, to new disk blocks. */
+/** After a failed sync, moves the unsynced end of a segment, from `syncedBytes` on, to new disk blocks. */
 export async function renewTail (disk: Disk, directory: string, base: Offset, syncedBytes: number): Promise<void> {
   const path = segmentPath(directory, base, 'log')
   // Start at a block boundary, because the failed write may have begun inside the last synced block.
@@ -39,7 +39,7 @@ export async function renewTail (disk: Disk, directory: string, base: Offset, sy
   await restoreTail(disk, directory, name, undefined)
 }
 
-/** Writes a `.tail` copy back into its segment and deletes it. `durable` is the checkpoint's synced point. */
+/** Copies a segment's end back from its `.tail` file and deletes that. `durable` is how far the log was synced. */
 export async function restoreTail (
   disk: Disk,
   directory: string,

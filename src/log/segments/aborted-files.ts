@@ -49,8 +49,8 @@ export async function readAborted (disk: Disk, directory: string, base: Offset):
 }
 
 /**
- * Finds a segment's aborted transactions by reading its batches. It continues into later segments until it has seen the
- * marker of every transaction that is open at the segment's end.
+ * Finds a segment's aborted transactions by reading its batches. If transactions are still open at the segment's end,
+ * it reads on into later segments until it has found their commit or abort records.
  */
 async function findAborted (disk: Disk, directory: string, base: Offset): Promise<AbortedRanges> {
   const ranges = new AbortedRanges()

@@ -96,8 +96,8 @@ export function isDue (
   wallMs: number
 ): boolean {
   const maxTimestamp = active.maxTimestamp!
-  // Elections write control batches even to idle partitions. A segment that holds only those is not rolled unless
-  // retention could remove it. Otherwise an idle partition would gain a segment every week.
+  // A segment without timestamps holds only internal batches, which elections write even to idle partitions. Keep it
+  // open if retention could never remove it, or an idle partition would gain a segment every week.
   if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
   const newestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
   return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && newestMs < wallMs - retentionMs)

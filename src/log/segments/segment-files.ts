@@ -43,7 +43,8 @@ export async function syncSegments (
   logEndOffset: Offset
 ): Promise<void> {
   const durable = checkpoint?.state.durable
-  // Sync even if no data seems unsynced: a sync error may be the only trace of batches the kernel failed to write.
+  // The kernel may have failed to write batches of the previous process, and only a sync would report that error. So if
+  // the machine has not rebooted, a sync may be needed even though all data seems to be on disk.
   const mayHaveError = checkpoint?.sameBoot === true && !checkpoint.state.ordered
   if (durable?.offset === logEndOffset && !mayHaveError) return
   for (const segment of segments) {

@@ -93,8 +93,8 @@ export class SegmentSyncs {
   }
 
   /**
-   * Clears the failure after the files have been repaired. The removal of the `.suspect` files is synced, because one
-   * that came back after a power loss could make recovery report a loss.
+   * Clears the failure once the segments are repaired, and deletes the `.suspect` files that recorded it. The deletion
+   * is synced, because a file that reappeared after a power loss could make recovery report lost data.
    */
   async replaced (): Promise<void> {
     for (const offset of offsetsIn(await this.#disk.list(this.#directory), 'suspect')) {

@@ -58,7 +58,6 @@ export class TimeIndex {
     return low === 0 ? this.base : this.offsetAt(low - 1)
   }
 
-  /** Keeps the first `count` entries. */
   truncate (count: number): void {
     this.#count = Math.min(this.#count, count)
   }

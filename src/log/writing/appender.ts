@@ -27,11 +27,9 @@ import {
 } from '../../record/record-batch.ts'
 import type { Block, BlockHolder, BlockPool } from './block-pool.ts'
 
-/**
- * The limit on blocks that one log keeps in memory to serve reads after they are written. Other logs may reclaim them.
- */
+/** The most blocks that one log keeps as a read cache after writing them to disk. Other logs may reclaim them. */
 const tailBlocksMax = 16
-/** A consumer that is at most this far behind another finds its batch without a search from the block's start. */
+/** How many bytes a consumer may trail another and still reuse its position instead of searching the whole block. */
 const trailBytes = 4096
 /**
  * The size limit of a group write: all of its batches begin within this many bytes of its start. The last batch may end
@@ -50,14 +48,14 @@ export class Appender implements BlockHolder {
   /** The last block of the write in flight, and the position in that block at which the write ends. */
   #groupLast: Block | undefined
   #groupUsed = 0
-  /** Whether the write took bytes straight from the caller, leaving unfilled blocks that must not be used. */
+  /** Whether the write used the caller's buffer directly, so that some blocks lack their data and must not be used. */
   #isHollow = false
   #hasLoan = false
   /** The position where the last read ended, which is where the next one most likely begins. */
   #hintBlock: Block | undefined
   #hintAt = 0
   #hintOffset = -1
-  /** A position in `#hintBlock` shortly before the last read, where the search starts for consumers close behind. */
+  /** A position in `#hintBlock` just before the last read. Slightly slower consumers start their search here. */
   #hintStart = 0
   /** The position where the last {@link gather} ended. Followers nearly always read sequentially. */
   #gatherBlock: Block | undefined
@@ -148,11 +146,12 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Returns the bytes of the next write (a group), valid until the next call or until a lent batch's buffer is reused.
+   * Returns the bytes of the next disk write (a group). They are valid until the next call, or until the caller of
+   * {@link append} reuses a buffer that was not copied.
    *
-   * No batch begins {@link groupBytesMax} or more after the group's start. Recovery relies on this: a valid batch that
-   * far after an invalid one belongs to a later write, so the invalid one had been completely written and acknowledged.
-   * A group may end inside a block, at the end of a batch that spans blocks.
+   * All batches of a write begin less than {@link groupBytesMax} after its start. If recovery finds a valid batch that
+   * far after an invalid one, it thus knows that a later write followed, so the invalid batch had been fully written
+   * and acknowledged. A group may end inside a block, at the end of a batch that spans blocks.
    */
   takeGroup (): Uint8Array[] {
     assert(this.#unwritten !== undefined && this.#groupLast === undefined, 'one group at a time, never an empty one')

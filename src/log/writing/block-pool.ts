@@ -21,14 +21,14 @@ export interface BlockHolder {
 
 export class Block {
   readonly bytes: Uint8Array<ArrayBuffer>
-  /** The caller's bytes that belong in this block, while their copy is deferred in case they are written directly. */
+  /** Bytes for this block that are still in the caller's buffer. If they go to disk first, they are never copied. */
   uncopied: Uint8Array | undefined
   /** The number of bytes in use, counted from the start. */
   used = 0
   /** The position and offset of the first batch that begins in this block; -1 if none does. */
   firstAt = -1
   firstOffset = -1
-  /** The position and offset after the last batch that lies wholly in this block; -1 if none does. */
+  /** The byte position and log offset after the last batch that lies wholly in this block; -1 if none does. */
   wholeEnd = -1
   wholeEndOffset = -1
   /** Whether a control batch that clients must not see begins in this block. */
@@ -67,8 +67,8 @@ export class BlockPool {
   #retired = 0
 
   /**
-   * @param bytesMax  the memory for the tails of all logs on the thread: `performance.write_cache_size`
-   * @param turn      returns the thread's turn number. Bytes that were lent in a turn must not change until it ends.
+   * @param bytesMax  the memory for the newest bytes of all logs on the thread: `performance.write_cache_size`
+   * @param turn  returns the number of the event loop turn. Bytes given to a reader must not change within that turn.
    */
   constructor (bytesMax: number, blockBytes = 65536, turn: () => number = () => -1) {
     this.blockBytes = blockBytes
@@ -86,14 +86,14 @@ export class BlockPool {
     return this.#blocks * this.blockBytes
   }
 
-  /** Returns an empty block, which cannot be reclaimed until it is written. Exceeds the pool's limit if it must. */
+  /** Returns an empty block, beyond the pool's limit if need be. It is not reclaimed until its data is in the file. */
   take (holder: BlockHolder): Block {
     let block = this.#free.pop() ?? this.#takeOldest()
     if (block === undefined) {
       this.#blocks++
       block = new Block(this.blockBytes)
     }
-    // Shrink towards the limit, which was exceeded if all blocks once held unwritten bytes or were being read.
+    // The pool grows past its limit when all blocks are in use. Drop one reclaimable block per call to shrink it.
     if (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
     block.used = 0
     block.firstAt =
@@ -108,10 +108,7 @@ export class BlockPool {
     return block
   }
 
-  /**
-   * Takes the oldest fully written block from its log, if the pool has reached its limit and no reader is using the
-   * block.
-   */
+  /** Reclaims the oldest fully written block, if the pool is at its limit and no reader is using the block. */
   #takeOldest (): Block | undefined {
     const block = this.#oldest
     if (block === undefined || this.#blocks < this.#blocksMax || this.#isLent(block)) return undefined
@@ -143,8 +140,7 @@ export class BlockPool {
     block.holder = undefined
     block.uncopied = undefined
     block.next = undefined
-    // A reader may still hold views of the block in this event loop turn. The block is then left to the garbage
-    // collector, as is any block above the pool's limit.
+    // Do not reuse the block if the pool is over its limit, or if a reader may still use it in this event loop turn.
     if (this.#blocks > this.#blocksMax || this.#isLent(block)) this.#blocks--
     else this.#free.push(block)
   }

@@ -1,6 +1,6 @@
 /**
- * Performs a log's group writes, one at a time. A group is the unwritten batches of one segment, and is written on this
- * thread or in libuv's pool. In flush mode `always` it becomes durable in one of three ways:
+ * Writes a segment's buffered batches (a group) to its file, one write at a time, on this thread or in libuv's pool. In
+ * flush mode `always`, a group becomes durable in one of three ways:
  *
  * ```
  *  small, while other logs sync too    plain write, then a record of the journal
@@ -23,8 +23,8 @@ import { Padding } from './padding.ts'
 import type { Segment } from '../segments/segment.ts'
 
 /**
- * A write of up to this size may share a sync through the journal. If it is synced by itself and extends the file, it
- * also preallocates zeros after its data.
+ * Writes up to this size may be copied to the journal, where many logs share one fsync. If such a write is instead
+ * fsynced alone and grows the file, it also preallocates space by appending zeros.
  */
 const smallGroupBytes = 65536
 const preallocateBytesMin = 65536
@@ -33,8 +33,8 @@ const preallocateBytesMax = 1 << 20
 let zeros: Uint8Array | undefined
 const zerosOf = (bytes: number): Uint8Array => (zeros ??= new Uint8Array(preallocateBytesMax)).subarray(0, bytes)
 /**
- * A write on this thread counts as slow above `slowWriteMs`, although the thread may merely have been descheduled. When
- * slow writes exceed `slowTotalMsMax` within a second, writes move to libuv's pool for a second.
+ * If slow synchronous writes add up to more than `slowTotalMsMax` within a second, writes move to libuv's pool for a
+ * second. A write is slow if it exceeds `slowWriteMs`, even if the thread was merely descheduled.
  */
 const slowWriteMs = 5
 const slowTotalMsMax = 50
@@ -66,7 +66,7 @@ export class GroupWriter {
   #inFlight = false
   /** Resolves {@link settled} when the write in flight completes. */
   #settled: (() => void) | undefined
-  /** The end of the written log once the current write completes. */
+  /** Where the data in the log's files will end once the current write has completed. */
   end: LogPoint
   bytes = 0
   /** Whether the current write syncs itself, so that it and all earlier data are on disk when it completes. */
@@ -78,7 +78,7 @@ export class GroupWriter {
   /** Set if the current write must also be copied to the shared journal. `#parts` holds the bytes to copy. */
   #ticket: Ticket | undefined
   #parts: readonly Uint8Array[] = []
-  /** The number of writes that could have shared a sync with other logs, since this log last asked for a journal. */
+  /** Counts writes that could have shared an fsync with other logs. After enough, the log asks to use the journal. */
   #sharableGroups = 0
 
   constructor (appender: Appender, files: LogFiles, { clock, journals, onGroup = () => {} }: GroupWriterOptions) {
@@ -172,7 +172,7 @@ export class GroupWriter {
     if (!this.#addToJournal(error)) this.#complete(this.#clock.monotonicMs())
   }
 
-  /** Passes a successful write on to the shared journal, if it uses one. Returns whether it now waits for that. */
+  /** Copies a successful write to the shared journal, if used. Returns true if the journal will report completion. */
   #addToJournal (error: unknown): boolean {
     this.#message.error = error
     const ticket = this.#ticket

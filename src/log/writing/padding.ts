@@ -7,16 +7,16 @@
 import { readAt, syncFile } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
 
-/** The unit to which writes are padded, and when. Simulations change these, because their logs are short and slow. */
+/** The settings for padding writes with zeros. Simulations change them, because their logs are short and slow. */
 export const paddingPace = {
   unitBytes: 64 * 1024,
   /**
-   * Only a log that fills a unit within this time is padded. A slower log would gain little, and the kernel would often
-   * write its zeros to the disk before batches replace them.
+   * A log is padded only if it grows by `unitBytes` within this time. A slower log would gain little, and the kernel
+   * would often write the zeros to disk before real data replaces them.
    */
   unitMsMax: 100
 }
-/** A write longer than this many units is not padded, because the kernel caches it in large chunks anyway. */
+/** A write longer than this many times `unitBytes` is not padded, as the kernel caches it in large chunks anyway. */
 const writeUnitsMax = 4
 
 const roundedUp = (size: number): number => Math.ceil(size / paddingPace.unitBytes) * paddingPace.unitBytes
@@ -35,8 +35,8 @@ export class Padding {
 }
 
 /**
- * Whether the `tailBytes` after a file's batches, which end at `size`, are exactly the zeros that padding adds.
- * @throws if a sync fails, as it does when the kernel could not write batches that had replaced these zeros
+ * Whether the file's last `tailBytes`, after the batches that end at `size`, are exactly the zeros of padding.
+ * @throws if syncing the file fails, because the zeros may then be where the kernel failed to write batches
  */
 export async function isPadding (disk: Disk, path: string, size: number, tailBytes: number): Promise<boolean> {
   if (tailBytes === 0 || size <= paddingPace.unitBytes || size + tailBytes !== roundedUp(size)) return false

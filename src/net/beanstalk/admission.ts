@@ -1,6 +1,6 @@
 /**
- * Identifies beanstalkd clients while security is not off. The protocol has no login, and an added command would break
- * every existing client, so the principal comes from a client certificate or from the listener.
+ * Identifies beanstalkd clients when security is enabled. Their protocol has no login, and adding one would break every
+ * existing client, so the identity comes from a client certificate or from the listener's configuration.
  */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { insecureKinds } from '../../security/audit.ts'
@@ -22,7 +22,6 @@ export interface Admission {
   readonly throttle: Throttle | undefined
   /** Why the connection must be closed, or undefined if it is served. */
   readonly rejection: string | undefined
-  /** Call it when the connection closes. */
   closed(): void
 }
 

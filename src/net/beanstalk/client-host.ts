@@ -18,6 +18,5 @@ export interface ClientHost {
   readonly isDraining: boolean
   /** Wall clock, milliseconds. */
   wallMs(): number
-  /** Returns the statistics of the whole process. */
   stats(): ProcessStats
 }

@@ -39,7 +39,6 @@ const other = 4
 const defaultTube = 'default'
 const initiallyWatched: readonly string[] = [defaultTube]
 
-/** The connection of the client. */
 export interface ClientLine {
   /** Announces that a job body follows; see {@link Client.takeBody}. */
   expectBody(bytes: number): void
@@ -72,7 +71,7 @@ export class Client implements JobRequester {
   #ttrMs = 0
   #isProducer = false
   #isWorker = false
-  /** False once the client has sent its last byte or left: its reserves then no longer wait for jobs. */
+  /** Whether `reserve` commands may wait for a job. False once the client has stopped sending or has disconnected. */
   #mayWait = true
   #hasLeft = false
   #isShutdown = false
@@ -107,7 +106,7 @@ export class Client implements JobRequester {
     this.#endClaims()
   }
 
-  /** Interrupts a waiting reserve, to be sent again, if new ACLs change which watched tubes the client may read. */
+  /** Restarts a waiting `reserve` command if an ACL change affects which of its tubes the client may read. */
   checkRights (): void {
     if (this.#queue.count > 0 && this.#rights?.hasOtherTubes(this.#watched) === true) this.#endClaims()
   }
@@ -370,7 +369,7 @@ export class Client implements JobRequester {
 
   // ---- command order
 
-  /** Whether a command may begin now. `besides` holds the kinds that may be in flight together with it. */
+  /** Whether a command may begin now. `besides` is a bit mask of the command kinds that it may run alongside. */
   #mayBegin (besides: number): boolean {
     if (this.#queue.count === 0) this.#kinds = 0
     return (this.#kinds & ~besides) === 0
@@ -470,7 +469,7 @@ export class Client implements JobRequester {
     return this.#host.port.nextToken()
   }
 
-  /** Returns a token by which a new leader detects a retry, for requests that have no reservation token. */
+  /** Returns a unique id by which a new leader recognizes a retry. Requests with a reservation token need none. */
   retryToken (): RetryToken {
     return { sender: 'beanstalkd', sequence: this.#host.port.nextToken(), ageMs: 0, timeoutMs: 0 }
   }
@@ -498,5 +497,5 @@ export class Client implements JobRequester {
 
 const isReserve = ({ name }: Command): boolean => name === 'reserve' || name === 'reserve-with-timeout'
 const isClaim = (command: Command): boolean => isReserve(command) || command.name === 'reserve-job'
-/** Discards the reply to a request. A one-way message (`tell`) would not do, since only requests are retried. */
+/** For requests whose reply is not needed. They are not sent as one-way messages, because those are never retried. */
 const ignoreReply: JobRequester = { onReply: () => {} }

@@ -28,7 +28,6 @@ export interface CommandRightsParts {
   readonly audit: Audit
 }
 
-/** The rights of one connection. */
 export class CommandRights {
   readonly #caller: Caller
   readonly #parts: CommandRightsParts
@@ -40,7 +39,7 @@ export class CommandRights {
     this.#parts = parts
   }
 
-  /** Whether the client may run a command on `tube`. It is for commands that send no request to the leader. */
+  /** Whether the ACLs allow a command on `tube`. Commands that go to the queue's leader use {@link ask} instead. */
   allows ({ name, right }: Command, tube: string): boolean {
     return this.#allows(name, right as Operation, tube)
   }

@@ -109,7 +109,8 @@ const commands = Object.entries(declarations).map(([text, { start, right, respon
   const name = text.trim()
   return { name, text: Buffer.from(text), index: countedCommands.indexOf(name), start, right, respond, change }
 })
-// Counts the commands that start with `text`. Prefixes are tried last, or `reserve` would match `reserve-job 1`.
+// Commands are matched by prefix, so `reserve` would also match the line `reserve-job 1`. To prevent that, sort each
+// command after the longer ones that start with its text.
 const extensions = ({ text }: { text: Buffer }): number =>
   Object.keys(declarations).filter(other => other.startsWith(text.toString())).length
 commands.sort((a, b) => extensions(a) - extensions(b))
@@ -136,7 +137,7 @@ function asksById (requestOf: (id: number, client: Client) => JobRequestBody): D
   return (client, command, line) => client.askById(command, line.lastId(), requestOf)
 }
 
-/** Builds a handler that responds from the client's own state, for a command without arguments. */
+/** Builds a handler for a command without arguments that is answered locally, without asking the leader. */
 function shows (responseOf: (client: Client) => Uint8Array): Declaration['start'] {
   return (client, command, line) => line.isOver ? client.show(command, responseOf) : client.badFormat()
 }

@@ -26,7 +26,6 @@ import type { TellPartition } from '../../replica/link-messages.ts'
 import { type Reply, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
 
 const makeTopicMs = 5000
-/** The pause between two attempts to create the topic. */
 const makeTopicPauseMs = 1000
 /**
  * Apart from waiting for a job, a leader needs at most one disk write to reply. One that takes this much longer than
@@ -38,11 +37,11 @@ const heldMs = 1000
 /** How long a request is retried, counted from its first rejection. */
 const retryMsMax = 10_000
 /**
- * How often the leader's term is checked while requests are in flight to another broker. Requests to a former leader
- * are given up one check after the change is seen, so a leader that hands over has this long to respond.
+ * How often to check for a new leader while requests to another broker are in flight. Requests to the old leader are
+ * abandoned only at the following check, which gives it this much time to respond.
  */
 const watchMs = 250
-/** How long a request waits for other threads to report the tubes in use. After that, their older reports count. */
+/** How long a request waits for other threads to report the tubes in use, before it goes on with older data. */
 const reportMsMax = 5000
 
 export class JobsLeader implements JobsPort, TimeWaiter {
@@ -64,7 +63,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   readonly #remote = new NumberMap<JobAttempt>()
   readonly #watcher: TimeWaiter = { timeUp: () => this.#watch() }
   #isWatching = false
-  /** `#watchedTerm` is the leader's term at the last check. Requests of terms below `#movedTerm` have been given up. */
+  /** The leader's term at the last check and at the one before. Requests sent in still older terms are abandoned. */
   #watchedTerm = 0
   #movedTerm = 0
   #attempts = 0
@@ -74,7 +73,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     this.#others = others
     this.#gateway = gateway
     this.#logger = logger
-    // Random ids make collisions across restarts negligible.
+    // Start from random values, so that ids and tokens are very unlikely to repeat those from before a restart.
     this.self = random.uint32() as ActorId
     this.#token = uint53(random)
   }
@@ -103,7 +102,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
 
   /** Calls back when the leader has processed this thread's reports of the tubes in use, or cannot be reached. */
   confirmTubes (done: () => void): void {
-    // This read-only request travels behind the reports, so its reply proves that they have arrived.
+    // Messages reach the leader in order, so the reply to this dummy request proves that the earlier reports arrived.
     this.#begin({ onReply: done }, 0, { kind: 'list-tubes', tube: 'default', limit: 1 }, 0)
   }
 
@@ -141,7 +140,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     const addressed = addressTo(leader, this.#gateway.links, request, responseMs)
     attempt.term = this.#term
     const correlation = this.#gateway.request(attempt, 0, addressed.target, addressed.request, 0, responseMs)
-    // Only requests that are in flight to another broker are tracked. Term 0 means that the response has already come.
+    // Track the request only if it went to another broker and is still unanswered. A response resets `term` to 0.
     if (typeof leader === 'number' || attempt.term === 0) return true
     attempt.correlation = correlation
     this.#remote.set(correlation, attempt)
@@ -210,7 +209,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     for (const attempt of waiting) attempt.send()
   }
 
-  /** Asks the controller to create the topic, unless it exists. */
+  /** Asks the controller to create the job queue's internal topic, unless it exists. */
   makeTopic (): void {
     const { metadata, controller, now } = this.#gateway
     if (now < this.#makeTopicAtMs || metadata.byName(jobsTopic.name) !== undefined) return
@@ -236,7 +235,7 @@ const retriableCodes: ReadonlySet<number> = new Set([
 
 /** One request with its retries, until it has a response. */
 class JobAttempt implements Requester {
-  /** The sequence number, which orders the retries. */
+  /** The order in which the requests began, so that they are resent in that order after a leader change. */
   number = 0
   /** The term of the leader that has the request; 0 if the request is not in flight. */
   term = 0
@@ -250,7 +249,6 @@ class JobAttempt implements Requester {
   readonly #waitEndMs: number
   /** The time at which retries stop; 0 until the first retry. */
   #endMs = 0
-  /** The time of the last send. */
   #sentMs = 0
 
   constructor (jobs: JobsLeader, requester: JobRequester, part: number, request: JobRequestBody, waitMs: number) {
@@ -286,7 +284,8 @@ class JobAttempt implements Requester {
 
   #retry (): void {
     const { now } = this.#jobs
-    // A rejection that comes long after the send indicates a new leader change, so the retry period starts again.
+    // If the request was rejected only after a long wait, a leader had accepted it and has since been replaced. Restart
+    // the retry period, so that it covers this new leader change.
     if (this.#endMs === 0 || now - this.#sentMs > heldMs) this.#endMs = now + retryMsMax
     if (now < this.#endMs) this.#jobs.retry(this)
     else this.#requester.onReply(this.#part, undefined)

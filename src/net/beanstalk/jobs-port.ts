@@ -8,7 +8,6 @@ export type JobRequestBody = RequestBody<JobRequest>
 /** A message to the leader that has no reply. */
 export type JobNotice = Exclude<JobMessage, JobRequest>
 
-/** The receiver of the reply to a request. */
 export interface JobRequester {
   /**
    * @param part   the number that the requester gave the request

@@ -33,21 +33,19 @@ import { TubeReferences } from './tube-references.ts'
  */
 const sharedReadBytes = 68 * 1024
 /**
- * The limit for received but unhandled input, as a multiple of the memory for job bodies. Each client that waits for
- * such memory buffers one socket read. A client whose input would exceed the limit is disconnected.
+ * While the memory for job bodies is full, each waiting client buffers one socket read. Together, these buffers may
+ * take this many times that memory. A client whose input would exceed the limit is disconnected.
  */
 const backlogShare = 4
-/** How many commands `stats` has counters for: the first ones of the list, which beanstalkd itself counts. */
+/** `stats` shows only the counters that beanstalkd has too, which are this many at the start of the list. */
 const shownCommands = countedCommands.indexOf('reserve-job')
 
 /** `connectionsMax` limits the job clients of all threads together. */
 export interface JobsServerOptions extends ConnectionCapacity {
-  /** The maximum size of a job body. */
   readonly jobBytesMax: number
   /** The memory for job bodies that are being received or are in flight to the leader. */
   readonly memoryBytes: number
   readonly process: Pick<ProcessStats, 'id' | 'host'>
-  /** Returns the uptime of the process. */
   uptimeSeconds(): number
   wallMs(): number
   /** Returns the sum of a metric over all threads. */
@@ -79,7 +77,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #sockets: ClientSockets | undefined
   readonly #admit: Admit | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
-  /** A connection requires a joiner to merge small writes. Sessions write one buffer at a time, so it has size 0. */
+  /** `Connection` requires a buffer for merging small writes. Sessions write one buffer at a time, so it has size 0. */
   readonly #joiner = new WriteJoiner(0)
   readonly #sessions = new Map<Session, Client>()
   #next = 1

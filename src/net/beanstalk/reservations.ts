@@ -41,7 +41,7 @@ export class Reservations {
     this.#byId.delete(id)
   }
 
-  /** Puts back a removed reservation when it is unknown whether the leader ended it. */
+  /** Tracks a reservation again after a request to end it had an unknown outcome, since it may still be valid. */
   restore (reservation: Reservation): void {
     this.#byId.set(reservation.id, reservation)
     this.#soonestMs = Math.min(this.#soonestMs, reservation.endsMs)
@@ -51,7 +51,7 @@ export class Reservations {
     return this.#byId.values().map(({ token }) => token)
   }
 
-  /** Returns how long the client can wait for another job before a reservation nears its end; 0 or less for no wait. */
+  /** Returns the time until one of the client's reservations is about to expire; 0 or less if one already is. */
   waitMs (now: number): number {
     if (this.#byId.size === 0) this.#soonestMs = Infinity
     // `#soonestMs` is only a lower bound. The exact value takes a scan, so it is computed only when the bound is near.

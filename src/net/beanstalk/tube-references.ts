@@ -11,7 +11,6 @@ import type { JobRequestBody, JobsPort } from './jobs-port.ts'
 const tubesPerMs = 16
 /** The most tubes that all clients of the thread together may refer to. */
 const tubesMax = 100_000
-/** The tube that always exists. */
 const defaultTube = 'default'
 
 /** Whether a request must also see empty tubes, which exist only because a client uses or watches them. */
@@ -32,7 +31,7 @@ export class TubeReferences {
     return this.#counts.size < tubesMax || this.#counts.has(tube)
   }
 
-  /** Adds to the numbers of clients that use and that watch the tube. */
+  /** Adjusts the counts of clients that put jobs into the tube (`using`) and reserve jobs from it (`watching`). */
   change (tube: string, using: number, watching: number): void {
     let counts = this.#counts.get(tube)
     if (counts === undefined) this.#counts.set(tube, counts = { using: 0, watching: 0 })
@@ -43,12 +42,12 @@ export class TubeReferences {
     this.#port.turnEnd()
   }
 
-  /** Sends the counts to the leader if they have changed and the rate limit allows it. */
+  /** Sends each tube's client counts to the leader if they have changed, unless they were sent too recently. */
   maybeTell (): void {
     if (this.#port.now - this.#sentMs >= this.#counts.size / tubesPerMs) this.tell()
   }
 
-  /** Sends the counts to the leader if they have changed, ahead of a request whose reply depends on them. */
+  /** Sends the counts to the leader if they have changed. Call it before a request whose reply depends on them. */
   tell (): void {
     if (this.#hasChanged) this.resend()
   }

@@ -1,9 +1,10 @@
 /**
- * A claim is a setting by which a topic declares that it holds a consumer group's failed messages. Operators redrive
- * those with their own rights, so the claim's owner needs a member's: Read on the original topic and on the group.
+ * A claim is a setting by which a topic declares that it holds a consumer group's failed messages. Operators resend
+ * those to the group with their own rights, so a false claim could inject messages. The user who sets a claim (its
+ * owner) therefore needs the rights of a group member: Read on the original topic and on the group.
  *
- * A claim is stored but ignored while its owner lacks those rights. The claim of a group's own topic stays valid,
- * however, because the group's consumers write there. A claim without an owner is always valid.
+ * A claim is stored but ignored while its owner lacks those rights. It stays valid on the group's own retry and
+ * dead-letter topics, however, because the group's consumers write there. A claim without an owner is always valid.
  */
 import { claimOwnerKey } from '../../config/topic-config.ts'
 import { Operation, ResourceType } from '../../domain/acl.ts'
@@ -12,7 +13,7 @@ import type { Owner } from '../../domain/owner.ts'
 import { isDeleted, type Secured } from './owner-rights.ts'
 
 export interface ClaimOwner extends Owner {
-  /** Whether the owner had the rights to set up a group's own topic. The claim of such a topic outlives its owner. */
+  /** Whether the claim outlives its owner, who had the rights to set this topic up as one of the group's own. */
   readonly isLasting: boolean
 }
 
@@ -21,14 +22,17 @@ interface Topic {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** Returns a topic's settings, hiding a lapsed claim on a group's failed messages so even old clients ignore it. */
+/**
+ * Returns a topic's settings. The one that marks it as holding a consumer group's failed messages is left out if the
+ * user who set it has lost the necessary rights, so that even old clients ignore it.
+ */
 export function settingsInForce (topic: Topic, gateway: Secured): Topic['config'] {
   if (lapseOf(topic, gateway) === undefined) return topic.config
   const { [claimSetting]: _lapsed, ...others } = topic.config
   return others
 }
 
-/** Returns the warning of `security status` if a topic's claim on a group's failed messages has no valid owner. */
+/** Returns a warning if a topic is marked as holding a group's failed messages, but no valid user owns that mark. */
 export function claimWarning (topic: Topic, gateway: Secured): string | undefined {
   const { name, config: { [claimSetting]: value = '' } } = topic
   const claim = parseClaim(value)
@@ -55,7 +59,7 @@ function lapseOf (topic: Topic, gateway: Secured): string | undefined {
     : `its owner ${owner.principal} ${problem}`
 }
 
-/** Parses the claim's owner defensively, because a client can store any text there while security is off. */
+/** Returns the user who declared this a topic for failed messages. Without security, the setting may be any text. */
 function ownerIn ({ config }: Topic): ClaimOwner | undefined {
   try {
     const owner = JSON.parse(config[claimOwnerKey] ?? '{}')

@@ -27,7 +27,7 @@ export class CoordinatorTopic {
     return topic !== undefined && isInternal(topic) ? topic : undefined
   }
 
-  /** Whether the topic is supported but still has to be created. */
+  /** Whether the cluster's feature level supports this internal topic, but the topic has not been created yet. */
   get isMissing (): boolean {
     return this.isKnown && this.image === undefined
   }

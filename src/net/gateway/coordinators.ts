@@ -2,10 +2,10 @@
  * Finds the coordinator of a consumer group. As in Kafka, the group id selects a partition of an internal topic, and
  * the leader of that partition is the coordinator.
  *
- * Below the feature level of internal topics, the live broker with the lowest id coordinates all groups in memory.
- * Brokers that briefly disagree about this do no lasting harm, because members look up the coordinator again after
- * NOT_COORDINATOR. When the feature level is raised, the topic is created on that broker and marked as closed. The
- * broker keeps coordinating all groups until it begins to write them into the topic.
+ * While the cluster's feature level is too old for internal topics, the live broker with the lowest id coordinates all
+ * groups in memory. Brokers may briefly disagree on which one that is, but clients simply look it up again after
+ * NOT_COORDINATOR. When the feature level is raised, the topic is created on that broker, but is not used yet (it is
+ * "closed"). The broker keeps coordinating all groups until it begins to write them into the topic.
  */
 import { noActor, noNode, type BrokerImage } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/ids.ts'
@@ -25,7 +25,7 @@ export class Coordinators {
     this.#inMemory = inMemory
   }
 
-  /** Whether the topic still has to be created before there can be coordinators. */
+  /** Whether `__consumer_offsets`, whose partition leaders coordinate the groups, still has to be created. */
   get isTopicMissing (): boolean {
     return this.#topic.isMissing
   }
@@ -66,10 +66,10 @@ export class Coordinators {
   }
 
   /**
-   * Whether this broker coordinates all groups in memory. While the groups are being migrated into their topic, a
-   * broker that has restarted must not do so, because the topic may already have offsets that the memory lacks. Nor may
-   * a broker that is fenced or knows no controller, because it cannot know when the others stop waiting for it and
-   * recreate the topic.
+   * Whether this broker coordinates all groups in memory, as one broker does until an upgrade has moved them into
+   * `__consumer_offsets`. During the move it is false after a restart, as the topic may have offsets that the memory
+   * lacks. It is also false if this broker counts as down or knows no controller, as the others may then give up on it
+   * and recreate the topic at any time.
    */
   get #runsAll (): boolean {
     const { cluster, firstLevel } = this.#metadata

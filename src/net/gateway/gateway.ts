@@ -55,7 +55,7 @@ const sweepMs = 5000
  * the buffer of a link to another thread, and in the buffer for requests to partitions that are moving.
  */
 export const bytesInFlightMax = 16 * 1024 * 1024
-/** A client request can fan out to many actors, so it is admitted only if this many more requests may be in flight. */
+/** One client request can cause many internal ones, so it is accepted only while there is room for this many more. */
 const requestsPerFrame = 2048
 
 export interface GatewayOptions {
@@ -63,7 +63,7 @@ export interface GatewayOptions {
   /** A number that changes each time this actor restarts, so that replies meant for earlier instances are dropped. */
   readonly incarnation: number
   readonly controller: ActorId
-  /** The coordinator that keeps all groups in memory, see {@link Coordinators}. */
+  /** The actor that coordinates consumer groups while they are kept only in memory; see {@link Coordinators}. */
   readonly groups: ActorId
   /** The actor that holds this thread's connections to other brokers. A standalone broker never sends to it. */
   readonly links: ActorId
@@ -106,7 +106,7 @@ export interface Waiter {
   waitsToBegin: boolean
 }
 
-/** Counts the actors to which the requests of one client go. */
+/** Counts how one client's requests are spread over the actors that receive them. */
 export interface RequestTally {
   count(target: ActorId): void
 }
@@ -140,13 +140,13 @@ export class Gateway implements Actor {
   readonly security: SecurityCache | undefined
   /** Undefined if security is off. */
   readonly rights: Rights | undefined
-  /** Gives clients of all protocols their principal. Undefined if security is off. */
+  /** Authenticates the clients of all protocols. Undefined if security is off. */
   logins: Logins | undefined
   /** Undefined if security is off. */
   quotas: Quotas | undefined
-  /** Calls back when the job queue's leader knows the tubes of this thread's clients. Set by the first job client. */
+  /** Tells the job queue's leader which tubes this thread's clients use. Undefined until the first job client. */
   reportTubes: ((done: () => void) => void) | undefined
-  /** Counts where the current client's requests go. Set only while serving a client that can move to another thread. */
+  /** Counts which threads get the current client's requests. Set only if its connection can move to another thread. */
   tally: RequestTally | undefined
   /** Answers queries about the metrics history and the alerts. Set only on thread 0, and only if monitoring is on. */
   monitor: { respond(query: MonitorQuery): Promise<object> } | undefined
@@ -154,7 +154,6 @@ export class Gateway implements Actor {
   scheduleWarnings: (() => string[]) | undefined
   /** Returns warnings about the TLS certificates of this thread's clients, for `security status`. */
   tlsWarnings: (() => string[]) | undefined
-  /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
 
@@ -276,7 +275,7 @@ export class Gateway implements Actor {
   }
 
   #subscribe (): void {
-    // The controller starts after this actor. Wait for it, or each attempt would be counted as a refused message.
+    // The controller starts after this actor. Wait for it, so that early requests are not counted as refused messages.
     if (this.#runtime.stateOf(this.controller) !== ActorState.running) {
       this.#out.timer(resubscribeMs, resubscribe)
       return
@@ -384,7 +383,7 @@ export class Gateway implements Actor {
     return this.#inFlight.capacity >= requestsPerFrame || this.#waitForCapacity(waiter)
   }
 
-  /** Takes flow-control credit to send `bytes` to an actor. Returns false if the session must wait to be resumed. */
+  /** Counts `bytes` against the limits on data in flight to an actor. Returns false if the session must wait. */
   admit (target: ActorId, bytes: number, waiter: Waiter): boolean {
     if (!this.#fits(bytes)) return this.#waitForCapacity(waiter)
     if (!this.#credits.take(target, bytes)) return this.#waitForCredit([{ target, bytes }], waiter)
@@ -392,7 +391,7 @@ export class Gateway implements Actor {
     return true
   }
 
-  /** Takes flow-control credit for all of these actors, or takes none and returns false so that the session waits. */
+  /** Reserves capacity at all of these actors or at none. Returns false if the session must wait for capacity. */
   admitAll (wanted: readonly CreditWanted[], waiter: Waiter): boolean {
     let bytes = 0
     for (const one of wanted) bytes += one.bytes
@@ -421,7 +420,7 @@ export class Gateway implements Actor {
     return false
   }
 
-  /** Queues the session for flow-control credit. It may be queued already, if something else made it retry early. */
+  /** Resumes the session once the target actors have room for its request. A session is never queued twice. */
   #waitForCredit (wanted: readonly CreditWanted[], waiter: Waiter): false {
     if (!waiter.waitsToBegin) {
       waiter.waitsToBegin = true

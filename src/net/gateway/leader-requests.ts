@@ -13,7 +13,6 @@ import type { ActorRequest } from './actor-request.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 import { addressTo, type Leader, leaderOf } from './partition-leaders.ts'
 
-/** The part of the gateway that forwarding uses. */
 export interface Router {
   readonly metadata: MetadataCache
   readonly controller: ActorId

@@ -11,7 +11,7 @@ const joinOf = ({ body }: AskLeader): JoinTransaction => body as JoinTransaction
 
 export class MergedJoins {
   readonly #router: Router
-  /** The requests of this event loop turn. Consecutive requests of one producer form a list, to be sent as one. */
+  /** The requests to send at the end of this event loop turn. Each inner list is one producer's, and is merged. */
   #queued: AskLeader[][] = []
 
   constructor (router: Router) {

@@ -30,9 +30,9 @@ export class MetadataCache {
    * unless the controller was unable to confirm that its own metadata was current.
    */
   currentAtMs = -Infinity
-  /** False until the controller has sent the first image. Until then, a topic missing from the cache may exist. */
+  /** False until the controller has first sent the metadata. Until then, a topic missing from the cache may exist. */
   ready = false
-  /** False until an active controller has been known. Until then, the metadata is that from before the restart. */
+  /** Whether this broker has learned of an active controller since its start. Until then, the metadata may be old. */
   hasSeenController = false
   /** A marker object that is replaced whenever the metadata changes, so that derived caches can tell they are stale. */
   revision: object = {}
@@ -85,7 +85,7 @@ export class MetadataCache {
     return this.#firstLevel
   }
 
-  /** Brokers that are not fenced, by ascending id. */
+  /** The brokers that the controller has not marked as down (fenced), by ascending id. */
   get live (): readonly BrokerImage[] {
     return this.#live
   }

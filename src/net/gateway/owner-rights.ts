@@ -10,8 +10,9 @@ export type Secured = Pick<Gateway, 'security' | 'rights' | 'quotas'>
 const userOf = ({ principal }: Owner): string => principal.slice(principalOf('').length)
 
 /**
- * Returns the owner to store with a client's work, such as a schedule. There is none if security is off, or for an
- * anonymous client in the mode `migrate`: its work would stop in the mode `on`, even if its program logs in by then.
+ * Returns the owner to store with a client's work, such as a schedule, or undefined if security is off. An anonymous
+ * client in the security mode `migrate` gets none either. Work with an anonymous owner would stop when the mode becomes
+ * `on`, even if the program that created it logs in by then.
  */
 export function ownerOf (
   { caller, clientId }: { readonly caller: Caller, readonly clientId: string | null },
@@ -20,7 +21,7 @@ export function ownerOf (
   if (rights === undefined || (caller.mechanism === 'none' && !rights.restricts(caller))) return undefined
   const { principal, host, listener, mechanism } = caller
   return {
-    // Truncate to one character more than any ACL can name, so that the result cannot match another user's ACLs.
+    // Cut a long name, but keep it longer than any name in an ACL, so that it cannot match another user's ACLs.
     principal: principal.slice(0, nameLengthMax + 1),
     host,
     listener,
@@ -29,7 +30,7 @@ export function ownerOf (
   }
 }
 
-/** Whether this thread's users and ACLs are current enough to check an owner. They may be stale just after a start. */
+/** Whether the owner's rights can be checked yet. Just after a start, this thread's users and ACLs may be stale. */
 export const canDecide = (owner: Owner, { security, rights }: Secured): boolean =>
   security!.isCurrent || !(owner.isStoredUser || rights!.restricts(owner))
 

@@ -5,7 +5,7 @@ import type { Gateway } from './gateway.ts'
 /** The most warnings that a thread lists about schedules, or a broker about topics' claims on failed messages. */
 const warningsMax = 200
 
-/** Caps the list of warnings and adds a line that counts the rest. `noun` names their subject, in the plural. */
+/** Returns the first warnings, plus a line that counts the rest. `noun` is for that line, such as "claims". */
 export function firstWarnings (warnings: Iterable<string>, noun: string): string[] {
   const first: string[] = []
   let count = 0
@@ -14,7 +14,10 @@ export function firstWarnings (warnings: Iterable<string>, noun: string): string
   return first
 }
 
-/** Warns about topics' claims on failed messages. To avoid duplicates, only the leader of partition 0 reports. */
+/**
+ * Warns about topics that are set to receive a consumer group's failed messages, if that setting has no valid owner. To
+ * avoid duplicates, only the broker that leads a topic's partition 0 reports it.
+ */
 export function claimWarnings (gateway: Gateway): string[] {
   const { metadata, rights } = gateway
   if (rights === undefined) return []

@@ -18,7 +18,6 @@ export interface QuotaReport extends Message {
   readonly spent: readonly Spending[]
 }
 
-/** The part of the gateway that quotas use. */
 export interface QuotaGateway {
   readonly self: ActorId
   tell<M extends Message>(target: ActorId, message: NoInfer<M>): void
@@ -89,7 +88,7 @@ export class Quotas implements ThrottleHost {
     this.#buckets.subtract(spent, this.nowMs())
   }
 
-  /** Must be called every few seconds. */
+  /** Frees the token buckets that have refilled completely. Call it every few seconds. */
   sweep (): void {
     this.#buckets.sweep(this.nowMs())
   }

@@ -28,8 +28,8 @@ const incarnationMask = (1 << incarnationBits) - 1
 const useShift = slotBits + incarnationBits
 const useMask = (1 << 31 - useShift) - 1
 /**
- * A free slot is reused only when more than this many are free, so a correlation id repeats after a quarter of a
- * million requests at the earliest.
+ * A slot is reused only when more than this many are free. Each slot has 4,096 correlation ids, so at least a quarter
+ * of a million requests pass before an id repeats.
  */
 const restingSlots = 64
 
@@ -38,15 +38,15 @@ export class RequestsInFlight {
   readonly #parts: number[] = []
   readonly #targets: ActorId[] = []
   readonly #bytes: number[] = []
-  /** For each slot, the upper bits of its latest correlation id: the slot's use count and the gateway's incarnation. */
+  /** Each slot's use count and the gateway's restart count. Correlation ids include both, to detect stale replies. */
   readonly #uses = new Uint16Array(slotsMax)
   readonly #free = new Mailbox<number>(slotsMax, restingSlots * 2)
   readonly #incarnation: number
   readonly #settled: (target: ActorId, bytes: number) => void
 
   /**
-   * @param incarnation  the number of this instance of the gateway; its low three bits tell it from recent instances
-   * @param settled      called when a request is no longer in flight, to return its credit
+   * @param incarnation the gateway's restart count; its low three bits reveal responses meant for an earlier instance
+   * @param settled called when a request has ended, so that its bytes no longer count against the target's limit
    */
   constructor (incarnation: number, settled: (target: ActorId, bytes: number) => void) {
     this.#incarnation = incarnation & incarnationMask
@@ -60,7 +60,7 @@ export class RequestsInFlight {
 
   /**
    * Adds a request and returns its correlation id, which is never 0.
-   * @param bytes the flow-control credit that the request took from the target actor
+   * @param bytes how much the request counts against the target actor's limit on bytes in flight
    */
   add (requester: Requester, part: number, target: ActorId, bytes: number): number {
     const rested = this.#free.count > restingSlots || this.#requesters.length === slotsMax
@@ -86,7 +86,7 @@ export class RequestsInFlight {
     requester.handleResponse(part, reply)
   }
 
-  /** Closes a request whose response is not wanted any more. */
+  /** Stops tracking a request, so that its response is dropped if it still arrives. */
   forget (correlation: number): void {
     const slot = correlation & (slotsMax - 1)
     if (this.#uses[slot] === correlation >>> slotBits && this.#requesters[slot] !== undefined) this.#close(slot)

@@ -1,6 +1,6 @@
 /**
- * The one object through which Kafka, beanstalkd and HTTP requests ask for a right. It adds to the ACLs what they do
- * not know: super users bypass them, the mode `migrate` only reports what they deny, and denials go to the audit log.
+ * Checks the permissions of all Kafka, beanstalkd and HTTP requests. It applies the ACLs, with three additions: super
+ * users bypass them, the security mode `migrate` only logs violations, and denials go to the audit log.
  */
 import { aclText, nameIn, Operation, resourceText, type ResourceType, wildcard } from '../../domain/acl.ts'
 import type { Audit, AuditedClient } from '../../security/audit.ts'
@@ -38,7 +38,7 @@ export class Rights {
     return this.#isEnforced && !this.isSuperUser(client)
   }
 
-  /** Whether the client has the right, in any security mode. It audits no denial, as another right may be enough. */
+  /** Whether the client has the right, enforced or not. A denial is not audited, as another right may be enough. */
   holds (client: AuditedClient, operation: Operation, type: ResourceType, name: string): boolean {
     return this.isSuperUser(client) || this.#security.authorizer.allows(client, operation, type, name)
   }
@@ -51,7 +51,7 @@ export class Rights {
     return this.holds(client, operation, type, name) || this.#deny(client, api, operation, type, name, this.#isEnforced)
   }
 
-  /** Like {@link allows}, but denies even in the log-only mode `migrate`, so clients cannot add users or ACLs. */
+  /** Like {@link allows}, but enforced even in the log-only mode `migrate`. It protects changes to users and ACLs. */
   allowsStrictly (client: AuditedClient, api: string, operation: Operation, type: ResourceType, name: string): boolean {
     return this.holds(client, operation, type, name) || this.#deny(client, api, operation, type, name, true)
   }

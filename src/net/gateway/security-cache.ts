@@ -47,7 +47,7 @@ export class SecurityCache {
    * started. It stays true during a later outage of the controller.
    */
   isCurrent = false
-  /** The metadata log offset up to which the cache is current, or -1. Without security changes, it lags by seconds. */
+  /** The metadata log offset that the cache reflects, or -1. Between security changes it moves every few seconds. */
   appliedOffset = -1
 
   /** @param onCurrent  called when {@link isCurrent} becomes true */

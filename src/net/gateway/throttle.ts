@@ -24,7 +24,7 @@ export interface ThrottleHost {
 
 /** The longest that a connection is throttled at a time, because clients time out after about this long. */
 export const throttleMsMax = 30_000
-/** The longest delay for `request_percentage`, as in Kafka, so that an administrator can still remove a tiny quota. */
+/** Caps the delay from the `request_percentage` quota, as Kafka does, so a tiny quota cannot lock out an admin. */
 const workThrottleMsMax = 1000
 /** How often a throttled connection checks its quota again, so that it notices if the quota was raised. */
 const recheckMs = 1000
@@ -32,7 +32,7 @@ const recheckMs = 1000
 export class Throttle {
   readonly #host: ThrottleHost
   readonly #resume: () => void
-  /** The keys under which this connection is counted: that of its address, and later that of its user. */
+  /** The counters for connection limits that include this connection: its address's, and after login its user's. */
   #counted: string[]
   #principal: string | undefined
   #clientId = ''
@@ -126,15 +126,18 @@ export class Throttle {
   }
 
   /**
-   * Charges delivered jobs or transaction check-backs to the consume quota. An excess delays only the next request for
-   * more of them, not the whole connection, because the client must be able to finish in time what it has received.
+   * Charges the consume quota for jobs, or for prepared messages that a producer is asked to decide on. Exceeding it
+   * delays only the next request for more, not the whole connection, so that the client can finish these in time.
    */
   chargeRead (bytes: number): void {
     this.spend('consumer_byte_rate', bytes)
     this.#readAtMs = 0
   }
 
-  /** Returns how long a read of jobs or check-backs must wait, or 0. Quota use after its first try adds no delay. */
+  /**
+   * Returns how long the consume quota delays a request for jobs or undecided transactions, or 0. The end of the wait
+   * is fixed at the first call, so later use of the quota does not extend it.
+   */
   readDelayMs (): number {
     if (!this.#limits.has('consumer_byte_rate')) return 0
     const nowMs = this.#host.nowMs()
@@ -151,8 +154,8 @@ export class Throttle {
   }
 
   /**
-   * Throttles the connection before its request is served, if a quota is exceeded by more than the longest throttle
-   * makes up for. Otherwise a client could exceed a low quota, or escape each throttle by reconnecting.
+   * Normally a client is paused after its request, for a limited time. If it is too far over its quota for that, this
+   * pauses it before the request. Otherwise it could exceed a low quota, or escape each pause by reconnecting.
    * @returns whether the connection was throttled
    */
   holdIfExhausted (name: QuotaName): boolean {
@@ -187,7 +190,7 @@ export class Throttle {
     this.#counted = []
   }
 
-  /** Keeps a throttle from outlasting a quota that was raised or removed. */
+  /** Shortens the connection's current pause if a quota was raised or removed in the meantime. */
   #shorten (): void {
     const paidAtMs = this.#host.nowMs() + Math.max(0, ...this.#limits.keys().map(name => this.spend(name, 0)))
     this.#untilMs = Math.min(this.#untilMs, paidAtMs)

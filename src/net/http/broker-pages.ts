@@ -30,7 +30,6 @@ const monitorMsMax = 1000
 export interface PageOptions {
   readonly config: BrokerConfig
   readonly broker: { readonly nodeId: number, readonly clusterId: string }
-  /** Whether the broker runs standalone, without peers. */
   readonly isAlone: boolean
   readonly threads: number
   readonly metrics: SharedArrayBuffer
@@ -121,7 +120,8 @@ export class BrokerPages implements HttpPages {
     const { isAlone, total } = this.#options
     const { metadata } = this.#gateway
     const counts = ownPartitions(metadata.cluster, metadata.topics())
-    // Without a quorum, the metadata cannot record that a leader is gone, so also use the replicas' own count.
+    // Without a quorum of controllers, the metadata cannot be updated and may list leaders that are gone. So also count
+    // the local replicas that know of no leader.
     return isAlone ? counts : { ...counts, leaderless: Math.max(counts.leaderless, total(metrics.leaderlessReplicas)) }
   }
 }

@@ -8,9 +8,9 @@ import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection, Receiver } from '../connection.ts'
 
-/** The limit for HTTP headers. It is high, as tokens with many groups and company-wide cookies take tens of KiB. */
+/** The size limit for HTTP headers. It is high, because access tokens and company-wide cookies can take tens of KiB. */
 export const headerBytesMax = 64 * 1024
-/** The most bytes read before a request's headers must be complete. It allows for overhead that Node does not count. */
+/** The limit for the raw bytes up to the end of a request's headers. It is higher, as Node does not count them all. */
 const headBytesMax = 2 * headerBytesMax
 /** The most bytes that the parser gets at once. */
 const sliceBytes = 16 * 1024
@@ -48,7 +48,7 @@ export class ConnectionStream extends Duplex implements Receiver {
   #wantsBytes = true
   /** The bytes that the parser has got since the last request ended. */
   #headBytes = 0
-  /** The requests whose responses have not ended. All but the first are pipelined, and wait. */
+  /** The number of requests not yet fully answered. The oldest is being served, and the others wait behind it. */
   #openCount = 0
   #newest: http.ServerResponse | undefined
   #isIdle = false

@@ -67,7 +67,7 @@ export class GroupLagReader {
     }
   }
 
-  /** Collects the committed offsets from one coordinator at a time, so that together they stay in `partitionsMax`. */
+  /** Collects the committed offsets. Coordinators are asked one by one, to keep the total within `partitionsMax`. */
   async #committed (): Promise<{ readonly groups: readonly CommittedGroup[], readonly omitted: number }> {
     const groups: CommittedGroup[] = []
     let partitionsMax = this.#partitionsMax

@@ -37,10 +37,10 @@ export function healthOf (facts: HealthFacts): Health {
 }
 
 /**
- * A broker is ready once it has caught up, so that a rolling restart may stop the next one. It must have heard from
- * a controller, because the others cannot reach a replaced pod while DNS still has its old address. A lost majority or
- * a full disk does not by itself end readiness: a load balancer would otherwise drop all brokers, and the console with
- * them, just when an operator needs one.
+ * A broker is ready once it has caught up, which tells a rolling restart that it may stop the next broker. It must also
+ * have heard from a controller, to prove that it is reachable: DNS may still have a replaced pod's old address. It
+ * stays ready if the cluster loses its majority or the disk fills up. Otherwise a load balancer would drop all brokers,
+ * and the web console with them, just when an operator needs it.
  */
 export function readinessOf (
   { node, metadata, admitsUsers }: Pick<HealthFacts, 'node' | 'metadata' | 'admitsUsers'>

@@ -34,7 +34,7 @@ export interface Rejection {
 export const challenges = { basic: 'Basic realm="RingMQ", charset="UTF-8"', bearer: 'Bearer realm="RingMQ"' } as const
 export type Scheme = keyof typeof challenges
 
-/** Lets logins use possibly stale users while there is no controller, since monitoring matters most in an outage. */
+/** Monitoring matters most in an outage, so without a controller, check logins against the last known users. */
 const attempt = { mayBeStale: true }
 
 /** Returns undefined if the request is allowed. */
@@ -61,7 +61,7 @@ export async function guard (
   return { status: 403, error: `${caller.principal} needs Describe on the cluster for this page` }
 }
 
-/** Returns the HTTP login schemes on offer. Basic exposes the password, so without TLS it requires SASL PLAIN. */
+/** Returns the HTTP login schemes. Basic exposes the password, so it needs TLS or a listener that allows PLAIN. */
 export function schemesOf ({ mechanisms }: ListenerConfig, { isTls }: Pick<Caller, 'isTls'>): Scheme[] {
   const hasBasic = mechanisms.includes('PLAIN') || (isTls && mechanisms.some(isScram))
   return [...hasBasic ? ['basic' as const] : [], ...mechanisms.includes('OAUTHBEARER') ? ['bearer' as const] : []]

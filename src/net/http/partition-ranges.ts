@@ -73,8 +73,7 @@ async function askLeaders (
   timestamp: number
 ): Promise<Offsets | undefined> {
   const offsets: Offsets = new Map()
-  // `visibleOnly` leaves out trailing delayed messages that are not due. Consumers cannot read them, so they are no
-  // lag.
+  // `visibleOnly` excludes delayed messages at the log's end. They cannot be read yet, so they must not count as lag.
   const query = { kind: 'list-offset', timestamp, leaderEpoch: -1, visibleOnly: true } as const
   const expired = await Promise.all(partitions.map(async partition => {
     const leader = leaderOf(gateway.metadata, partition.topic, partition.index)

@@ -24,7 +24,7 @@ const joinedBytesMax = 16 * 1024
 /** A client that sends nothing for this long in the middle of a frame is disconnected. */
 const midFrameMsMax = 60_000
 
-/** `connectionsMax` is one limit for all threads, not split among them, since all clients may need the same thread. */
+/** `connectionsMax` limits the total over all threads. It is not split, as all clients may need the same thread. */
 export interface ConnectionOptions extends ConnectionCapacity {
   /** Returns the sum of a gauge over the other threads. */
   readonly elsewhere: (metric: Metric) => number
@@ -43,7 +43,7 @@ export interface ConnectionParts {
   readonly logger: Logger
   /** Undefined if security is off. */
   readonly logins?: KafkaLogins | undefined
-  /** Replaces Node's sockets. */
+  /** A socket implementation to use instead of Node's. */
   readonly sockets?: ClientSockets
 }
 
@@ -90,7 +90,6 @@ export class ClientConnections {
     return this.#sessions
   }
 
-  /** The number of requests in flight. */
   get openExchanges (): number {
     let count = 0
     for (const session of this.#sessions) count += session.openExchanges
@@ -122,12 +121,12 @@ export class ClientConnections {
     else if (thread === undefined && !isTls && delegated === undefined) this.moves?.watch(session)
   }
 
-  /** Returns why a new connection must be rejected, if so. Threads that accept at once can overshoot the limit. */
+  /** Returns why a new connection must be rejected, if so. Concurrent accepts on other threads may exceed the limit. */
   #findPlace (handle: unknown): string | undefined {
     const { elsewhere } = this.#options
     const count = this.#placesTaken
     if (rejectionOf(handle, count, this.#options) === undefined) return undefined
-    // Make room by closing a client that has not logged in. The check for a shortage of descriptors still applies.
+    // Make room by closing a client that has not logged in. With a count of 0, only file descriptors are checked.
     if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
     // Ignore other threads' clients that have not logged in: we cannot close them, and they must not lock ours out.
     return rejectionOf(handle, count - elsewhere(metrics.pendingLogins), this.#options)
@@ -213,7 +212,7 @@ export class ClientConnections {
   /** Closes all connections after the responses that are already encoded. */
   end (): void {
     for (const { connection } of this.#sessions) connection.end(stopReason)
-    // Cancel moves to other threads last. A session that was still open would start the requests queued for its move.
+    // Cancelling a move to another thread starts the session's queued requests, so do it only after closing.
     this.moves?.stop()
   }
 

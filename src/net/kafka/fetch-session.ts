@@ -9,7 +9,6 @@ import type { fetch } from '../../protocol/apis/fetch.ts'
 
 type Request = RequestOf<typeof fetch>
 
-/** The most partitions in one fetch session. */
 export const sessionPartitionsMax = 100_000
 const epochMax = 2 ** 31 - 1
 

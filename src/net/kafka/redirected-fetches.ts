@@ -8,7 +8,7 @@ const stayMs = 60_000
 const partitionsMax = 10_000
 
 export class RedirectedFetches {
-  /** The time of each redirect, oldest first. */
+  /** For each partition, when the client was last told to fetch from a follower, oldest first. */
   readonly sentAt: Map<string, number>
 
   constructor (sentAt = new Map<string, number>()) {

@@ -1,4 +1,3 @@
-/** The context that the Kafka server provides to request handlers. */
 import type { FeatureRange } from '../../actors/controller/messages.ts'
 import type { SecurityMode } from '../../config/listeners.ts'
 import type { ActorId, TopicId } from '../../base/ids.ts'
@@ -27,7 +26,6 @@ export interface BrokerIdentity {
 /** What the security status reports about the whole broker. */
 export interface BrokerSecurity extends LoginPolicy {
   readonly mode: SecurityMode
-  /** The network actors of all threads. */
   readonly networkActors: readonly ActorId[]
   readonly files: Pick<SecurityFiles, 'current'>
   /** Returns the number of events that are missing from the audit log. */
@@ -74,9 +72,7 @@ export interface RequestContext {
   readonly metrics: MetricRow
 
   nextFetchSessionId(): number
-  /** Records the latency of a response. */
   countLatency(histogram: Metric, exchange: Exchange): void
-  /** Counts an error in a response. */
   countError(errorCode: number): void
   /** Logs why a client gets no records from an internal topic, because a fetch response has no field for a reason. */
   noteInternalFetch(session: Session, topic: string): void

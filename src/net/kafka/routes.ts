@@ -89,7 +89,7 @@ export interface Guard {
 
 let loaded: typeof securityRoutes | undefined
 
-/** With security off, few brokers ever get a security request, so the first one waits for its handler to load. */
+/** Loads a security API's handler on its first request, because brokers with security off rarely get one. */
 function loadedLate<Name extends keyof typeof securityRoutes> (name: Name): Handler<Name> {
   return (exchange, request, context) => {
     if (loaded !== undefined) return (loaded[name] as Handler<Name>)(exchange, request, context)

@@ -43,13 +43,13 @@ export interface SessionHost {
 export interface SavedLogin {
   /** The monotonic time at which the login expires. From then on, the client may only log in again. */
   readonly expiresAt: number
-  /** A value that changes when the user's connections must be closed, so that the new thread can detect that. */
+  /** A value that changes when the user's access is revoked. The new thread uses it to detect that after the move. */
   readonly epoch: string | number | undefined
 }
 
-/** The login of a session, unless security is off. */
+/** Authenticates the client of one connection. Sessions have none if security is off. */
 export interface SessionLogin {
-  /** Sees each frame first. Returns undefined to let it pass, true if it is consumed, or false to retry it later. */
+  /** Screens each request. Returns true if the login handled it, false to retry it later, or undefined to serve it. */
   intercept(bytes: Uint8Array, start: number, end: number): boolean | undefined
   /** Shortens a long poll, so that it ends when the login expires. */
   limitWait(request: { maxWaitMs?: number }): void
@@ -63,7 +63,6 @@ export interface SessionLogin {
 /** The state of one Kafka connection. Add lasting fields to moves/moved-session.ts, or a thread move loses them. */
 export class Session implements ConnectionOwner, Flushable, Waiter {
   readonly connection: Connection
-  /** The listener that accepted the connection. */
   readonly listener: ListenerConfig
   /** Counts the connection's traffic, starting anew if the connection moves to another thread. */
   readonly meter: TrafficMeter
@@ -75,7 +74,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   #stalled = false
   #fetches = 0
   #largeResponse = false
-  /** Set while the session drains its requests to move to another thread. Called when responses have been sent. */
+  /** Set while the session finishes its requests before moving to another thread. Called after responses are sent. */
   #onProgress: (() => void) | undefined
   /** Tracks which thread would serve this connection best. Undefined if it cannot move to another thread. */
   affinity: Affinity | undefined
@@ -89,7 +88,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   throttle: Throttle | undefined
   /** The monotonic time in milliseconds at which the connection was accepted. */
   openedAt = 0
-  /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
+  /** Whether the client has named its software, and can parse the response fields that point to a new leader. */
   takesHints = false
   isJava = false
   hasFetchedInternal = false
@@ -140,7 +139,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.#host.handleClosed(this)
     this.throttle?.close()
     this.login?.closed()
-    // Release the finished exchanges and abandon the others. Responses that complete later are dropped.
+    // Free the resources of finished requests and cancel the others. Responses that complete later are dropped.
     for (let exchange; (exchange = this.#exchanges.shift()) !== undefined;) {
       if (exchange.done) exchange.work?.release()
       else if (!exchange.outlivesClient) exchange.work?.abandoned()
@@ -198,7 +197,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     const { connection, meter, caller, clientId, openedAt: openedAtMs, openExchanges: requestsInFlight } = this
     const protocol = this.#speaksHttp ? 'http' : connection.channel.delegated === undefined ? 'kafka' : 'console'
     const throttleMs = this.throttle?.remainingMs ?? 0
-    // For the console's connections, take the caller from the channel: with security off, no login has copied it.
+    // The web console connects on behalf of a user (`delegated`). With security off, `caller` is not set to that user.
     return {
       protocol,
       connection,
@@ -221,7 +220,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.#exchanges.peek()?.work?.stopWaiting?.()
   }
 
-  /** Queues an admitted request, which may already have its response. */
+  /** Adds a request to the queue that keeps responses in order. It may already have its response. */
   begin (exchange: Exchange): void {
     this.#exchanges.push(exchange)
     this.advance()
@@ -249,9 +248,9 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     for (let i = 0; i < written.length; i++) connection.write(written[i]!)
     // Clear the flag first: the calls below can let waiting requests run, whose responses must schedule another flush.
     this.#dirty = false
-    // A large response is always the last in the queue, so it has been written when the queue is empty.
+    // No request is queued behind one with a large response, so an empty queue means that it has been written.
     if (this.#exchanges.count === 0) this.#largeResponse = false
-    // The kernel usually accepts all bytes within the call, so the next responses can reuse the memory.
+    // If the kernel accepts all bytes at once, as it usually does, reuse their buffers for the next responses.
     if (connection.flush()) this.#writer.takeBack(written)
     throttle?.endWork(startedMs!)
     this.#resume()
@@ -300,7 +299,7 @@ export interface Work extends Lender {
   stopWaiting?(): void
   /** Returns the resources that a long poll waits for, so that they can be checked again when the ACLs change. */
   polled?(): Polled
-  /** Called when the client has lost a right on what it polls: the poll must respond with what it has. */
+  /** Ends a long poll at once with the data that it has, because its client has lost a permission that it needs. */
   interrupt?(): void
 }
 
@@ -322,7 +321,7 @@ export class Exchange {
   work: Work | undefined
   /** Whether the request, or an entry of it, was denied. */
   isDenied = false
-  /** The size of the denied parts of the request, in array elements. */
+  /** How many entries of the request, nested ones included, were denied. Too many close the connection. */
   deniedElements = 0
   /** Whether the request is completed even if the client disconnects, because the audit log needs its outcome. */
   outlivesClient = false
@@ -359,7 +358,7 @@ export class Exchange {
     this.session.advance()
   }
 
-  /** Completes the exchange without a response. */
+  /** Marks the request as complete without sending a response to the client. */
   pass (): void {
     this.silent = true
     this.done = true

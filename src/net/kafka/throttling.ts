@@ -5,7 +5,6 @@ import type { Throttle } from '../gateway/throttle.ts'
 
 type FetchResponse = ResponseOf<typeof apis.fetch>
 
-/** The part of an exchange that throttling uses. */
 interface Throttled {
   readonly session: { readonly throttle: Throttle | undefined, end(reason: string): void }
   readonly api: AnyApi
@@ -40,8 +39,8 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   const isProducing = producing.has(exchange.api)
   const quota = isProducing ? 'producer_byte_rate' : asksForContent(exchange.api, request) && 'consumer_byte_rate'
   if (quota && throttle.holdIfExhausted(quota) && !throttle.admits()) {
-    // After so long a pause the client has timed out, which a paused socket does not show, so close it. Otherwise each
-    // retry would leave a request that holds memory, and is stored and charged after the client has given up.
+    // A paused socket does not show that its client has timed out, so close it after too long a pause. If it stayed
+    // open, its abandoned request would hold memory, and later be stored and charged to the quota.
     if (throttle.isHeldTooLong) exchange.session.end(`the client is far over its ${quota}`)
     return false
   }
@@ -56,7 +55,8 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
     fetch.maxBytes = Math.min(fetch.maxBytes, throttle.valueOf('consumer_byte_rate') ?? Infinity)
   }
   if (!handler(exchange, request, context)) return false
-  // The leader charges for a schedule once it stores it, since it rejects the first try while loading schedule code.
+  // Schedules are not charged here, because the leader may reject the first attempt while it loads the scheduling code.
+  // The leader charges the quota itself once it stores the schedule.
   if (isProducing && exchange.api !== apis.scheduleSet) throttle.charge('producer_byte_rate', bytes)
   throttle.endWork(startedMs)
   return true
@@ -76,7 +76,7 @@ export function throttleResponse (throttle: Throttle, exchange: Throttled): void
   if (throttleTimeMs > 0) exchange.response = { ...exchange.response as object, throttleTimeMs }
 }
 
-/** Whether a request reads stored bodies. Like a fetch it can be repeated at will, so the consumer quota applies. */
+/** Whether a request reads message or job bodies repeatably, as a fetch does, so that the consumer quota applies. */
 function asksForContent (api: AnyApi, request: unknown): boolean {
   if (api === apis.delayedQuery) return (request as RequestOf<typeof apis.delayedQuery>).withContent
   if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck) return true
@@ -105,7 +105,7 @@ function consumedBytes ({ api, response }: Throttled): number {
   return bytes
 }
 
-/** Returns the bytes in a response that the client must act on in time: jobs, results or undecided half messages. */
+/** Returns the size of a response's time-critical data: jobs, job results, or messages to commit or roll back. */
 function takenBytes ({ api, response }: Throttled): number {
   let bytes = 0
   if (api === apis.jobReserve) {

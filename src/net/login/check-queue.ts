@@ -73,7 +73,7 @@ export class CheckQueue {
       await next.run()
       const mayOthersWait = slots.areAllTaken
       slots.release()
-      // Without a pause, this thread would take the slot again before another one has polled.
+      // Other threads poll for a free slot, so pause to give them a chance before this thread takes it again.
       if (mayOthersWait) await sleep(2 * pollMs)
     }
     this.#isServing = false

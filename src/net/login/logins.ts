@@ -1,6 +1,6 @@
 /**
- * The one place of a thread at which a client gets its principal, whatever its protocol. It also writes every login to
- * the audit log, delays failures, and closes the connections of users whose access was withdrawn.
+ * Authenticates all clients of a thread, whatever their protocol. It also writes every login to the audit log, delays
+ * the response to a failed login, and closes the connections of users whose access was withdrawn.
  */
 import type { Clock } from '../../base/clock.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
@@ -62,7 +62,7 @@ export type SaslStep =
 export type Conversation = (message: Uint8Array) => Promise<SaslStep>
 
 export interface AttemptOptions {
-  /** Accepts a stored user even if the controller has not confirmed the users since this broker started. */
+  /** Whether to trust the local copy of the users even if the controller has not confirmed it since startup. */
   readonly mayBeStale?: boolean
   /** When a connection logs in again, its current principal. A login as any other principal fails. */
   readonly principal?: string | undefined
@@ -128,13 +128,13 @@ export class Logins {
       for (const user of change.users) this.#passwords.forget(user)
       for (const user of change.disconnected) this.#disconnect(user, 'the user was deleted or disconnected')
     })
-    // The administrator is not in the metadata, so a new password is the only way to end its connections.
+    // The administrator cannot be deleted or disconnected like other users, so a password change ends its connections.
     this.close = files.onChange((current, previous) => {
       if (current.adminVerifiers !== previous.adminVerifiers) this.#disconnect(adminUser, 'the password has changed')
     })
   }
 
-  /** Whether logins can be decided. False while a starting broker may still have users or ACLs that were deleted. */
+  /** Whether logins can be checked. It is false at startup, while this broker's users and ACLs may be outdated. */
   get isReady (): boolean {
     return this.#parts.users.isCurrent || !this.#options.isEnforced
   }
@@ -204,7 +204,7 @@ export class Logins {
     }
   }
 
-  /** Returns a value that changes whenever {@link watch} would close the caller's connections. */
+  /** Returns a value that changes whenever the caller's user is deleted or forcibly disconnected; see {@link watch}. */
   epochOf ({ principal, mechanism }: Caller): string | number | undefined {
     if (!usesPassword(mechanism)) return undefined
     return principal === adminPrincipal
@@ -212,7 +212,7 @@ export class Logins {
       : this.#parts.users.epochOf(principal.slice(principalOf('').length))
   }
 
-  /** Returns a text, equal on all brokers, that changes when the user gets a new password or is disconnected. */
+  /** Returns a string that changes when the user gets a new password or is disconnected. All brokers agree on it. */
   stampOf (caller: Caller): string {
     if (!usesPassword(caller.mechanism)) return ''
     const user = caller.principal.slice(principalOf('').length)
@@ -238,7 +238,8 @@ export class Logins {
       return withMessage(await this.#decide(attempt, () => ({ ...surplus, principal: principalOf(user) })), noBytes)
     }
     const verifier = this.#passwords.verifier(user, mechanism)
-    // Decide now whether a failure is retriable: this verifier may be stale even if the users are current later.
+    // A failed login is worth retrying if the credentials came from an outdated user list. Check that now, because the
+    // list may have caught up by the time the client responds.
     const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
     const next: Conversation = async final => {
       let signature: Uint8Array | undefined
@@ -275,7 +276,7 @@ export class Logins {
     return isRight ? { principal } : this.#mismatch(user, isTemporary)
   }
 
-  /** @param isTemporary  whether the user may have been added, or its password changed, while this broker was down */
+  /** @param isTemporary whether a retry may succeed, because this broker's copy of the users may be outdated */
   #mismatch (user: string, isTemporary: boolean, mechanism?: ScramMechanism): Verdict {
     const held = scramMechanisms.filter(one => this.#passwords.has(user, one))
     const cause = held.length === 0
@@ -304,7 +305,7 @@ export class Logins {
 
   // ---- decisions
 
-  /** Starts `check` synchronously. Then applies the rules of all mechanisms: restrictions, audit and failure delay. */
+  /** Starts the credential `check` synchronously, then applies restrictions, audits the login, and delays a failure. */
   async #decide (attempt: Attempt, check: () => Verdict | Promise<Verdict>): Promise<LoginResult> {
     const startMs = this.#clock.monotonicMs()
     let verdict: Verdict
@@ -318,7 +319,8 @@ export class Logins {
       const { principal, expiresAtMs = Infinity } = verdict
       return { kind, caller: callerOf(attempt.origin, principal, attempt.mechanism), expiresAtMs }
     }
-    // Above the connection limit, fail at once: nothing was checked, and lingering could displace the administrator.
+    // Skip the failure delay on a connection above the connection limit. No credentials were checked, and keeping the
+    // connection open could take a place that the administrator needs.
     if (verdict.failure === surplusReason) return { kind }
     await this.#parts.sleep(Math.max(0, startMs + failureMs - this.#clock.monotonicMs()))
     return { kind }

@@ -69,9 +69,12 @@ export class Passwords {
       this.#isNewest(user, confirmed.mechanism, confirmed.verifier)
   }
 
-  /** Accepts the user's newest password. A failure tries every mechanism, so that it costs the same for all users. */
+  /**
+   * Accepts only the user's newest password. It tries every SCRAM mechanism before it fails, so that a failed login
+   * takes equally long for all users.
+   */
   async check (credentials: PlainCredentials): Promise<boolean> {
-    // When many clients of one user connect at once, all but the first find the result here.
+    // Try the cache first, so that many clients of one user that connect at once need only one slow password hash.
     if (this.isConfirmed(credentials)) return true
     const { user, password } = credentials
     for (const mechanism of scramMechanisms) {
@@ -89,7 +92,10 @@ export class Passwords {
     this.#confirmed.delete(user)
   }
 
-  /** Whether this verifies the newest password. Kafka's tools set one mechanism, so the other may keep an old one. */
+  /**
+   * Whether `verifier` belongs to the user's most recently set password. Kafka's tools set a password for one SCRAM
+   * mechanism at a time, so the other mechanism may still have an old one.
+   */
   #isNewest (user: string, mechanism: ScramMechanism, verifier: ScramVerifier): boolean {
     return this.isInForce(user, mechanism, verifier) &&
       (user === adminUser || this.#users.newestMechanism(user) === mechanism)

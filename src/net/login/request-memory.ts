@@ -1,12 +1,12 @@
 /**
- * Divides a thread's memory for partly received requests, so that neither unauthenticated clients (strangers) nor a
- * single principal can make the other clients wait for it.
+ * Divides up the memory in which a thread buffers partly received requests. Clients that have not logged in (strangers)
+ * get a separate pool, and each user gets a limited share, so that none of them can starve the others.
  */
 import { type FrameMemory, FramePool, type FrameWaiter } from '../frame-pool.ts'
 
 const strangerBytesMax = 4 * 1024 * 1024
 const strangerIdleBytesMax = 64 * 1024
-/** Buffers up to this size bypass the pool. It fits a usual token, which Go clients split over several TLS records. */
+/** Buffers up to this size bypass the pool. It fits a typical OAuth token, which Go clients send in several parts. */
 const ownBytes = 8 * 1024
 
 /**

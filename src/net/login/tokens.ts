@@ -8,7 +8,7 @@ import { principalOf, userNameProblem } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Verdict } from './verdict.ts'
 
-/** Only asymmetric algorithms, so that a public key cannot serve as a shared secret. */
+/** Only asymmetric algorithms are allowed, so nobody can forge a token by using the public key as an HMAC secret. */
 const algorithms = ['RS', 'PS', 'ES'].flatMap(family => [256, 384, 512].map(bits => `${family}${bits}`))
   .concat('EdDSA', 'Ed25519')
 /** How far the issuer's clock may be ahead. A token's expiry gets no such allowance. */
@@ -73,8 +73,9 @@ export class Tokens {
   }
 
   /**
-   * An issuer may sign with a new key before this broker has loaded it. Java clients give up on a rejection, so the
-   * failure is temporary until the loaded keys are newer than the token. The unverified claims only choose the error.
+   * Rejects a token whose signing key is unknown. The key may be new, and Java clients give up on a final rejection, so
+   * the failure is reported as temporary unless the keys were loaded after the token was issued. The token's claims are
+   * unverified, and are used only to choose the error.
    */
   #unknownKey (jose: typeof Jose, token: string, loadedAtMs: number): Verdict {
     let claims: Jose.JWTPayload = {}
@@ -121,7 +122,7 @@ async function verify (
   }
 }
 
-/** Some of jose's messages quote the token's header, so only those about claims are passed on. */
+/** Says why a token was rejected. Only jose's messages about claims are used, as others may quote the token. */
 function problemOf ({ errors }: typeof Jose, error: unknown): string {
   if (error instanceof errors.JWTExpired) return 'it has expired'
   if (error instanceof errors.JWTClaimValidationFailed) return error.message

@@ -30,7 +30,7 @@ export const FrameKey = {
   response: 20011
 } as const
 
-/** The version of the frames that open a connection. Frames after the hello use `protocolRange` of base/versions.ts. */
+/** The fixed version of the handshake frames. Later frames use a version in `protocolRange` of base/versions.ts. */
 const openingVersion = 0
 
 export const lengthBytes = 4
@@ -57,7 +57,6 @@ export const RejectReason = {
   late: 7
 } as const
 export type RejectReason = (typeof RejectReason)[keyof typeof RejectReason]
-/** The names of the reasons, indexed by number. */
 export const rejectReasonNames: readonly string[] = peerRejectionReasons
 
 /**

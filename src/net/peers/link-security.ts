@@ -69,7 +69,8 @@ export class LinkSecurity implements TlsPort {
   dial ({ host, port }: HostPort, secured: (handle: PreparedHandle) => void): net.Socket {
     const key = this.#keys[0]!
     const socket = tls.connect({ host, port, secureContext: this.#context, pskCallback: () => key }, () => {
-      // A server without the pre-shared key could use a certificate. TLS reports a reused session only with the key.
+      // A server that lacks the pre-shared key could still complete the handshake with a certificate. Reject it:
+      // `isSessionReused` is true only if the handshake used the key.
       if (!socket.isSessionReused()) socket.destroy(new Error('the peer shows a certificate instead'))
       else secured(new PreparedHandle(undefined, { isTls: true }, read => new TlsSocket(socket, read)))
     })
@@ -87,7 +88,7 @@ export class LinkSecurity implements TlsPort {
     this.#acceptor.close()
   }
 
-  // ---- TlsPort
+  // ---- The TlsPort interface, through which incoming connections are accepted
 
   server (): tls.Server {
     return this.#server

@@ -3,7 +3,7 @@
  * over a dedicated connection. The peer's thread that accepted the connection responds at once. A peer that is up is
  * therefore reachable in both directions, and threads need not share what they received.
  *
- * A silent peer counts as down only after a whole election timeout, as its followers then elect a leader at once.
+ * Reporting a peer as down triggers elections at once, so the peer must first be silent for a whole election timeout.
  *
  * ```
  *             first response                      silent too long, or gone
@@ -96,7 +96,8 @@ export class Liveness {
     this.#tickedAt = now
     for (const [member, peer] of this.#peers) {
       if (peer.heard) peer.heardAt = now
-      // After this thread stalls, allow only `responseMs`. With a full timeout, repeated stalls would hide dead peers.
+      // If this thread was stalled, the silence may not be the peer's fault, so give it at least `responseMs` more.
+      // Restarting the whole timeout would let repeated stalls hide a dead peer.
       else if (hasStalled) peer.heardAt = Math.max(peer.heardAt, now + responseMs - this.#silentMsMax)
       peer.heard = false
       if (peer.up !== false && now - peer.heardAt > this.#silentMsMax) this.#set(member, peer, false)

@@ -19,8 +19,8 @@ import {
 import { type RemoteMessage, isValidRemoteMessage, waitMsMax } from './partition-frames.ts'
 
 /**
- * The most requests in flight to other brokers. It is half of the actor system's limit on open requests, because each
- * also counts there as a request to the actor that holds the connections.
+ * The most requests in flight to other brokers. Each is also an open request between two local actors, so this is set
+ * to half of the actor system's limit on those.
  */
 export const outgoingRequestsMax = 32_768
 /** The limit on the total size of the requests in flight. It bounds what other brokers must hold for this thread. */

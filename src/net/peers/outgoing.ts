@@ -127,7 +127,6 @@ export class Outgoing {
     return this.#attempt?.add(bytes)
   }
 
-  /** Sends the queued frames, if the connection is open. */
   flush (): void {
     this.#attempt?.flush()
   }
@@ -217,8 +216,8 @@ class Attempt implements FrameHandler {
   check (): void {
     this.flush()
     if (this.#queue.unsentFrames > 0) {
-      // While frames are unsent, the response to a probe can be stuck behind a large frame, so the count is reset. If
-      // the peer reads nothing at all, the transport closes the connection.
+      // A probe may be queued behind a large frame, so missing responses prove nothing and are not counted. If the peer
+      // reads nothing at all, the transport closes the connection.
       this.#unacknowledgedHellos = Math.min(this.#unacknowledgedHellos, 0)
       return
     }

@@ -16,7 +16,7 @@ export interface PeerLimits {
   readonly send: SendLimits
   /** The memory for unsent frames, for all peers together. */
   readonly sendMemoryBytes: number
-  /** The part of the send memory that is kept while it is unused. */
+  /** How much of `sendMemoryBytes` stays allocated for reuse while no frames need it. */
   readonly idleMemoryBytes: number
   /** The most incoming connections on this thread. */
   readonly connectionsMax: number

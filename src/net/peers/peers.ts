@@ -41,7 +41,6 @@ interface Peer {
   readonly bulk: Outgoing
   /** The connection for heartbeats, which only thread 0 has. */
   readonly beat: Outgoing | undefined
-  /** When the peer was last reported down. */
   downAt: number
 }
 
@@ -99,7 +98,6 @@ export class Peers implements OutgoingHost {
     return this.#liveness !== undefined
   }
 
-  /** Sets the outbox that timers are scheduled through. */
   start (out: Outbox): void {
     this.#out = out
   }
@@ -121,7 +119,7 @@ export class Peers implements OutgoingHost {
     return this.#peers.get(member)?.bulk
   }
 
-  /** Yields each peer whose status is known. Only thread 0 knows any. */
+  /** Yields whether each peer is up or down, if known. Only thread 0 knows, because it sends the heartbeats. */
   *statuses (): Generator<PeerStatus> {
     for (const member of this.#peers.keys()) {
       const up = this.#liveness?.isUp(member)
@@ -190,8 +188,8 @@ export class Peers implements OutgoingHost {
   }
 
   /**
-   * Handles a peer going down or coming back. A connection from before the outage, or one opened during it to a process
-   * that has since ended, may be dead without any error. It is therefore replaced when the peer is back.
+   * Handles a peer going down or coming back. When it is back, an older connection to it is replaced, because that may
+   * be dead without any error. Even one opened during the outage may lead to a process that has since ended.
    */
   renew ({ member, up }: PeerStatus, now: number): void {
     const peer = this.#peers.get(member)

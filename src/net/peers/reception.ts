@@ -36,7 +36,7 @@ import {
 } from './frames.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
-/** How long a new connection may take to send its first frame, and how long one may stay open after a join response. */
+/** The time limit for a new connection's first frame, and for closing a connection after its join was answered. */
 const helloMsMax = 5000
 /** How long a connection may stay open after a discover or join request. Joining may await an election and a commit. */
 const joinMsMax = 60_000
@@ -150,7 +150,7 @@ export class Incoming implements FrameHandler {
   /** The peer's handshake frame, which identifies it. Set once this broker has accepted the handshake. */
   #hello: Hello | undefined
   #version = 0
-  /** When the current timeout began. A request or join response clears it, and the next `sweep` call sets it anew. */
+  /** When the connection's timeout started. A request or join response clears it, and the next `sweep` restarts it. */
   #since: number | undefined
   #waitMsMax = helloMsMax
   #requestCount = 0
@@ -305,7 +305,7 @@ export class Incoming implements FrameHandler {
     this.#reception.welcome(this)
   }
 
-  /** Serves another broker's console as `caller`. If links use TLS, plaintext is refused: it could forge a caller. */
+  /** Lets another broker's console act as the user `caller`. If links use TLS, it must too, to prevent forgery. */
   #delegate (caller: Caller, welcome: Uint8Array, correlation: number): void {
     const { acceptClient } = this.#reception.host
     const handle = acceptClient && this.#connection.delegate?.(caller)
@@ -345,7 +345,6 @@ export class Incoming implements FrameHandler {
     this.#send(rejectionFrame(correlation, { code, reason }))
   }
 
-  /** Sends a rejection and closes the connection. */
   close (code: RejectReason, reason: string, correlation = 0): void {
     if (this.#closed) return
     this.reject(correlation, code, reason)

@@ -21,8 +21,8 @@ import {
  */
 export const remoteRequestsMax = 32_768
 /**
- * The most senders whose highest message number is remembered. A sender counts as new after each restart, so this
- * allows several for each possible connection.
+ * The most senders that are tracked to detect duplicate messages. A restarted sender counts as a new one, so the limit
+ * is several times the number of possible connections.
  */
 export const incarnationsMax = 4096
 
@@ -42,14 +42,14 @@ export class RemoteRequests {
   readonly #host: RemoteRequestsHost
   /** The sender of each request in flight, by the correlation id under which it was passed to the local partition. */
   readonly #open = new Map<number, Origin>()
-  /** The highest message number seen from each sender, by its random id (`life`), least recently seen first. */
+  /** Maps each sender's random id to the highest message number seen from it. The least recently seen comes first. */
   readonly #highestSeen = new Map<number, number>()
 
   constructor (host: RemoteRequestsHost) {
     this.#host = host
   }
 
-  /** @param actor  the actor of the target group, or undefined if the group is not on this broker */
+  /** @param actor the actor of the target partition, or undefined if that partition is not on this broker */
   take (
     from: MemberId,
     actor: ActorId | undefined,
@@ -97,5 +97,5 @@ export class RemoteRequests {
   }
 }
 
-/** The failure reply. No request expects this kind, so the sender reports the request as undeliverable. */
+/** The reply to a failed request. No request expects this kind of reply, so the sender reports it as undeliverable. */
 const failureReply: Message = { kind: 'undeliverable' }

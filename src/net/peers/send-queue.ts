@@ -26,7 +26,6 @@ export interface SendLimits {
   readonly reserveBytes: number
 }
 
-/** A buffer that holds frames. */
 export interface Chunk {
   readonly bytes: Uint8Array
   readonly view: DataView

@@ -25,7 +25,7 @@ const lingerMs = 2000
 /** TCP keep-alive detects a peer whose machine disappeared while nothing is being sent to it. */
 const keepAliveMs = 10_000
 
-/** The unused memory kept for assembling frames. It fits a few messages: only a large batch makes one exceed 1 MiB. */
+/** The limit for unused frame buffers kept for reuse. It fits a few frames, as only large batches exceed 1 MiB. */
 const assemblyIdleBytesMax = 4 * 1024 * 1024
 
 /** The record type and major version with which a TLS alert and a handshake begin. */
@@ -102,7 +102,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
   readonly remote: string
   handler!: FrameHandler
   #socket!: NodeSocket
-  /** Lets the Kafka server take over an incoming connection. Undefined if it is plaintext although links use TLS. */
+  /** Hands an incoming connection to the Kafka server. Undefined for a plaintext one if brokers are set to use TLS. */
   #handover: SocketHandover | undefined
   /** Runs if an outgoing connection closes during its TLS handshake. Cleared if this side closes it on purpose. */
   #afterFailedHandshake: (() => void) | undefined
@@ -144,7 +144,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
 
   delegate (caller: Caller): PreparedHandle | undefined {
     if (this.#handover === undefined) return undefined
-    // Turn off the timeout for stalled peers: a Kafka client may read slowly, and has limits of its own.
+    // The socket now serves a Kafka client, which may read slowly and has its own limits, so clear the peer timeout.
     const isTls = 'encrypted' in innerOf(this.#socket).setTimeout(0)
     return this.#handover.handleOf(this.#socket, { isTls, delegated: caller })
   }
@@ -245,8 +245,8 @@ class SocketConnection implements FrameConnection, CutterOwner {
     return this.#cutter.frameBytesMax
   }
   /**
-   * Once the limit is raised above that of the handshake, a frame's whole buffer is allocated in advance. Until then it
-   * grows only as bytes arrive, because an unknown sender's lengths may be false.
+   * Sets the frame size limit. During the handshake the sender is unknown and may announce false lengths, so buffers
+   * grow only as bytes arrive. Once the limit is raised, each frame's whole buffer is allocated in advance.
    */
   set frameBytesMax (bytes: number) {
     this.#cutter.frameBytesMax = bytes
@@ -280,7 +280,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
     this.#ending = true
     this.#afterFailedHandshake = undefined
     this.#reason ??= reason
-    // The frame cutter's buffer is not released until the socket closes, because the socket may still read into it.
+    // Do not release the read buffer here, because the socket may still read into it until it has closed.
     this.#socket.end()
     this.#socket.destroySoon()
     const linger = setTimeout(() => this.#socket.destroy(), lingerMs).unref()

@@ -2,15 +2,13 @@
  * The interface that carries frames between brokers, for {@link PeerLinks} and for the calls of brokers without a
  * cluster. Production uses sockets (socket-transport.ts). A simulator may delay, duplicate and drop whole frames.
  *
- * No method calls a handler before it returns, and no handler is called inside an actor's `receive`. A message that a
- * handler sends for a frame is therefore received before {@link FrameHandler.frame} returns, while the frame's bytes
- * are still valid.
+ * Handlers are never called synchronously from these methods, nor inside an actor's `receive`. So if a handler passes a
+ * frame to an actor, the actor gets it before {@link FrameHandler.frame} returns, while its bytes are valid.
  */
 import type { HostPort } from '../../base/address.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 
-/** Receives the events of one connection. */
 export interface FrameHandler {
   /** Called when an outgoing connection is established. */
   opened(): void
@@ -45,11 +43,10 @@ export interface FrameConnection {
   write(pieces: readonly Uint8Array[]): boolean
   /** Ends the connection after the written bytes are sent. Further input is ignored. */
   end(reason: string): void
-  /** Drops the connection at once. */
   destroy(reason: string): void
   /**
-   * Returns a handle with which another protocol continues an incoming connection, or undefined if the connection is
-   * plaintext although the links use TLS. The handle must be opened before {@link FrameHandler.frame} returns.
+   * Returns a handle through which another protocol can take over this incoming connection. It must be opened before
+   * {@link FrameHandler.frame} returns. Returns undefined for a plaintext connection if brokers are set to use TLS.
    */
   delegate?(caller: Caller): PreparedHandle | undefined
 }

@@ -58,8 +58,8 @@ export class Acceptor {
   readonly #limits: typeof acceptorLimits
   readonly #warnings: RateLimitedLogger
   /**
-   * The pending connections. Those that use the process's reserve of file descriptors are kept apart, as evicting an
-   * ordinary connection frees none of the reserve. Each set is ordered by the connections' last progress.
+   * The pending connections, ordered by their last progress. Those accepted while file descriptors were short use a
+   * reserve of descriptors. They have their own set, as evicting an ordinary connection frees none of the reserve.
    */
   readonly #ordinary = new ByAddress<Arrival>()
   readonly #reserved = new ByAddress<Arrival>()
@@ -98,7 +98,7 @@ export class Acceptor {
     this.progressed(arrival)
   }
 
-  /** Closes the connections that have not been handed on. */
+  /** Closes the connections that have not been passed to a protocol server yet. */
   close (): void {
     for (const arrival of this.#arrivals.keys()) arrival.close()
   }
@@ -113,7 +113,7 @@ export class Acceptor {
     return this.#parts.scheduler.later(this.#limits.openMsMax / 2, () => arrival.close('too many TLS handshakes wait'))
   }
 
-  /** Makes a connection the last to be evicted, so that a flood of new clients cannot abort every handshake. */
+  /** Moves a connection whose handshake has progressed to the end of the eviction order, to survive a flood. */
   progressed (arrival: Arrival): void {
     const group = this.#arrivals.get(arrival)!
     group.delete(arrival.host, arrival)
@@ -152,7 +152,7 @@ interface Accepted {
 const arrivals = new WeakMap<net.Socket, Arrival>()
 const watchedServers = new WeakSet<tls.Server>()
 
-/** Finds the connection by a TLS socket's underlying TCP socket, since the server's events give only the former. */
+/** Finds the connection for the TLS socket of a server event, by way of the TCP socket underneath it. */
 const arrivalOf = (socket: tls.TLSSocket): Arrival | undefined =>
   arrivals.get((socket as unknown as { _parent: net.Socket })._parent)
 
@@ -191,7 +191,8 @@ class Arrival implements Handshake {
     if (this.#first === undefined) {
       this.#first = buffer[0]!
       if (this.#first === handshakeRecord) return true
-      // Defer the handover: Node stops reading after this callback returns, which would stop the next owner's reads.
+      // Node stops reading from the socket when this callback returns false. Pass the socket on only after that, or the
+      // protocol that takes it over would have its reads stopped.
       process.nextTick(() => this.#passPlaintext())
       return false
     }
@@ -220,7 +221,7 @@ class Arrival implements Handshake {
     )
   }
 
-  /** Handles a timeout or an eviction. A silent peer is treated as a plaintext client that has no request yet. */
+  /** Stops waiting for TLS, on a timeout or to make room. A client that has sent nothing is treated as plaintext. */
   giveUp (reason: string): void {
     if (this.#first === handshakeRecord || this.#socket.destroyed) this.close(reason)
     else this.#passPlaintext(reason)

@@ -85,7 +85,8 @@ export class ClientPorts {
     // A client without a certificate may still log in with a password, so `#verify` decides instead of Node.
     server = tls.createServer({ ...serverOptions(pair, files.ca), requestCert, rejectUnauthorized: false })
     if (requestCert) {
-      // Trust an intermediate in `ca` without its root. `tls.createServer` ignores the option `allowPartialTrustChain`.
+      // Trust an intermediate certificate in `ca` even without its root. This needs Node's internals, because
+      // `tls.createServer` ignores the option `allowPartialTrustChain`.
       const { _sharedCreds: shared } = server as unknown as { _sharedCreds: tls.SecureContext }
       shared.context.setAllowPartialTrustChain()
       this.#parts.limitChains(shared)
@@ -113,7 +114,7 @@ export class ClientPorts {
     }
   }
 
-  /** Audits a rejected certificate. Returns a reason without its names, so that the log can merge equal lines. */
+  /** Audits a rejected certificate. The returned reason omits its details, so that repeated log lines can be merged. */
   #refused (certificate: X509Certificate, origin: Origin, code: string): string {
     const cause = `the client's certificate is invalid (${code})`
     const names = `serial ${certificate.serialNumber} from ${String(certificate.issuer).split('\n').reverse().join()}`
@@ -128,8 +129,8 @@ export class ClientPorts {
 const certificates = new WeakMap<tls.TLSSocket, X509Certificate | undefined>()
 
 /**
- * Reads a client's certificate before Node does, as Node.js 26.8 gives the intermediates only to the first reader (its
- * issue 65579). This runs on `keylog`, the only server event that exposes the socket before every handshake ends.
+ * Reads a client's certificate before Node does, as in Node.js 26.8 only the first read gets the intermediate CAs
+ * (issue 65579). It listens to `keylog`, the only server event that always gives the socket during the handshake.
  */
 function readCertificateFirst (_line: Buffer, socket: tls.TLSSocket): void {
   if (certificates.has(socket)) return

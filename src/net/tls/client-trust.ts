@@ -1,6 +1,6 @@
 /**
- * Decides whether a chain that OpenSSL has accepted is still valid. OpenSSL checks purposes and constraints, but only
- * during a handshake, and knows nothing of the revocation lists.
+ * Decides whether a client's certificate chain is still valid after OpenSSL has accepted it. OpenSSL checks the
+ * certificates' purposes and constraints, but only during the handshake, and it is not given the revocation lists.
  */
 import { X509Certificate } from 'node:crypto'
 import type { Revocations, TlsFiles } from '../../security/security-files.ts'
@@ -15,7 +15,7 @@ export class ClientTrust {
   readonly revoked: ReadonlySet<X509Certificate>
   /** The trust anchors: the certificates of `ca.pem` that are not revoked. */
   readonly anchors: readonly X509Certificate[]
-  /** The CAs that no chain may lead to: those revoked, unless `ca.pem` has an unrevoked certificate for their key. */
+  /** The revoked CAs whose chains are rejected. A CA is exempt if `ca.pem` also has a trusted one with its key. */
   readonly #barred: readonly X509Certificate[]
   readonly #lists: readonly Revocations[]
 
@@ -47,7 +47,7 @@ export class ClientTrust {
     }
   }
 
-  /** Returns the issuer's name if revocation lists are in use, but the issuer has none and is not in `ca.pem`. */
+  /** Returns the certificate's issuer if it has no revocation list while others do, unless it is in `ca.pem`. */
   unlistedIssuerOf (certificate: X509Certificate): string | undefined {
     if (this.#lists.length === 0) return undefined
     const { issuer } = idsOf(certificate)

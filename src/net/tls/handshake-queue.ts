@@ -13,9 +13,9 @@ import { ByAddress } from '../by-address.ts'
 const timeShare = 1 / 4
 /** After an idle period, handshakes may run for this long before the limit on their share of time applies. */
 const burstMs = 10
-/** Starting a handshake is charged at least this much time, because some work follows that cannot be measured. */
+/** The start of a handshake counts as at least this much of the time budget, as some of its work is unmeasurable. */
 const firstTurnMsMin = 1
-/** The most time charged for one step of a handshake. Anything longer was a pause by the OS or garbage collector. */
+/** Caps the time counted for a handshake step, as a longer one was paused by the OS or the garbage collector. */
 const turnMsMax = 10
 export const readingMax = 32
 /** A handshake may read from its socket for at least this long before it is paused in favour of another. */
@@ -51,7 +51,6 @@ export class HandshakeQueue {
     this.#scheduler.afterTurn(this.#serve)
   }
 
-  /** Forgets a handshake that has ended. */
   remove (handshake: Handshake): void {
     this.#reading.delete(handshake)
     this.#new.delete(handshake.host, handshake)

@@ -54,7 +54,8 @@ export function keyIn ({ name, bytes }: KeyFile, password: Password): KeyObject 
       () => createPrivateKey({ key: bytes, format: 'der', type: 'pkcs8', passphrase })
     )
   }
-  // Rewrap the key, as Kafka accepts PEM without line breaks. OpenSSL's old encrypted form has headers, so it is kept.
+  // Kafka accepts PEM keys without line breaks, so format the key anew. A key in OpenSSL's old encrypted format is left
+  // unchanged, because it has header lines, which contain a colon.
   const [block, label, body] = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----([^]+?)-----END \1-----/.exec(textOf(bytes)) ?? []
   if (block === undefined) throw new Error(`${name} must be a PEM private key`)
   const key = body!.includes(':') ? block : pemOf(label!, Buffer.from(body!, 'base64'))

@@ -83,7 +83,7 @@ export class RevocationList {
     }
   }
 
-  /** Returns the revoked serials by last byte, yielding to the event loop. @throws Error  if an entry is damaged */
+  /** Groups the revoked serial numbers by their last byte, without blocking. @throws Error  if an entry is damaged */
   async serials (): Promise<Revocations['serials']> {
     const groups: Record<string, string[]> = {}
     let count = 0

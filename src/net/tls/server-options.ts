@@ -13,7 +13,7 @@ const ciphers = [
   'ECDHE+CHACHA20'
 ].join(':')
 
-/** Disables tickets, Node's only default way to resume a session, as resuming skips certificate and key checks. */
+/** Disables TLS session resumption, which skips certificate and key checks. By default Node resumes only by ticket. */
 export const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION
 
 /** Returns the options for client ports. `ca` is always set, because without it Node trusts the public authorities. */

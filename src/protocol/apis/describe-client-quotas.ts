@@ -15,7 +15,7 @@ export const describeClientQuotas = defineApi({
       matchType: int8(),
       match: string().nullable()
     }),
-    /** Whether to leave out entities that also have types that no component names. */
+    /** Whether to return only entities whose types (such as user and client id) all appear in `components`. */
     strict: bool()
   },
   response: {

@@ -1,6 +1,6 @@
 /**
- * Gives an idempotent or transactional producer its id and epoch. Version 3 lets a producer that has both bump its
- * epoch. Version 6 is left out: it belongs to two-phase commit, which Kafka marks as unstable.
+ * Gives an idempotent or transactional producer its id and epoch, a counter that locks out its older instances. From
+ * version 3, a producer can raise its epoch. Version 6 (two-phase commit) is left out, as Kafka marks it unstable.
  */
 import { defineApi } from '../api.ts'
 import { int16, int32, int64, string } from '../schema.ts'

@@ -122,7 +122,7 @@ export const jobFinish = defineApi({
       resultDropped: bool().since(1).tagged(2),
       /** The stack trace of `error`. From feature level 14 on, the leader keeps its first 4 KiB. */
       stack: string().tagged(3),
-      /** Whether a deletion without a token means success: a worker finished the job after its reservation ended. */
+      /** Set if the worker finished after its reservation ended, so a deletion without a token counts as success. */
       isLate: bool().tagged(4),
       retry: retryToken.tagged(5)
     })
@@ -154,7 +154,7 @@ export const jobFind = defineApi({
     withBody: bool().or(false),
     /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
     limit: int32().or(1),
-    /** Whether the client knows the states above 3. If not, it sees blocked and failed as delayed, and no done jobs. */
+    /** Whether the client knows states 4 to 6. If not, blocked and failed show as delayed, and done jobs are hidden. */
     allStates: bool().tagged(0),
     /** Selects the job of `tube` with this idempotency key. Like `search`, it needs feature level 14. */
     ownId: string().tagged(1),
@@ -227,11 +227,11 @@ export const jobTubes = defineApi({
     pauseMs: int64().or(-1),
     /** The maximum number of tubes in the response. */
     limit: int32().or(10_000),
-    /** Whether the pause lasts until it is ended, in which case the tube need not exist. It needs feature level 14. */
+    /** Whether to pause the tube until it is resumed. The tube need not exist then. It needs feature level 14. */
     isEndless: bool().tagged(0),
     /** Lets the broker recognize a retry of this request. It is used only when pausing. */
     retry: retryToken.tagged(1),
-    /** Whether a kick leaves delayed jobs alone even if none is buried. Older brokers ignore it. */
+    /** Whether `kick` applies only to buried jobs, and never falls back to delayed ones. Older brokers ignore it. */
     buriedOnly: bool().tagged(2)
   },
   response: {
@@ -250,7 +250,7 @@ export const jobTubes = defineApi({
       oldestReadyMs: int64(),
       /** The number of reserve requests that wait for a job of this tube. */
       waiting: int32(),
-      /** `using` and `watching` count beanstalkd connections. */
+      /** The number of beanstalkd connections that put into this tube (`using`), or reserve from it (`watching`). */
       using: int32(),
       watching: int32(),
       /** `put`, `deleted`, `timeouts` and `pauses` count from the election of the current leader. */
@@ -293,7 +293,7 @@ export const jobWait = defineApi({
   request: {
     /** A random number up to 2^53 - 1 that identifies the wait, or 0 to read the statuses of `ids` without waiting. */
     token: int64().or(0),
-    /** Whether this is the first request with the token. Otherwise an unknown token is FETCH_SESSION_ID_NOT_FOUND. */
+    /** Set in a token's first request. Without it, an unknown token fails with FETCH_SESSION_ID_NOT_FOUND. */
     isNew: bool().or(false),
     /** The jobs to stop waiting for. They are removed before `ids` are added. Each list has at most 10,000 ids. */
     removedIds: array(int64()).or([]),
@@ -336,7 +336,7 @@ export const jobChildren = defineApi({
   response: {
     ...jobsError,
     jobs: array(jobStatus).or([]),
-    /** How many of `jobs` belong to each parent. With `hasMore`, the list ends at the first parent that has more. */
+    /** How many of `jobs` belong to each parent. With `hasMore`, it ends at the first parent with unlisted children. */
     counts: array(int32()).or([]),
     hasMore: bool().or(false)
   }

@@ -28,24 +28,27 @@ export const orderedRelease = defineApi({
     step: int8(),
     /** For the steps `fence` and `finish`: the generation (version) of the slot table that `begin` returned. */
     generation: int32().or(0),
-    /** For the step `fence`: the partition that is to reject batches routed by an older slot table. */
+    /** For `fence`: the partition that must reject producers with an outdated slot-to-partition table. */
     partition: int32().or(0),
-    /** For `begin`: the operator confirms that all running producers put the slot table's generation in batches. */
+    /** For `begin`: the operator confirms that no running producer is too old to send its slot table's version. */
     oldProducersStopped: bool().or(false)
   },
   response: {
     throttleTimeMs: int32().or(0),
     ...partitionError,
-    /** From `begin` and `finish`: the generation, and the numbers of partitions and of assigned slots. */
+    /** From `begin` and `finish`: the slot table's version, and (below) the counts of partitions and assigned slots. */
     generation: int32().or(0),
     partitions: int32().or(0),
     slots: int32().or(0),
-    /** From `fence`: the partition's offset range, and whether pending messages or a transaction may add to it. */
+    /** From the `fence` step: the partition's offsets, and whether pending messages or a transaction may add more. */
     startOffset: int64().or(-1),
     endOffset: int64().or(-1),
     pending: int64().or(0),
     hasOpenTransaction: bool().or(false),
-    /** From `groups`: which of the `partitions` of `__consumer_offsets` this broker leads, and their groups. */
+    /**
+     * From the step `groups`: the `__consumer_offsets` partitions that this broker leads, out of `partitions` in total,
+     * and the consumer groups that they store.
+     */
     coordinated: array(int32()).or([]),
     groups: array(string()).or([])
   }

@@ -1,6 +1,6 @@
 /**
- * Selects the SASL mechanism of a login. After version 0, the mechanism's messages follow as bare frames without a
- * header. After version 1, they travel in SaslAuthenticate requests. No version is flexible.
+ * Selects the SASL mechanism of a login. With version 0, the mechanism's messages then follow as bare frames without a
+ * header. With version 1, they travel in SaslAuthenticate requests. Neither version has tagged fields.
  */
 import { defineApi } from '../api.ts'
 import { array, int16, string } from '../schema.ts'

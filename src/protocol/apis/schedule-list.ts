@@ -14,7 +14,7 @@ export const scheduleList = defineApi({
     after: string().or(''),
     /** If it is not empty, only the schedules of this tube are listed. */
     tube: string().or(''),
-    /** The tube of the previous page's last schedule, or empty. If null, pages never split schedules of one name. */
+    /** The tube of the previous page's last schedule, or empty. If null, schedules of one name stay on one page. */
     afterTube: string().nullable().or(null).tagged(0)
   },
   response: schedulesResponse

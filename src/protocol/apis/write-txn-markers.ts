@@ -1,6 +1,6 @@
 /**
- * Writes transaction markers to partitions, for tools that abort hanging transactions. `transactionVersion` (from
- * version 2) is 2 if each transaction of the producer has its own epoch.
+ * Writes the commit or abort records of transactions to partitions, for tools that abort hanging transactions.
+ * `transactionVersion` (from version 2) is 2 if the producer gets a new epoch for each transaction.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, int64, string } from '../schema.ts'

@@ -15,7 +15,6 @@ const closingMax = 64
 /** The message of the error with which a start fails if the actor is stopped meanwhile. */
 export const stoppedBeforeStart = 'actor was stopped before it ran'
 
-/** The parts of the actor system that the lifecycle uses. */
 export interface LifecycleHost {
   readonly thread: ThreadIndex
   readonly placement: Placement
@@ -42,8 +41,8 @@ export interface LifecycleHost {
 interface Leaving {
   readonly marks: Set<ThreadIndex>
   /**
-   * The version of the actor's placement entry at which the move began and senders started to hold back their messages.
-   * Requests sent before that version fail if they have no reply when the actor ends.
+   * The version of the actor's entry in the placement table when its move began, and senders started to buffer their
+   * messages. Requests sent before then fail if they are still unanswered when the actor stops on this thread.
    */
   version: number
   finish: (() => void) | undefined
@@ -202,12 +201,13 @@ export class ActorLifecycle {
   #end (cell: Cell, state: ActorState, reason: Undeliverable['reason']): void {
     const { placement, thread } = this.#host
     this.#host.begin()
-    // In state `moving` the actor would still be given messages, which may keep arriving if it crashed mid-move.
+    // An actor in state `moving` is still given messages, and more may arrive if it crashed during its move. Use
+    // `restarting` instead, so that none is delivered to the ended instance.
     cell.state = state === ActorState.moving ? ActorState.restarting : state
     cell.nextIncarnation()
     cell.cancelRestart?.()
     cell.cancelRestart = undefined
-    // During a move only the supervisor may write the actor's entry in the placement table, so it is not set here.
+    // Publish the actor's new state to all threads, except during a move, when only the supervisor may do that.
     const leaving = state === ActorState.moving ? this.#leaving.get(cell.self) : undefined
     const version = leaving?.version ?? versionOf(placement.set(cell.self, thread, state))
     this.#host.forget(cell, version, reason)

@@ -222,7 +222,8 @@ export class ActorSystem implements CellHost {
   /** Connects another thread. If it replaces a dead thread, unread messages in the old ring buffers are dropped. */
   connect (ends: LinkEnds): void {
     this.#links.connect(ends)
-    // The new thread has sent nothing to actors that are moving away, so they need not wait for it to stop sending.
+    // An actor that is moving to another thread waits until every thread has stopped sending to it here. The new thread
+    // has sent nothing yet, so count it as having stopped.
     this.#lifecycle.markAll(ends.thread)
     this.#doorbell ??= new Doorbell(this.#words, this.#plan, this.#limits.sleepMs)
     this.#begin()
@@ -475,8 +476,8 @@ export class ActorSystem implements CellHost {
     busy ||= frames > 0
     this.#links.publish(busy && !this.#turns.rested)
     this.#turns.end()
-    // After messages from other threads more are likely, so run another event loop turn before sleeping. Also do so
-    // while another thread still has to be woken, or an actor waits for a `turn-end` message.
+    // Run another event loop turn instead of sleeping if other threads have just sent messages, as more are likely to
+    // follow. Also stay awake if another thread still has to be woken, or an actor waits for a `turn-end` message.
     const more = frames > 0 || this.#links.needsWakeUp || !this.#turnEnds.isEmpty
     if (more || (this.#doorbell !== undefined && !this.#doorbell.sleep(this.#hasWork))) this.#begin()
     const held = this.#held.isEmpty ? Infinity : this.now + heldPollMs
@@ -513,7 +514,7 @@ export class ActorSystem implements CellHost {
     }
   }
 
-  /** Calls the actor's `started`, before its first message. */
+  /** Calls the actor's `started` hook, before the actor gets its first message. */
   #runStarted (cell: Cell): void {
     this.#call(cell, actor => actor.started?.(cell, this.now))
     // Deliver the messages that were buffered during the actor's move now, so that newer ones cannot overtake them.

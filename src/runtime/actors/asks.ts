@@ -15,17 +15,12 @@ export type AskEnd = (requester: ActorId, correlation: number) => void
 
 export class Asks {
   readonly #max: number
-  /**
-   * 1 for each slot that holds an open request. The other per-request arrays are indexed by slot too, and all grow with
-   * the number of slots in use.
-   */
+  /** Each open request has an index (a slot) into this and the following arrays. This one holds 1 for slots in use. */
   readonly #open: number[] = []
   readonly #deadlines: number[] = []
   /** A lower bound on the deadlines of all open requests. */
   #next = Infinity
-  /**
-   * The hash table. Each element is a slot plus one, or 0 if empty. It has twice as many elements as there are slots.
-   */
+  /** The hash table, at most half full. Each element is a request's index in the other arrays plus 1, or 0 if empty. */
   readonly #table: Int32Array
   readonly #mask: number
   readonly #requesters: ActorId[] = []
@@ -122,12 +117,11 @@ export class Asks {
     }
   }
 
-  /** Fails every request that was sent to `target` before its entry in the placement table reached `version`. */
+  /** Fails the requests sent to an actor before it crashed, stopped or moved, which raised its version to `version`. */
   endTarget (target: ActorId, version: number, end: AskEnd): void {
     this.#endAll(slot => this.#targets[slot] === target && isOlderVersion(versionOf(this.#places[slot]!), version), end)
   }
 
-  /** Ends every request that was sent to `thread`. */
   endThread (thread: number, end: AskEnd): void {
     this.#endAll(slot => threadOf(this.#places[slot]!) === thread, end)
   }
@@ -167,7 +161,7 @@ export class Asks {
   #close (slot: number, at: number): void {
     this.#open[slot] = 0
     this.#free[this.#freeCount++] = slot
-    // Backward-shift deletion: move each later entry of the probe run into the gap if a lookup would otherwise miss it.
+    // A lookup stops at the first empty slot, so move back into the gap any later entry that it would cut off.
     let gap = at
     for (let next = (gap + 1) & this.#mask, found; (found = this.#table[next]!) !== 0; next = (next + 1) & this.#mask) {
       const home = this.#hash(this.#requesters[found - 1]!, this.#correlations[found - 1]!)
@@ -179,8 +173,8 @@ export class Asks {
   }
 
   #hash (requester: number, correlation: number): number {
-    // Correlation ids count up, or reuse a few low numbers. The shift keeps their entries close for the CPU cache, but
-    // leaves gaps between them, because deleting an entry scans all following entries up to the next gap.
+    // Correlation ids are mostly consecutive. Doubling them keeps their entries close together for the CPU cache, but
+    // leaves empty slots in between. That speeds up deletion, which scans forward to the next empty slot.
     return ((correlation << 1) + Math.imul(requester, 0x9e3779b1)) & this.#mask
   }
 }

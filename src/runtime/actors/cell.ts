@@ -5,7 +5,6 @@ import type { Actor, Outbox, TimerId } from '../actor.ts'
 import { Mailbox } from '../mailbox.ts'
 import { ActorState } from './placement.ts'
 
-/** The information that a factory gets about the actor it creates. */
 export interface ActorContext {
   readonly self: ActorId
   /**
@@ -15,7 +14,7 @@ export interface ActorContext {
   readonly incarnation: number
   /** The number of crashes and failed starts since the actor last ran stably. */
   readonly attempt: number
-  /** Whether the actor has never run in this process before, on any thread. */
+  /** Whether this is the actor's first start in this process, rather than a restart or a move between threads. */
   readonly fresh: boolean
   /** Declares that the actor's files may need recovery. Until the factory succeeds, a shutdown counts as unclean. */
   readonly mustRecover: () => void
@@ -32,7 +31,7 @@ export class Unstartable extends Error {
  */
 export type ActorFactory = (context: ActorContext) => Promise<Actor>
 
-/** The methods of the actor system to which an actor's outbox forwards its messages, timers and effects. */
+/** The methods of the actor system to which an actor's outbox forwards its messages, timers and I/O requests. */
 export interface CellHost {
   tellFrom(to: ActorId, message: Message): void
   askFrom(cell: Cell, to: ActorId, body: Message, deadlineMs: number): number
@@ -55,8 +54,8 @@ export class Cell implements Outbox {
   readonly #host: CellHost
   actor: Actor | undefined
   /**
-   * The actor's state on this thread. It matches the placement table except during a move, when it is `moving` only on
-   * the thread that the actor leaves.
+   * The actor's state on this thread. It equals the state in the placement table that all threads share, except while
+   * the actor moves between threads: this field is then `moving` only on the thread that it leaves.
    */
   state: ActorState = ActorState.starting
   /** Incremented at each crash and stop, so that results of effects (I/O) started before then can be dropped. */
@@ -81,7 +80,7 @@ export class Cell implements Outbox {
   closing: Promise<void> | undefined
   /** Settles the promise that `start` returned. */
   onStarted: ((error?: Error) => void) | undefined
-  /** Delivers the result of an effect, such as disk I/O, to the actor. Each instance gets a new function. */
+  /** Delivers the result of background work, such as disk I/O, to the actor. It is replaced at each restart. */
   post!: Post
 
   constructor (self: ActorId, factory: ActorFactory, host: CellHost, mailboxMax: number) {
@@ -99,7 +98,7 @@ export class Cell implements Outbox {
   }
 
   /**
-   * Returns the correlation id for a new request. Ids repeat after a million requests or two thousand instances.
+   * Returns the correlation id for a new request. Ids repeat after a million requests or two thousand actor restarts.
    *
    * ```
    *  bit 30                20 19             0

@@ -74,7 +74,7 @@ export class Placement {
     return id < this.#words.length ? Atomics.load(this.#words, id) : ActorState.free
   }
 
-  /** Writes the actor's thread and state, and increments the version. Returns the new word. */
+  /** Writes the actor's thread and state, and increments the entry's version. Returns the new entry. */
   set (id: ActorId, thread: ThreadIndex, state: ActorState): Place {
     assert(id >= 0 && id < this.#words.length, 'actor id out of range')
     assert(thread >= 0 && thread < threadsMax, 'thread index out of range')

@@ -17,7 +17,7 @@ export interface ActorDown extends Message {
   readonly version: number
   readonly reason: Undeliverable['reason']
 }
-/** Marks the end of the messages from thread `from` to an actor that is leaving the receiving thread. */
+/** Tells the old thread of a moving actor that thread `from` will send no more messages for that actor there. */
 export interface EndMark extends Message {
   readonly kind: 'end-mark'
   readonly actor: ActorId

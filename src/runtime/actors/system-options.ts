@@ -10,8 +10,8 @@ export const systemLimits = {
   /** A request is rejected when its target's mailbox already holds this many messages. */
   mailboxRequestsMax: 8192,
   /**
-   * The capacity of a mailbox. The margin above `mailboxRequestsMax` is for replies, effect results and timers, which
-   * belong to work that was already accepted.
+   * The capacity of a mailbox. It exceeds `mailboxRequestsMax` to leave room for the messages of work that was already
+   * accepted: replies, results of asynchronous operations, and timers.
    */
   mailboxMax: 65_536,
   timersMax: 131_072,
@@ -19,8 +19,8 @@ export const systemLimits = {
   /** The most messages that actors may process in one event loop turn. More indicates an endless message loop. */
   receivesPerTurnMax: 1_000_000,
   /**
-   * The maximum number of rounds of `turn-end` messages at the end of one event loop turn. Another round is needed when
-   * an actor requests such a message while a round is being delivered.
+   * An actor that is notified of the end of an event loop turn (`turn-end`) may cause further such notifications to be
+   * requested. At most this many rounds of them are delivered in one turn.
    */
   turnEndRoundsMax: 4,
   /** The maximum number of failed requests that are remembered in order to drop their late replies. */
@@ -52,7 +52,7 @@ export const systemLimits = {
   restMs: 0.1,
   /** For how many event loop turns a busy thread may put off waking a sleeping thread that it sent messages to. */
   ringDelayTurnsMax: 3,
-  /** How long a moving actor may take to reply to the requests it has accepted. */
+  /** How long an actor may take to answer its open requests before it moves to another thread. */
   settleMs: 1000,
   /**
    * If an actor takes longer than this to close, its thread is terminated, with all its healthy actors. Closing a log

@@ -11,7 +11,7 @@ export class TurnEnds {
   #spare: Cell[] = []
   #edgeRequested: Cell | undefined
 
-  /** The thread's network actor has the thread's index as its id. */
+  /** @param thread the thread's index, which is also the id of its network actor */
   constructor (thread: ThreadIndex) {
     this.#edge = thread
   }
@@ -29,8 +29,8 @@ export class TurnEnds {
   }
 
   /**
-   * Notifies all requesting actors except the network actor. Requests made meanwhile go into the next round. Returns
-   * false if there was no actor to notify.
+   * Sends `turn-end` to each actor that asked for it, except the network actor. Actors that ask during this call are
+   * left for the next one. Returns false if there was no actor to notify.
    */
   tellRound (tell: (cell: Cell) => void): boolean {
     const requested = this.#requested

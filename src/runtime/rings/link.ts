@@ -37,7 +37,7 @@ export interface LinkLimits {
 
 /** The maximum number of frames per call of {@link Link.receive}, and so per peer and turn of the event loop. */
 const framesPerTurnMax = 4096
-/** A thread shows written bytes to its peer, or frees read ones, once this many accumulate, even in mid-batch. */
+/** After writing or reading this many bytes, a thread publishes its ring position, even if more frames follow. */
 const stepBytesMax = 256 * 1024
 const waitingFramesMax = 1 << 17
 const firstPieceCode = 120
@@ -106,7 +106,7 @@ export class Link {
     this.#stepBytes = Math.min(this.#wholeBytesMax, stepBytesMax)
   }
 
-  /** Frees the payloads that the peer has not read. Call it only after the peer has exited. */
+  /** Frees the messages that the other thread has not read. Call it only after that thread has exited. */
   discard (): void {
     this.#spill?.forget(this.#writer)
   }
@@ -172,7 +172,7 @@ export class Link {
   }
 
   /**
-   * Wakes a sleeping peer for the published frames. Call it after {@link publish}.
+   * Wakes the other thread if it is asleep, so that it reads the new frames. Call it after {@link publish}.
    * @returns false while frames wait for free space
    */
   settle (): boolean {
@@ -216,8 +216,8 @@ export class Link {
   canGoOn (): boolean {
     const frame = this.#waiting.peek()
     if (frame === undefined) return false
-    // Space is requested only after 'sleeping' is set: the peer tries to wake this thread once per request, and that
-    // attempt is lost if the thread still counts as awake.
+    // Ask the peer to wake this thread when it frees space. The peer tries only once, and only wakes a thread whose
+    // 'sleeping' flag is set, so the flag must be set first.
     this.#writer.wantSpace()
     return this.#writer.hasCapacity(this.#nextPieceBytes(frame))
   }
@@ -227,7 +227,7 @@ export class Link {
     this.framesSent++
     this.#beginSending()
     if (this.#writer.unpublishedBytes < this.#stepBytes) return
-    // Much is written, so publish it now: the peer can start reading, and the ring does not fill with unseen frames.
+    // Make a large backlog visible to the other thread now, so that it can start reading before the ring fills up.
     this.#publishWritten()
     this.#ring()
   }
@@ -309,7 +309,7 @@ export class Link {
     }
     const assembly = this.#assembly
     assert(assembly !== undefined && this.#assembledBytes + length <= this.#assemblyBytes, 'piece without its message')
-    // A deliberate copy: a message larger than a quarter of the ring is reassembled here.
+    // This copy is deliberate: a message larger than a quarter of the ring buffer arrives in fragments.
     assembly.bytes.set(memory.bytes.subarray(offset, offset + length), this.#assembledBytes)
     this.#assembledBytes += length
     if (this.#assembledBytes < this.#assemblyBytes) return

@@ -19,13 +19,13 @@ export interface LinksLimits extends LinkLimits {
 
 export class Links {
   readonly #links: (Link | undefined)[] = []
-  /** The links to disconnected peers. Their unread payloads cannot be freed until the peer thread has exited. */
+  /** The links to disconnected threads, kept until those exit: only then can their unread messages be freed. */
   readonly #lost = new Map<ThreadIndex, Link>()
   #spill: SpillArea | undefined
   readonly #words: Int32Array
   readonly #codecs: Codecs
   readonly #limits: LinksLimits
-  /** The links with frames to publish, frames that wait for free space, or a peer to wake, in no particular order. */
+  /** The links that have unsent messages, or whose receiving thread must still be woken, in no particular order. */
   #sending: Link[] = []
   /** For how many event loop turns this thread has put off waking the peers that it has sent frames to. */
   #turnsSinceWakeUp = 0
@@ -48,7 +48,8 @@ export class Links {
     this.#lost.delete(ends.thread)
     this.#spill ??= ends.outgoingSpill && new SpillArea(ends.outgoingSpill)
     this.#links[ends.thread] = new Link(ends, this.#codecs, this.#limits, link => this.#sending.push(link), this.#spill)
-    // Force a poll: the new peer may have sent already, and polling the other rings may have cleared the flag it set.
+    // The new thread may have sent something already, and a poll of the other rings may have cleared the flag that
+    // announces it. Set the flag again, so that the new ring is polled.
     Atomics.store(this.#words, mailWord, 1)
   }
 
@@ -67,7 +68,7 @@ export class Links {
     return Atomics.load(this.#words, mailWord) === 1 || this.#sending.some(link => link.canGoOn())
   }
 
-  /** Whether peers still have to be woken. The thread must not sleep until they are. */
+  /** Whether this thread has put off waking other threads. It must not sleep until it has woken them. */
   get needsWakeUp (): boolean {
     return this.#turnsSinceWakeUp > 0
   }

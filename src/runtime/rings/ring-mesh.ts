@@ -1,4 +1,4 @@
-/** Allocates the threads' shared memory: flags and overflow space for each, and a ring for each ordered pair. */
+/** Allocates shared memory: flags and an overflow area per thread, and a ring buffer from each thread to each other. */
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { LinkEnds } from './link.ts'
 import { createRing } from './ring.ts'
@@ -14,7 +14,7 @@ export interface RingMeshOptions {
 
 /** The memory that each thread gets for large or backlogged messages, in its outgoing rings or in an overflow area. */
 const backlogBytes = 16 << 20
-/** The total size of a thread's outgoing rings when it also has a spill area for payloads that do not fit them. */
+/** The total size of a thread's outgoing ring buffers if it also has an overflow area for what does not fit them. */
 const smallRingsBytes = 1 << 20
 const smallRingBytesMin = 16 << 10
 

@@ -16,14 +16,14 @@
  * Each has its own cache line and one writer. The producer publishes its tail, and the consumer its head, once per
  * batch.
  *
- * Small frames wrap to the start early, so only large frames or a backlog bring all of a large ring into RAM.
+ * To save RAM, small frames reuse the start of the ring. Only large frames or a backlog touch the remaining pages.
  */
 import { assert } from '../../base/assert.ts'
 import type { Extent, SpillArea } from './spill-area.ts'
 
 /** Two views of the same bytes, for copies and for typed fields. Offsets count from the start of `bytes`. */
 export interface Memory {
-  /** Never a Buffer, whose `slice` does not copy. Code that keeps a part of these bytes relies on `slice` copying. */
+  /** This must not be a Buffer: callers rely on `slice` to make a copy, and a Buffer's `slice` does not. */
   readonly bytes: Uint8Array
   readonly view: DataView
 }
@@ -37,7 +37,10 @@ const wrapMark = -1
 const spillMark = -2
 /** The size of the offset and length that a frame holds in place of a payload that is stored outside the ring. */
 const referenceBytes = 8
-/** To save RAM, small frames use only this many bytes at the ring's start, unless the consumer lags by half of that. */
+/**
+ * Small frames wrap around after this many bytes, so that the rest of the ring is not touched and takes no RAM. They
+ * use the rest only if the consumer lags by half this size.
+ */
 const warmBytes = 1 << 20
 const smallFrameBytes = 32 * 1024
 
@@ -116,8 +119,8 @@ export class RingWriter {
   reserve (bytes: number): number {
     this.#reservedBytes = bytes
     if (this.#spill === undefined) return this.#reserveInRing(bytes)
-    // Once the ring is about half full, payloads go to the spill area and the ring holds only small references to them.
-    // A backlog can therefore be much larger than the ring.
+    // Once the ring is about half full, payloads go to a shared overflow buffer (the spill area), and the ring holds
+    // only small references to them. A backlog can therefore be much larger than the ring.
     const spills = bytes > referenceBytes && !this.#hasFree(2 * bytes + this.capacity / 2)
     const extent = this.#reservedExtent = spills ? this.#spill.extentFor(this, bytes) : undefined
     this.memory = extent === undefined ? this.#ringMemory : this.#spillMemory!
@@ -173,7 +176,7 @@ export class RingWriter {
     return true
   }
 
-  /** Whether the consumer is done with all frames before `sequence`, an earlier tail position, however old. */
+  /** Whether the consumer is done with all frames before `sequence`, which may be any earlier write position. */
   isReleased (sequence: number): boolean {
     this.#head = Atomics.load(this.#words, headWord)
     return (this.#tail - sequence) >>> 0 >= (this.#tail - this.#head) >>> 0
@@ -243,7 +246,7 @@ export class RingReader {
     let length = this.#words[(headerBytes + index) >> 2]!
     if (length === wrapMark) {
       this.#head = (this.#head + this.capacity - index) | 0
-      // No frame follows the wrap mark if the producer wrapped around to reserve space, but never committed it.
+      // The ring may be empty after wrapping around, if the writer reserved space at its start but never used it.
       if (this.#head === this.#tail) return false
       index = 0
       length = this.#words[headerBytes >> 2]!

@@ -15,7 +15,7 @@ export interface Extent {
   readonly end: number
   /** The offset of the first unused byte. */
   next: number
-  /** The ring's position after the last frame that uses these pages. They can be freed once it is read that far. */
+  /** The pages can be freed once the receiver has read the ring to this position, past the last frame using them. */
   sequence: number
 }
 
@@ -39,8 +39,8 @@ export class SpillArea {
   }
 
   /**
-   * Returns a page range of `ring` with `bytes` unused, or undefined if the area is too full. The caller advances the
-   * range's `next` and `sequence` when it commits a payload, which it must do before the next call or not at all.
+   * Finds or allocates pages for `ring` with `bytes` free, or returns undefined if the area is too full. The space is
+   * not reserved: to use it, the caller must advance the result's `next` and `sequence` before calling this again.
    */
   extentFor (ring: SpillingRing, bytes: number): Extent | undefined {
     const last = this.#extents.get(ring)?.at(-1)
@@ -62,7 +62,7 @@ export class SpillArea {
     this.#extents.delete(ring)
   }
 
-  /** Frees the pages that receivers have read. The `active` ring keeps its entry, to avoid reallocating the map. */
+  /** Frees the pages that receivers have read. `active` is about to allocate, so it stays in the map even if empty. */
   #reclaim (active: SpillingRing): void {
     for (const [ring, extents] of this.#extents) {
       while (extents.length > 0 && ring.isReleased(extents[0]!.sequence)) this.#free(extents.shift()!)

@@ -7,7 +7,7 @@
 export const bellWord = 0
 /** 1 while the thread sleeps and must be woken. The owner sets it, and the waking thread clears it. */
 export const sleepingWord = 32
-/** 1 when a ring may hold frames for the thread. Publishers set it, and the owner clears it before polling. */
+/** 1 if the thread may have unread messages. Senders set it, and the thread clears it before it polls its rings. */
 export const mailWord = 48
 /** The heartbeat counter, which the thread increments periodically as long as its event loop runs. */
 export const beatWord = 64

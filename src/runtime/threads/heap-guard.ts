@@ -7,8 +7,8 @@ import { getHeapStatistics } from 'node:v8'
 
 const everyMs = 20
 /**
- * The share of the heap limit above which the thread is ended. V8 collects before a heap has grown halfway from its
- * live size to the limit, so a heap this full holds mostly live objects, not garbage.
+ * The fraction of the heap limit above which the thread is ended. A heap this full holds mostly live objects, because
+ * V8 collects garbage before it fills half of the space that the live objects leave free.
  */
 const shareMax = 0.8
 

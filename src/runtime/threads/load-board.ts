@@ -16,7 +16,7 @@ import { actorsMax } from '../actors/placement.ts'
 const loadAgeMsMax = 2500
 /** The exclusive right to move actors to or from a thread expires after this many load samples, if never released. */
 const claimSamples = 30
-/** The load samples to wait for after moving an actor. One is too few, as it partly covers time before the move. */
+/** How many load measurements to await after moving an actor. The first one still includes time before the move. */
 const settleSamples = 2
 
 export function createLoadBoard (threads: number): SharedArrayBuffer {
@@ -48,7 +48,7 @@ export class LoadBoard {
     return now - this.#measuredAt[thread]! > loadAgeMsMax ? 1 : this.#loads[thread]!
   }
 
-  /** Takes the sole right to move actors to or from a thread. Fails until its load reflects the previous move. */
+  /** Locks a thread for moving actors to or from it. It fails until the last move shows in the measured load. */
   claim (thread: number): boolean {
     return Atomics.compareExchange(this.#countdowns, thread, 0, claimSamples) === 0
   }
@@ -57,7 +57,7 @@ export class LoadBoard {
     Atomics.store(this.#countdowns, thread, hasChanged ? settleSamples : 0)
   }
 
-  /** Returns how often an actor was moved to balance load since it last moved to the thread of its clients. */
+  /** Returns how often load balancing has moved an actor. The count restarts when it moves to its clients' thread. */
   timesGiven (actor: ActorId): number {
     return this.#timesGiven[actor]!
   }

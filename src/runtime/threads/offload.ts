@@ -35,7 +35,6 @@ export class Offload {
     })
   }
 
-  /** The number of jobs that wait for a thread. */
   get waiting (): number {
     return this.#pool.queueSize
   }

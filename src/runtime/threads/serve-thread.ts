@@ -53,7 +53,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     running?.rested?.()
   })
   startBeat(new Int32Array(init.words), init.beatMs, utilization => {
-    // Idle time counts only once the program is open. Before that, most start-up garbage is still to be created.
+    // Start-up garbage is collected when the thread is first idle, so ignore idle time until start-up has finished.
     if (running !== undefined) rest.passed(init.beatMs, utilization)
   })
   const context: Omit<ThreadContext, 'init'> = {

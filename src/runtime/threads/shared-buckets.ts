@@ -17,8 +17,8 @@ export interface Bucket {
 
 export interface FairBucket extends Bucket {
   /**
-   * Charges bytes in advance. The returned function tells whether refills have covered all earlier charges, so threads
-   * are served in order. If they polled {@link isSpent}, the one whose timer fires first would take every refill.
+   * Charges bytes in advance. The returned function says when the bucket has refilled enough for all earlier charges.
+   * This serves threads in order, whereas polling {@link isSpent} would give every refill to the first to wake up.
    */
   reserve(bytes: number): () => boolean
 }
@@ -44,8 +44,8 @@ export class SharedBuckets {
   }
 
   /**
-   * Returns the bucket of a key. Its debt is kept in bytes, so a new rate applies to the debt as well. Keys that differ
-   * by a multiple of {@link bucketCount} share a bucket.
+   * Returns the token bucket for a key. A negative balance is stored in bytes, so after a change of rate it is repaid
+   * at the new rate. Keys that differ by a multiple of {@link bucketCount} share a bucket.
    */
   bucket (key: number, bytesPerSecond: number): FairBucket {
     const bucket = key % bucketCount
@@ -59,7 +59,7 @@ export class SharedBuckets {
         Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
       },
       reserve: bytes => {
-        // Refill before charging, or idle time before now could pay for these bytes in excess of the burst limit.
+        // Refill first, so that the tokens earned while idle are capped at the burst limit before these bytes are paid.
         this.#refill(bucket, rate)
         Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
         const before = Atomics.add(this.#reservedBytes, bucket, BigInt(bytes))

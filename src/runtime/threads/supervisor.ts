@@ -76,7 +76,7 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
    * The spec of each thread's network actor, which has the thread's index as its id and starts before all other actors.
    */
   readonly edge?: ActorSpec
-  /** The size of each ring (a power of two) and of each thread's overflow area. Defaults: {@link meshSizesFor}. */
+  /** The sizes of a ring buffer (a power of two) and a thread's overflow memory. Defaults: {@link meshSizesFor}. */
   readonly ringBytes?: number
   readonly spillBytes?: number
   readonly actorsMax?: number
@@ -329,7 +329,7 @@ export class Supervisor implements SupervisorControl {
     })
   }
 
-  /** Runs a step of the start on all threads, `loadingMax` at a time. */
+  /** Runs one startup step for every thread, on at most `loadingMax` threads at a time. */
   async #inTurns (step: (slot: Slot) => Promise<void>): Promise<void> {
     const waiting = [...this.#slots]
     await Promise.all(Array.from({ length: this.#options.loadingMax }, async () => {
@@ -441,7 +441,7 @@ export class Supervisor implements SupervisorControl {
     this.#spawn(slot)
     const { thread } = slot
     const connected = this.#slots.map(async other => {
-      // Give the new rings to every live thread, even one still starting. A dead thread gets them when it is replaced.
+      // Connect all live threads, even those still starting, to the new one. Dead threads connect once replaced.
       if (other !== slot && other.thread !== undefined) {
         await other.thread.call(
           this.#options.openMs,
@@ -531,9 +531,8 @@ export class Supervisor implements SupervisorControl {
       if (!given) actors[thread]!++
       if (family !== undefined && spec.family === family) relatives[thread]!++
     }
-    // Choose the thread with the fewest actors of the same family, such as a topic's partitions. The load, which is the
-    // number of actors weighted up to double by utilization, only breaks ties: it counts idle actors like busy ones, so
-    // on its own it could put a whole topic on one thread.
+    // Choose the thread with the fewest actors of the same family, such as a topic's partitions. Load only breaks ties:
+    // it counts idle actors like busy ones, so on its own it could put a whole topic on one thread.
     const load = ({ index, thread }: Slot): number => (actors[index]! + 1) * (1 + thread!.utilization)
     const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
       relatives[a.index]! - relatives[b.index]! || load(a) - load(b)

@@ -26,7 +26,6 @@ export interface SupervisorControl extends Placer {
   askMain(request: object): Promise<unknown>
 }
 
-/** The data that a thread receives at startup. */
 export interface ThreadInit {
   readonly thread: ThreadIndex
   readonly threads: number

@@ -8,7 +8,7 @@ import type { Thread } from './thread.ts'
 export interface ThreadWatchOptions {
   /** A thread counts as hung when its heartbeat stops for this long, not counting time spent waiting for a core. */
   readonly silentMs: number
-  /** Above this resident size, high memory use is reported and threads count as hung after a quarter of `silentMs`. */
+  /** Above this memory use (RSS), a warning is raised and the timeout for hung threads drops to `silentMs / 4`. */
   readonly rssBytesMax: number
   readonly onEvent: OnRuntimeEvent
   /** Returns the threads that are running, and whose heartbeats must therefore be checked. */

@@ -149,7 +149,7 @@ function MissingRight ({ right }: { right: Right }): VNode | null {
   </Notice>
 }
 
-/** Returns `call` once it has stayed the same for a pause in typing, and nothing until then. */
+/** Debounces `call`: returns it once the user has paused typing, and undefined until then. */
 function useSettled<Result> (call: Call<Result> | undefined): Call<Result> | undefined {
   const key = JSON.stringify(call)
   const [settledKey, setSettledKey] = useState<string>()

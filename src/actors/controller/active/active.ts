@@ -119,7 +119,7 @@ export class Active {
       partitionsMax: options.partitionsMax,
       shortageFor: options.shortageFor
     }
-    // A new active controller does not know which brokers were alive, so every broker gets a full session.
+    // A newly elected controller does not know which brokers are alive, so each gets a full timeout to report in.
     for (const nodeId of this.state.brokers.keys()) this.sessions.begin(nodeId, now)
   }
 
@@ -279,7 +279,7 @@ export class Active {
   ): [readonly MetadataRecord[], PlainReply] {
     const { clusterId, founders, nodeId: self } = this.#options
     if (errorCode === ErrorCode.NONE) {
-      // The broker has a new data folder, or had been unregistered, so its old session no longer applies.
+      // A different member id means that the broker has a new data folder or was unregistered, so drop its session.
       if (this.state.memberOf(nodeId) !== member) this.sessions.forget(nodeId)
       this.sessions.begin(nodeId, this.#now)
     }
@@ -330,8 +330,8 @@ export class Active {
       }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
-      // A stale reply of these kinds could get a broker shut down by mistake. If nothing was committed, there is no
-      // proof that this controller is still the active one, so a majority must confirm that before the reply is sent.
+      // An outdated reply about replica moves or a broker's removal could get a broker shut down by mistake. A commit
+      // proves that this controller is still the active one. With nothing to commit, ask a majority to confirm it.
       const isProgress = request.kind === 'list-reassignments' || request.kind === 'drain-broker'
       const isDismissal = reply.kind === 'joined' && reply.errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED
       if ((isProgress || isDismissal) && records.length === 0) this.#confirm(request, reply, respond, out)
@@ -355,7 +355,7 @@ export class Active {
 
   // ---- broker liveness
 
-  /** Handles a broker's heartbeat, and unfences the broker if it is ready. */
+  /** Handles a broker's heartbeat. A broker that was marked as down (fenced) is marked as live again if it is ready. */
   beat (nodeId: NodeId, beat: Pick<BrokerBeat, 'leaving' | 'ready' | 'bytes'>, out: Outbox, now: number): void {
     this.#now = now
     this.sessions.beat(nodeId, beat, now)

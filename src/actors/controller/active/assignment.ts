@@ -152,8 +152,8 @@ function leadsLess (a: Tally, b: Tally): boolean {
 }
 
 /**
- * Moves one leadership from the broker that leads the most partitions to a broker that leads at least two fewer. It
- * uses the shortest chain of brokers in which each passes one leadership to the next.
+ * Evens out how many partitions the brokers lead: the one with the most loses one, and one with at least two fewer
+ * gains one. If no direct handover is possible, each broker on the shortest chain between them passes one on.
  *
  * @returns false if there is no such chain
  */

@@ -77,7 +77,8 @@ export function decideAdmission (
       `broker ${id} is not the one with the name ${name}: give only one of the two`
     )
   }
-  // If the broker has rejoined with a new data folder, its removed folders stay banned, or they could displace it.
+  // Lift the ban only if the broker is not in the cluster. If it has rejoined with a new data folder, a process started
+  // on one of its old folders must not be able to take its place.
   const isOut = !state.brokers.has(nodeId) && folders.some(({ isRemoved }) => isRemoved)
   return { ...isOut ? allowed({ kind: 'broker-admitted', nodeId }) : allowed(), nodeId }
 }

@@ -63,7 +63,7 @@ function partitionsStatus (
       if (leadership === undefined) leaderless++
       else add(leads, leadership.leader)
       const late = targetOf(assignment).filter(member => leadership?.inSync.includes(member) !== true)
-      // Lag is reported per broker, so a replica in a broker's former data folder is counted under its current one.
+      // A broker gets a new member id with each new data folder. Count its lagging replicas under its current id.
       for (const member of late) add(behind, state.memberOf(state.nodeOf(member)!) ?? member)
       if (late.length > 0) underReplicated++
     }

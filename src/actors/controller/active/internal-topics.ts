@@ -122,9 +122,8 @@ export function groupsToCome (level: number, { state, random }: TopicContext): M
 }
 
 /**
- * Returns the records that end the migration of in-memory consumer groups: they open `__consumer_offsets` to clients,
- * or recreate it empty if the groups are lost (`isLost`). A late or repeated request finds the topic open and does
- * nothing.
+ * Returns the metadata records that finish moving consumer groups from memory into `__consumer_offsets`. They open that
+ * topic to clients, or recreate it empty if the groups are lost. If it is already open, there are none.
  */
 export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, context: TopicContext): MetadataRecord[] {
   const closed = closedGroups(context.state)
@@ -134,7 +133,7 @@ export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, contex
     : [{ kind: 'topic-config-changed', id: closed.topic.id, config: internalConfig(groupsTopic) }]
 }
 
-/** Recreates the topic under a new id, so that late writes by the old topic's broker cannot reach the new topic. */
+/** Recreates the topic under a new id, so that delayed writes to the old topic cannot end up in the new one. */
 function recreate ({ id, name }: TopicState, context: TopicContext): MetadataRecord[] {
   const created = createTopic(name, context)
   return 'errorCode' in created ? [] : [{ kind: 'topic-deleted', id }, created]
@@ -155,10 +154,10 @@ function recreate ({ id, name }: TopicState, context: TopicContext): MetadataRec
  */
 export class LostGroups {
   readonly #graceMs: number
-  /** When the broker that has the consumer groups in memory was first seen fenced. Undefined if it is not fenced. */
+  /** When the broker that has the consumer groups in memory was first seen marked as down; undefined if it is up. */
   #since: number | undefined
 
-  /** @param graceMs The wait after fencing. It must exceed how long a broker trusts a silent active controller. */
+  /** @param graceMs The wait once a broker is declared down. It must exceed the time a cut-off broker stays active. */
   constructor (graceMs: number) {
     this.#graceMs = graceMs
   }

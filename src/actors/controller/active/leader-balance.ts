@@ -6,9 +6,8 @@ import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { choosePreferred, type LeaderContext } from './leader-choice.ts'
 
 export interface BalanceLimits {
-  /** How long the preferred leader must have been able to lead before it gets the partition. */
+  /** How long a partition's preferred leader must have been fit to lead before leadership is moved back to it. */
   readonly graceMs: number
-  /** The maximum number of handovers per check. */
   readonly handOversMax: number
 }
 

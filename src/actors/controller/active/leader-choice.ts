@@ -116,7 +116,6 @@ export interface HandOverPlan {
   >
 }
 
-/** Plans the handovers for a request to elect or transfer leaders. */
 export function planHandOver (
   request: Pick<ElectLeaders, 'kind' | 'preferred' | 'partitions'> | Pick<TransferLeaders, 'kind' | 'partitions'>,
   context: LeaderContext

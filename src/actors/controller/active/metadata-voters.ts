@@ -18,8 +18,8 @@ export interface VotersWanted {
 }
 
 /**
- * Returns the voters and learners that the metadata Raft group should have. Returns undefined during joint consensus,
- * because membership changes happen one at a time.
+ * Returns the voters and non-voting members (learners) that the metadata Raft group should have. Returns undefined
+ * while an earlier membership change is in progress, because only one may run at a time.
  */
 export function metadataGroup ({ state, configuration, count, isAlive }: VotersWanted): Target | undefined {
   if (isJoint(configuration)) return undefined
@@ -54,15 +54,16 @@ function sparesOf (
 }
 
 /**
- * Returns the member that takes a voter's seat: the voter itself, unless it is leaving for good. Returns undefined if
- * the seat is dropped.
+ * Returns the member that should vote in place of `voter`, which is `voter` itself unless it is leaving for good.
+ * Returns undefined if it is to be removed without a replacement.
  */
 function successorOf (voter: MemberId, state: MetadataState, spares: readonly BrokerState[]): MemberId | undefined {
   const broker = state.brokers.get(state.nodeOf(voter)!)
   const retired = state.isRetired(voter)
   if (broker === undefined) return retired ? spares[0]?.member : voter
   if (broker.draining) return spares[0]?.member ?? voter
-  // A broker with a new data folder is a new Raft member, which replaces the old one as a voter only once it is live.
+  // A broker that returns with a new data folder is a new Raft member. Its old member stays a voter until the new one
+  // is alive.
   return retired && spares.some(({ member }) => member === broker.member) ? broker.member : voter
 }
 

@@ -36,8 +36,8 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
     for (const [partition, assignment] of topic.partitions.entries()) {
       const before = targetOf(assignment)
       if (!before.some(member => leaving.has(member))) continue
-      // A partition without a live majority cannot move until a dead broker returns. All such moves would then start to
-      // copy at once, so their number is limited too.
+      // If most of a partition's replicas are down, its move must wait until a broker returns. Limit the number of such
+      // waiting moves too, because they would then all start to copy at once.
       const wouldWait = assignment.origin === null && !hasMajority(before, live)
       if (wouldWait && state.movingCount + records.length >= movesMax) continue
       const after = withoutLeaving(before, leaving, state, loads, isInternal(topic))
@@ -157,7 +157,7 @@ function substituteFor (
   const racks = stay.filter(other => !leaving.has(other)).map(other =>
     state.brokers.get(state.nodeOf(other)!)?.rack ?? null
   )
-  // A node holds at most one replica of a partition, over all its data folders.
+  // Exclude the brokers that already have a replica of this partition, even in another data folder.
   const nodes = new Set(stay.map(other => state.nodeOf(other)))
   return chooseReplacement(loads.filter(({ nodeId }) => !nodes.has(nodeId)), present, racks)
 }

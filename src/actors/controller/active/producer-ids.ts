@@ -32,13 +32,13 @@ export class ProducerIds {
       return
     }
     this.#waiting.push(respond)
-    // If other requests are waiting, a reservation is already in flight.
+    // If earlier requests are waiting, a new block of ids is already being reserved, and this one waits for it too.
     if (this.#waiting.length === 1) this.#give(out)
   }
 
   #give (out: Outbox): void {
-    // Partitions assume that only ids reserved before a topic was deleted can have written to it. So after a deletion,
-    // the rest of the current block is skipped, and new producers get ids above that bound.
+    // Partitions tell by a producer's id whether it is old enough to have written to a deleted topic. So after a topic
+    // deletion, skip the ids that were reserved before it, or new producers would be mistaken for old ones.
     if (this.#next < this.#state.producerIdEndAtDeletion) this.#next = this.#end
     const count = Math.min(this.#waiting.length, this.#end - this.#next)
     for (const respond of this.#waiting.splice(0, count)) {

@@ -69,9 +69,9 @@ export interface Arrival {
 }
 
 /**
- * Whether the leader's report shows that a reassignment is complete: the voters are the requested replicas, outside
- * joint consensus. The report must be for the current version (`generation`) of the assignment. An older report may
- * list voters that the group has since changed, for a reassignment that was then cancelled.
+ * Whether the leader's report shows that a reassignment is complete: the Raft voters are the requested replicas, and no
+ * membership change is under way. Only a report for the current version (`generation`) of the assignment counts. Since
+ * an older report, the voters may have changed for a reassignment that was later cancelled.
  */
 export function hasArrived (assignment: Assignment, { generation, voters, joint }: Arrival): boolean {
   return assignment.origin !== null && generation === assignment.generation && !joint &&

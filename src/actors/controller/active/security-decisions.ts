@@ -62,7 +62,7 @@ export function decideSecurity (
   return { ...done, records: draft.records, results }
 }
 
-/** Collects the records of one request. Edits do not see each other's changes, but share the size limits. */
+/** Collects one request's metadata records. Its edits all see the old state, but count together towards the limits. */
 class SecurityDraft {
   readonly records: SecurityRecord[] = []
   readonly #tables: SecurityTables

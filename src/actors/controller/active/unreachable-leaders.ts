@@ -1,19 +1,19 @@
 /**
  * Replaces partition leaders that the active controller cannot reach, although their followers can. The controller
- * fences such a leader's broker, so clients are no longer sent to it, but the followers see no reason for an election.
- * The leader cannot be asked to hand over, so an in-sync replica is told to start an election as if it had been handed
- * the leadership.
+ * marks such a broker as down (fences it), so clients are no longer sent to it, but its followers see no reason for an
+ * election. The leader cannot be asked to step down, so an in-sync replica is told to start an election, as in a
+ * leadership transfer.
  *
- * This happens after a grace period. A controller that was paused sees all brokers as silent when it wakes, and hears
- * from them, or from its successor, a moment later.
+ * The controller first waits for a grace period. If its own process was paused, all brokers seem to be down when it
+ * resumes, but it hears from them, or from the new active controller, a moment later.
  */
 import type { MemberId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
 import { chooseSuccessor, type LeaderContext } from './leader-choice.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 /**
- * How long a broker's fencing must have been committed before its leaders are replaced. It is also the interval between
- * attempts, and is long enough for an election to finish.
+ * How long to wait, after the metadata has committed a broker as unreachable (fenced), before its partitions get new
+ * leaders. It is also the interval between attempts, and is long enough for an election to finish.
  */
 const graceMs = 2000
 
@@ -26,12 +26,12 @@ export interface TakeOver {
 }
 
 export class UnreachableLeaders {
-  /** For each fenced broker, the time when its fencing was first seen or its partitions were last checked. */
+  /** For each broker that is considered down (fenced), when that was first seen or its partitions were last checked. */
   #since = new Map<MemberId, number>()
 
   /**
-   * Returns the partitions whose leader is on a fenced broker, each with the replica that should take over. A fencing
-   * counts only once it is in `committed`, because this controller may have been deposed without knowing it.
+   * Returns the partitions whose leader's broker is marked as down (fenced), each with the replica to take over. That
+   * mark must be in `committed`, because this controller may have lost its leadership without knowing it.
    */
   check (context: LeaderContext, committed: MetadataState, now: number): TakeOver[] {
     const { state, leaders } = context

@@ -99,7 +99,7 @@ export interface BrokerUnregistered {
   readonly nodeId: NodeId
 }
 
-/** Lets an unregistered broker join again with a data folder that it had. Since feature level 14. */
+/** Lets a broker that was removed from the cluster join again with an old data folder. Since feature level 14. */
 export interface BrokerAdmitted {
   readonly kind: 'broker-admitted'
   readonly nodeId: NodeId
@@ -118,14 +118,14 @@ export interface SlotsTaken {
   readonly kind: 'slots-taken'
   readonly id: TopicId
   readonly slots: readonly number[]
-  /** The partition of each slot. */
+  /** The partition that each entry of `slots` is assigned to, in the same order. */
   readonly partitions: readonly number[]
 }
 
 /**
- * Tracks a release, which unassigns a topic's slots (hash buckets of message groups) from their partitions. A higher
- * `generation` begins a release. When `finished` reaches `generation`, the slots that no producer has requested since
- * then are unassigned. Since feature level 13.
+ * Tracks the unassigning of a topic's slots (hash buckets of message groups) from their partitions. Raising
+ * `generation` begins it. When `finished` reaches `generation`, all slots are unassigned except those that producers
+ * have requested in between. Since feature level 13.
  */
 export interface SlotReleaseChanged {
   readonly kind: 'slot-release-changed'

@@ -30,7 +30,7 @@ import type {
 export interface Assignment {
   /** The replicas at the partition's creation, which were the first voters of its Raft group. */
   readonly initial: Members
-  /** The members of `initial` that have left since. If they return, they start with an empty log. */
+  /** The replicas in `initial` that were removed later. If one is added again, it starts with an empty log. */
   readonly departed: Members
   /**
    * The replicas that the partition has once any reassignment is complete, preferred leader first, followed by those
@@ -49,7 +49,7 @@ export interface TopicState {
   readonly id: TopicId
   name: string
   config: Readonly<Record<string, string>>
-  /** Whether the settings have been changed since the topic was created. Earlier versions need it in snapshots. */
+  /** Whether the settings changed after the topic was created. Older RingMQ versions need this flag in snapshots. */
   configured: boolean
   readonly partitions: Assignment[]
   /** The partition of each slot (a hash bucket of message groups). Undefined until the first slot is assigned. */
@@ -60,7 +60,7 @@ export interface TopicState {
 export interface BrokerState extends BrokerRegistration {
   readonly nodeId: NodeId
   readonly member: MemberId
-  /** Counts the broker's registration records. */
+  /** Starts at 1, and increases each time a registration of this broker is written to the metadata log. */
   readonly epoch: number
   readonly fenced: boolean
   readonly draining: boolean
@@ -72,7 +72,7 @@ export interface MemberState {
   readonly directoryId: string
   /** False for an initial voter of the metadata Raft group that has no registration in the log yet. */
   readonly registered: boolean
-  /** Whether this data folder may not rejoin, as its broker was removed. Omitted below {@link admissionLevel}. */
+  /** Whether this data folder is banned as its broker was removed. Set from feature level {@link admissionLevel}. */
   readonly isRemoved?: boolean
 }
 
@@ -477,7 +477,7 @@ export class MetadataState {
   }
 
   #markRemoved (nodeId: NodeId, isRemoved: boolean): void {
-    // Older brokers do not set `isRemoved`, and all must have the same state, so the flag needs this feature level.
+    // All brokers must compute the same state, so set `isRemoved` only at a feature level where all support it.
     if (this.featureLevel < admissionLevel) return
     for (const [member, known] of this.members) {
       if (known.nodeId === nodeId) this.members.set(member, { ...known, isRemoved })
@@ -486,7 +486,7 @@ export class MetadataState {
 
   #raiseLevel (level: number): Change {
     this.featureLevel = Math.max(this.featureLevel, level)
-    // Brokers that were removed before the feature level supported `isRemoved` get it now, so they cannot rejoin.
+    // Older feature levels had no `isRemoved` flag. Set it for brokers removed back then, so that they cannot rejoin.
     for (const { nodeId, registered, isRemoved } of this.members.values()) {
       if (registered && isRemoved === undefined && !this.brokers.has(nodeId)) this.#markRemoved(nodeId, true)
     }

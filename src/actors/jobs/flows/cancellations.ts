@@ -28,7 +28,7 @@ export class Cancellations {
     return this.#doomed.size > 0 || this.#options.tables.debounces.toCancel.size > 0
   }
 
-  /** Queues a waiting job for cancellation if its flow requires that. A reserved job is left to its worker. */
+  /** Queues a waiting job for cancellation if its parent or a child was cancelled. A reserved job keeps running. */
   placed (row: number): void {
     const flows = this.#options.tables.flows
     if (flows.has(row) && flows.isDoomed(row)) this.#doomed.add(this.#options.tables.rows.id(row))
@@ -36,8 +36,8 @@ export class Cancellations {
 
   processDue (out: Outbox): void {
     if (!this.isDue) return
-    // Cancel all jobs replaced by debounce now, or a replacement could finish before the old job is cancelled. No limit
-    // is needed, because the puts in flight bound their number.
+    // Cancel all debounced jobs that a newer job has replaced right away, so that the newer job cannot finish first.
+    // This needs no limit, because the puts in flight bound their number.
     this.#cancel(this.#options.tables.debounces.toCancel, Infinity, out)
     this.#cancel(this.#doomed, cancelsPerTurn, out)
   }

@@ -63,7 +63,7 @@ export class FlowCancels {
     busy.wait(row, () => respond('cancelled', tube))
   }
 
-  /** Sets or clears a job's `keepFailedMs` expiry after it changed. For a buried job, `due` is its burial time. */
+  /** Updates when a changed job expires: `keepFailedMs` after it was buried (stored in `due`), or else never. */
   placed (row: number): void {
     const rows = this.#options.tables.rows
     const keepFailedMs = rows.state(row) === RowState.buried ? rows.optional.number(row, 'keepFailedMs') : 0

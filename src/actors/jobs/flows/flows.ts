@@ -1,7 +1,8 @@
 /**
  * Tracks in memory how the jobs of a flow (a tree of parent and child jobs) depend on each other. A job stores only its
- * parent's id and its `onChildFailure` policy. Stored child counters would be counted twice in a replay, and unblocking
- * a parent in the log entry of its last child would fail when two children finish together.
+ * parent's id and its `onChildFailure` policy, and the rest is derived. Counts of children are not stored, because a
+ * replay of the log would count twice. Nor does the last child's log entry unblock the parent, because that fails when
+ * two children finish together.
  *
  * | a job is | while |
  * |---|---|
@@ -66,7 +67,7 @@ export class Flows {
     return this.unfinishedChildren(row) > 0 || (parent !== -1 && this.#rows.state(parent) !== RowState.done)
   }
 
-  /** Whether a failure ends this child job instead of burying it, so that its parent runs (`onChildFailure`). */
+  /** Whether this job's parent runs even if the job fails (`onChildFailure`). The job then ends and is not buried. */
   failsForGood (row: number): boolean {
     return this.#trees.parent(row) !== -1 && !this.isDoomed(row) &&
       this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.run
@@ -100,7 +101,7 @@ export class Flows {
     return below
   }
 
-  /** Updates the flow after a job was added or changed. Call it before queueing the job. Any job order works. */
+  /** Updates the flow for a new or changed job, before it is queued. Parents and children may come in any order. */
   update (row: number): void {
     const { optional } = this.#rows
     if (!optional.has(row) || optional.number(row, 'onChildFailure') === 0) return

@@ -47,8 +47,8 @@ export class Results {
   readonly #options: ResultsOptions
   #expiring: ExpiringRows
   /**
-   * The jobs whose stored end time is in the future, because this clock or the one that wrote it is wrong. The stored
-   * time is left alone, and they expire on the monotonic clock, a full `keepMs` after this leader noticed.
+   * The finished jobs whose stored finish time is in the future, because some broker's clock is wrong. That time is
+   * left unchanged but ignored: each job expires `keepMs` after this leader noticed, by the monotonic clock.
    */
   #misdated = new DueRows()
   /** The highest value of wall clock minus monotonic clock. A large drop means that the wall clock was set back. */
@@ -79,7 +79,7 @@ export class Results {
   get bytes (): number {
     return this.#bytes
   }
-  /** The number of finished jobs that only wait to expire. They have their own limit and do not count as pending. */
+  /** The number of finished jobs kept only until they expire. Their limit is separate from that of pending jobs. */
   get expiringCount (): number {
     return this.#expiring.count
   }
@@ -113,7 +113,7 @@ export class Results {
     const { length } = result
     const keepMs = rows.optional.number(row, 'keepMs')
     const { idempotencyKey, priority, attempts, crashes, ttrMs, tube } = rows.jobs!.get(row)
-    // The fairness key is left out: the number of keys is limited, and a result may be kept for days.
+    // Drop the job's fairness key. Only a limited number of keys may exist, and a result could occupy one for days.
     const optional = {
       keepMs,
       parent: rows.optional.number(row, 'parent'),
@@ -216,7 +216,7 @@ export class Results {
     const outcome = outcomeOf(rows, row)!
     const hadResult = this.sizeOf(row) > 0 || isResultDropped(rows, row)
     this.#takeOut(row)
-    // Log the reservation token, so that a worker that retries its completion is recognised after the job is gone.
+    // Store the reservation token in the log entry, to recognise a worker that retries completing the removed job.
     entries.end(row, outcome === 'completed' ? jobs.token(row) : 0, () => removed(id, tube, outcome, hadResult))
   }
 

@@ -51,7 +51,7 @@ export class RowTrees {
     if (isFirst || first === -1) this.#firsts.set(parent, row)
   }
 
-  /** Takes a row from its parent, if it has one. The row keeps its children. */
+  /** Detaches a row from its parent, if it has one. The row keeps its children. */
   detach (row: number): void {
     const parent = this.#parents.get(row)
     if (parent === -1) return

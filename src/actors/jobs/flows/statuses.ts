@@ -28,7 +28,6 @@ type StatusRequest = FindStatuses | ListChildren | WaitJobs
 
 export const unknownJob = (id: number): JobStatus => ({ id, state: 'unknown', tube: '' })
 
-/** The statuses of one response. */
 export class StatusPage {
   readonly jobs: JobStatus[] = []
   /** The statuses whose results must be read from the log. */
@@ -189,13 +188,13 @@ export class Statuses {
       for (const [index, status] of unread.entries()) {
         status.result = jobBytes(read[index])
         if (status.result !== undefined) continue
-        // The read failed. The segment file may be gone because the job was removed or moved to another meanwhile.
+        // The read failed. Check whether the job was meanwhile removed, or moved to another segment file.
         const row = rows.find(status.id)
         if (row === -1) status.resultDropped = true
         else if (rows.segment(row) !== segments[index]) again.push(status)
         else {
           responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)
-          // Report the damage, because requests for this result fail until a replica with an intact copy leads.
+          // The result is unreadable on this disk. Report that, as requests for it fail until another replica leads.
           return this.#unreadable.report(status.id, rows.segment(row), out)
         }
       }

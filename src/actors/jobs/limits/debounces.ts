@@ -54,7 +54,10 @@ export class Debounces {
     return this.isReplaced(row) ? 'replaced' : this.predecessorOf(row) === -1 ? undefined : 'blocked'
   }
 
-  /** Tracks a new or changed job, which a newer one may replace. Call it before queueing the job, in any order. */
+  /**
+   * Tracks a new or changed job, which a newer one may replace. Call it before the job is queued. Jobs need not be
+   * passed in the order of their ids.
+   */
   update (row: number): void {
     const rows = this.#rows
     const id = rows.id(row)

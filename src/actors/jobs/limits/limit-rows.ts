@@ -17,7 +17,7 @@ import type { NewJobs } from '../queue/new-jobs.ts'
 import type { Receipts } from '../queue/receipts.ts'
 import type { Tube } from '../queue/tubes.ts'
 
-/** Tube limits are stored as rows beside jobs and pauses. Their ids start here, so that they cannot collide. */
+/** The first id for stored tube limits. They share a table with jobs and pauses, so they have their own id range. */
 const firstId = 2 ** 52 + 2 ** 50
 const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
 const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
@@ -32,9 +32,9 @@ export interface LimitRowsOptions extends Parts {
 export class LimitRows {
   readonly handlers = { 'set-limits': this.handle.bind(this) }
   readonly #options: LimitRowsOptions
-  /** The tubes with limits, by the id of the store row that holds the limits. Unlike its number, the id is fixed. */
+  /** The tubes with limits, by the id of the stored row with those limits. Row numbers can change, but ids cannot. */
   readonly #limited = new Map<number, Tube>()
-  /** By tube, the `set-limits` requests that wait until the request that first set its limits is committed. */
+  /** While a tube's first limits are being committed, further `set-limits` requests wait here under its name. */
   readonly #waiting = new Map<string, SetLimits[]>()
   #nextId = firstId
 
@@ -68,9 +68,9 @@ export class LimitRows {
   }
 
   /**
-   * Logs how much of a slow rate limit is used up, so that a new leader can continue from there. Call it before writing
-   * a reservation, so that the log never has a reservation that is not counted.
-   * @returns -1, or the row of the tube's limits if the reservation must wait for a pending change to it
+   * Stores how much of a slowly refilling rate limit is used up, so that a new leader can continue from there. Call it
+   * before writing a reservation, so that every reservation in the log is counted.
+   * @returns -1 on success, or the row to wait for if a change to the tube's limits is still in flight
    */
   recordUsage (limiter: Limiter): number {
     const { tables, busy, entries, time, featureLevel } = this.#options

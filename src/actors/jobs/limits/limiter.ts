@@ -6,13 +6,13 @@
 import { nextStartMs, type Rate, type RecentStarts, recordStarts, windowOf } from '../../../base/rate-window.ts'
 import type { TubeLimits } from '../messages.ts'
 
-/** The longest that a new leader may delay a tube's jobs because it must assume that the rate limit is used up. */
+/** Without stored state, a new leader assumes that a rate limit is used up. That may delay jobs by at most this. */
 const drainMsMax = 1000
 
 /** A rate limiter's stored state, as JSON. Job start times are relative to `dateMs`. Null `tokens` means full. */
 type Usage = [dateMs: number, tokens: number | null, starts: RecentStarts]
 
-/** Whether a rate limit refills so slowly that its state must be stored, or a new leader would wait too long. */
+/** Whether a rate limit's state must be stored, as a new leader would wait too long for it to refill from empty. */
 export const isSlow = ({ rate, perMs, isStrict }: TubeLimits): boolean =>
   rate > 0 && (isStrict === true ? perMs : perMs / rate) > drainMsMax
 
@@ -78,8 +78,8 @@ export class Limiter {
   }
 
   /**
-   * Under a strict rate limit, moves a job's start time from `chargedAt` to now, when its reservation is committed.
-   * After a slow commit, workers would otherwise get the next period's jobs too soon after this one.
+   * Called when a job's reservation is committed. A strict rate limit then counts the job as started now instead of at
+   * `chargedAt`, so that a slow commit does not bring it too close to the jobs of the next period.
    */
   started (chargedAt: number): void {
     if (this.#limits.isStrict !== true) return
@@ -98,7 +98,7 @@ export class Limiter {
     const { rate, perMs } = this.#limits
     if (rate === 0) return noUsage
     const starts: RecentStarts = this.#starts.map(([at, count]) => [Math.ceil(at - this.#now()), count])
-    // Add 1 ms because `dateMs` is rounded down. Too early a timestamp would give the next leader extra tokens.
+    // `dateMs` is rounded down, so add 1 ms. Otherwise the next leader would refill the token bucket too much.
     return JSON.stringify([dateMs + 1, this.#creditNow / perMs, starts] satisfies Usage)
   }
 

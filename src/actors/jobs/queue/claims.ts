@@ -33,12 +33,12 @@ export const claimJobsMax = 1000
 /** The longest that a claim waits for jobs. The worker must then ask again, so jobs do not go to dead workers. */
 const waitMsMax = 60_000
 /**
- * The longest wait of a claim that names a tube which it may not read. The broker that forwarded the claim allowed the
- * tube, so one of the two brokers has outdated ACLs, and the worker should ask again soon.
+ * The longest that a worker waits for jobs if the leader denies it one of its tubes. The broker that forwarded the
+ * request allowed that tube, so one of the two has outdated ACLs, and the worker should ask again soon.
  */
 const deniedWaitMsMax = 1000
 const unreadMs = 1000
-/** How many times a non-blocking claim searches its tubes again when other claims have just taken the ready jobs. */
+/** How many more times a non-blocking request looks for a job when other workers have just taken the ready ones. */
 const looksMax = 2
 
 export interface ClaimOver extends Message {
@@ -73,7 +73,7 @@ type Parts = JobParts<
 >
 export interface ClaimsOptions extends Parts {
   readonly inherited: InheritedReservations
-  /** Writes the usage of a rate limit to the log. Returns -1, or a row whose pending write must be awaited first. */
+  /** Logs how much of a rate limit is used up. Returns -1, or the limit's store row if a write to it must end first. */
   readonly recordUsage: (limiter: Limiter) => number
 }
 
@@ -95,7 +95,7 @@ export class Claims {
   get count (): number {
     return this.#byToken.size
   }
-  /** Whether {@link advance} has work to do at the end of the turn. */
+  /** Whether {@link advance} has work to do at the end of this event loop turn. */
   get isDue (): boolean {
     return this.#fresh.size > 0 || this.#picked.length > 0
   }
@@ -110,7 +110,7 @@ export class Claims {
     const { token, waitMs } = request
     if (this.#isRepeated(request, out)) return
     const names = this.#readableTubes(request)
-    // A leader that cannot append cannot reserve jobs, and an empty response might be wrong.
+    // Reserving a job needs a log write. If that is impossible now, return an error, as "no jobs" might be untrue.
     if (waitMs <= 0 && !this.#options.replica.canAppend) {
       return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
     }
@@ -194,7 +194,7 @@ export class Claims {
     out.turnEnd()
   }
 
-  /** Called when a job of a tube with limits stops running. Waiting claims are served by the next {@link advance}. */
+  /** Call it when a job stops running in a tube with limits. The next {@link advance} then serves waiting workers. */
   slotFreed (tube: Tube): void {
     if (tube.waiting.size > 0) this.#fresh.add(tube)
   }
@@ -212,7 +212,7 @@ export class Claims {
     if (tube !== undefined) this.markReady(tube, out)
   }
 
-  /** Hands out the newly ready jobs, and starts reading the bodies of the picked jobs. Called at the end of a turn. */
+  /** Assigns newly ready jobs to waiting workers, and starts reading their bodies. Runs as an event loop turn ends. */
   advance (out: Outbox): void {
     const { tables, bodies } = this.#options
     const fresh = this.#fresh
@@ -298,7 +298,7 @@ export class Claims {
       return true
     }
     bodies.read(rows, tables.store, out, read => {
-      // Another replica may be the leader by now, and may have given the jobs to another worker.
+      // Confirm leadership before responding, because a new leader may have given these jobs to another worker.
       responses.confirm(out, () => {
         // The reservations may have expired meanwhile.
         if (
@@ -320,8 +320,8 @@ export class Claims {
   }
 
   /**
-   * Retries a non-blocking claim that has found no job. A job that another request is taking still counts as ready
-   * until that change commits, so the claim cannot report empty tubes yet. It waits for the commit and looks again.
+   * Retries a worker's non-blocking request that found no job. A job that another request is taking counts as ready
+   * until that change commits, so it is too early to report "no jobs". This waits for the commit and searches again.
    */
   #lookAgain (claim: Claim, names: readonly string[], looksLeft: number, out: Outbox): void {
     const { replica, busy, tables } = this.#options
@@ -341,7 +341,7 @@ export class Claims {
     })
   }
 
-  /** Returns the row of a job in the claim's tubes that is leaving the ready state by an uncommitted change. */
+  /** Finds a job in the requested tubes that was ready until a change that is not committed yet. Returns its row. */
   #leavingRow ({ tubes }: Claim): number | undefined {
     return tubes.map(tube => tube.lastPicked('ready')).find(row => this.#options.busy.has(row))
   }
@@ -361,7 +361,7 @@ export class Claims {
     return claim.open > before
   }
 
-  /** For each tube that only its rate limit blocks, sets a timer to wake the claims when the next job may start. */
+  /** If only a tube's rate limit holds its jobs back, sets a timer to wake the workers once a job may start. */
   #awaitRates ({ tubes }: Claim, out: Outbox): void {
     for (const tube of tubes) {
       const { name, limiter } = tube
@@ -371,8 +371,8 @@ export class Claims {
   }
 
   /**
-   * Returns the row of the next job for a claim, or -1 if there is none. If that job's body is being copied out of an
-   * old segment, it also returns -1 and the claim waits for the job, to preserve the order.
+   * Returns the row number of the next job to give to a worker, or -1 if there is none. A job is locked while its body
+   * is copied out of an old segment. The result is then -1 too, and the worker waits, to keep the jobs in order.
    */
   #best (claim: Claim, out: Outbox): number {
     const { busy, tables } = this.#options
@@ -429,11 +429,11 @@ export class Claims {
     })
   }
 
-  /** Called when the reservation of a picked job was committed or has failed. */
+  /** Once none of a claim's reservations is in flight, responds to the worker or goes back to waiting for jobs. */
   #resume (claim: Claim, out: Outbox): void {
     if (claim.open > 0) return
     if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
-    // The tubes may have been dropped and recreated meanwhile.
+    // The request got no job and must wait again. Look its tubes up anew, as they may have been recreated meanwhile.
     if (claim.request.kind === 'claim-jobs') {
       claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tables.tubes.get(name))
     }
@@ -446,7 +446,7 @@ export class Claims {
   #settle (claim: Claim, out: Outbox): void {
     const { responses, reservations, deadlineOf, busy } = this.#options
     const { request } = claim
-    // A job may have been cancelled while the claim waited for its other jobs.
+    // Leave out any job that was cancelled while the rest of this request's jobs were still being reserved.
     const held = reservations.with(request.token)
     const jobs = held.length < claim.jobs.length
       ? claim.jobs.filter(job => held.some(({ id }) => id === job.id))
@@ -460,8 +460,8 @@ export class Claims {
       reservations.restart(request.token, deadlineOf)
       return this.#respond(request, ErrorCode.NONE, jobs, out)
     }
-    // An empty response is correct only if this replica is still the leader, and once the claims that took the last
-    // jobs are committed.
+    // Before answering "no jobs", wait until other workers' reservations of the last jobs are committed, and confirm
+    // that this replica still leads. Until then, the answer could be wrong.
     const respondEmpty = (): void => responses.confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
     const row = this.#leavingRow(claim)
     if (row === undefined) respondEmpty()

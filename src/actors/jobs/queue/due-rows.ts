@@ -43,7 +43,7 @@ export class DueRows {
     this.delete(from)
   }
 
-  /** Releases memory after a burst. All rows must be below `end`. */
+  /** Frees the memory for row numbers from `end` on, after a burst of jobs. None of them may still be queued. */
   shrink (end: number): void {
     if (this.#places.of.length > 2 * end) this.#places.resize(end)
   }

@@ -13,11 +13,11 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { Reservation } from './reservations.ts'
 
-/** The minimum interval for recording elapsed TTRs. It grows to half the time since this leader was elected. */
+/** Reservations' elapsed times are saved at intervals of half the time since the election, but at least this long. */
 const intervalMsMin = 250
 const recordsPerTurn = 8192
 
-/** The change that clears a job's recorded elapsed time, so that the next leader grants its whole time to run (TTR). */
+/** Resets the stored time for which a job has been reserved, so the next leader grants its full time to run (TTR). */
 export const unusedTtr = { optional: { usedTtrMs: 0 } } as const
 
 type InheritedOptions = JobParts<
@@ -53,8 +53,8 @@ export class InheritedReservations {
   }
 
   /**
-   * Clears the job's recorded elapsed time before a worker is promised a full TTR. No change to it may be in flight.
-   * @returns false if the caller must wait: for the commit if the row is now busy, or else for a writable leader
+   * Resets the job's stored elapsed time, so that its worker gets a full TTR. The job must have no write in flight.
+   * @returns false if the caller must wait until the reset is committed, or until the leader is able to write it
    */
   renew (reservation: Reservation, out: Outbox): boolean {
     const { replica, entries } = this.#options

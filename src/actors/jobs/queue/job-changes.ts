@@ -8,8 +8,8 @@
  * | taken back: TTR over, worker lost   | kept     | + 1     |
  * | kicked while buried                 | 0        | 0       |
  *
- * Below the feature level {@link jobCrashesLevel}, no job is postponed and no crash is counted. Below
- * {@link schedulesLevel}, or beyond their budget, last errors are kept only in the leader's memory.
+ * Postponing jobs and counting crashes need the feature level {@link jobCrashesLevel}. A job's last error is kept only
+ * in the leader's memory below {@link schedulesLevel}, or if the space for storing errors is used up.
  */
 import { jobControlLevel, jobCrashesLevel, schedulesLevel } from '../../../base/versions.ts'
 import { crashesMax, type JobColumns } from '../../../pending/entries.ts'
@@ -27,7 +27,7 @@ export const takenBackErrors = {
   expired: 'the time to run (TTR) expired',
   lost: 'the connection to the worker was lost'
 } as const
-/** Stored as a job's reservation token if its worker was cut off by a broker stopping, which counts as no crash. */
+/** Marks a job whose worker was disconnected because a broker stopped. That does not count as a crash of the job. */
 const interruptedToken = -1
 const cancelled: Ending = { outcome: 'cancelled', token: 0 }
 
@@ -39,7 +39,7 @@ export interface JobChangesOptions extends Parts {
   readonly waiters: Waiters
 }
 
-/** Each method takes a job that has no log entry in flight, and marks it busy until the new entry is committed. */
+/** Each method needs a job with no uncommitted change, and locks the job until its own log entry is committed. */
 export class JobChanges {
   readonly #options: JobChangesOptions
 
@@ -49,7 +49,8 @@ export class JobChanges {
 
   /** Deletes a job. It counts as completed if its worker sent the request, and as cancelled otherwise. */
   delete (row: number, { token, isLate, mayBeLate, result, resultDropped }: FinishJob, committed: () => void): void {
-    // A worker that lost its reservation may still complete the job, unless the job still waits for other jobs.
+    // A delete from a worker whose reservation was lost still counts as a completion, since the job has run. The
+    // exception is a job that is still waiting for other jobs.
     const hasRun = token !== 0 ||
       ((isLate === true || (mayBeLate === true && this.#wasLost(row))) && !this.#options.tables.tubes.isHeld(row))
     this.#end(row, hasRun ? { outcome: 'completed', token, result, resultDropped } : cancelled, committed)
@@ -138,7 +139,7 @@ export class JobChanges {
     }
     const isStored = error !== undefined && this.#storesErrors
     const before = tables.rows.optional.text(row, 'lastError')
-    // If the new error cannot be stored, the older one is cleared, or it would be reported as the last.
+    // If the new error cannot be stored, clear the previous one, so that it is not mistaken for the latest.
     const lastError = error === undefined ? before : isStored ? error : ''
     if (change.state === RowState.buried && tables.flows.failsForGood(row)) {
       return this.#end(row, { outcome: 'failed', token, lastError }, () => committed(true))
@@ -174,7 +175,7 @@ export class JobChanges {
     else entries.end(row, token, ended)
   }
 
-  /** Whether the feature level and the memory budget allow storing another error. If not, only the text is left out. */
+  /** Whether the feature level and memory budget allow storing an error text. If not, the job changes without it. */
   get #storesErrors (): boolean {
     const { tables, featureLevel, jobLimits } = this.#options
     return featureLevel() >= schedulesLevel && tables.rows.optional.textMemory('lastError') < jobLimits.errorsBytesMax
@@ -185,7 +186,7 @@ export class JobChanges {
     return featureLevel() >= jobControlLevel && tables.rows.optional.textMemory('stack') < jobLimits.stacksBytesMax
   }
 
-  /** Whether the broker revoked the job's last reservation. If the worker ended it, the job still has its token. */
+  /** Whether the broker took the job back from its last worker. A job that the worker gave back keeps its token. */
   #wasLost (row: number): boolean {
     const jobs = this.#options.tables.rows.jobs!
     return jobs.token(row) === interruptedToken || (jobs.token(row) === 0 && jobs.crashes(row) > 0)
@@ -202,14 +203,12 @@ export class JobChanges {
     return 1
   }
 
-  /**
-   * Resets the counts of a buried job, so that it is retried like a new one. Returns the number of refunded attempts.
-   */
+  /** Resets a buried job's attempts and crashes, so it is retried like a new one. Returns the old attempt count. */
   #reset (row: number, change: Change): number {
     const rows = this.#options.tables.rows
     if (rows.state(row) !== RowState.buried) return 0
     change.attempts = 0
-    // Older feature levels lack `crashes`, so write it only if it is above 0, which proves that it is supported.
+    // Older brokers do not know the field `crashes`. A count above 0 proves that it is safe to write in this cluster.
     if (rows.jobs!.crashes(row) > 0) change.crashes = 0
     return rows.jobs!.attempts(row)
   }

@@ -1,6 +1,6 @@
 /**
- * Serves the requests that name a job by its id, or a reservation by its token. A request for a job with an entry in
- * flight waits for that entry, and then starts again.
+ * Serves the requests that name a job by its id, or a reservation by its token. If an earlier change to the job is
+ * still being committed, the request waits for that change and is then handled from the start.
  */
 import { Operation } from '../../../domain/acl.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -84,7 +84,8 @@ export class JobCommands {
       const isDone = to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token
       return this.#repeated(request, isDone, out)
     }
-    // If this debounced job is replacing an older one, wait for that. Otherwise the older job would survive.
+    // A debounced job replaces an older job with the same debounce id. Wait for any write to that older job, because it
+    // would survive if this job ended first.
     const busyRow = busy.has(row) ? row : tables.debounces.predecessorOf(row)
     if (busyRow !== -1 && busy.has(busyRow)) {
       // Copy the result before waiting, because the request's buffer is valid only during this event loop turn.
@@ -142,11 +143,11 @@ export class JobCommands {
     if (!inherited.renew(reservation, out)) {
       return busy.has(row) ? this.#extend(request, undefined, out) : responses.fail(request, out)
     }
-    // The extension is valid only if this replica is still the leader: a new leader has its own deadline.
+    // Confirm that this replica still leads before replying, as a new leader would not know the extended deadline.
     responses.confirm(out, () => {
       const isHeld = reservations.of(row) === reservation && reservation.abandoned === undefined
       if (!isHeld || busy.has(row)) return this.#extend(request, undefined, out)
-      // The worker counts its TTR from the response, however long the confirmation took.
+      // Confirming leadership took time. Extend again, because the worker counts its time to run from the response.
       reservations.extend(reservation, deadlineOf(row))
       responses.done(request, true, out)
     })
@@ -165,7 +166,8 @@ export class JobCommands {
     }
     processDue(out)
     const held = request.tokens.flatMap(token => reservations.with(token))
-    // Confirm leadership, because a newer leader would not know that the worker is gone.
+    // The worker has no jobs left here. Confirm leadership before reporting success, because if there is a newer
+    // leader, the request must be sent there to release the jobs.
     if (held.length === 0) return responses.confirm(out, () => responses.done(request, true, out))
     const inFlight = held.filter(({ row }) => busy.has(row))
     let open = inFlight.length
@@ -200,7 +202,10 @@ export class JobCommands {
     return this.#options.access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
   }
 
-  /** Answers a request to end a reservation that is over. Only a retry of the request that ended it succeeds. */
+  /**
+   * Answers a request to finish a job whose reservation has already ended. It succeeds only if it is a retry of the
+   * request that ended the reservation.
+   */
   #repeated (request: FinishJob, isDone: boolean, out: Outbox): void {
     const wasDone = isDone && request.token !== 0
     this.#options.responses.done(request, wasDone, out, wasDone)

@@ -1,13 +1,13 @@
 /** Per-job statistics since this replica became the leader. The least recently changed ones are evicted. */
 export interface JobHistory {
   delayMs: number
-  /** The number of reservations that `attempts` no longer counts, because a kick reset it or the job was postponed. */
+  /** The reservations missing from `attempts`: postponed ones, and those before a kick (manual retry) reset it. */
   earlierAttempts: number
   timeouts: number
   releases: number
   buries: number
   kicks: number
-  /** The last error, if the job's row could not store it. */
+  /** The job's last error, kept here if the feature level or the memory limit prevents storing it with the job. */
   lastError?: string | undefined
 }
 
@@ -26,7 +26,7 @@ export class JobHistories {
   #newer = new Map<number, JobHistory>()
   #older = new Map<number, JobHistory>()
 
-  /** @param countMax  the capacity of each of the two generations */
+  /** @param countMax  the most jobs in each of the two maps, `#newer` and `#older` */
   constructor (countMax: number) {
     this.#countMax = countMax
   }

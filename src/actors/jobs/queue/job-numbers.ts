@@ -6,9 +6,9 @@ import type { Rows } from '../../../pending/rows.ts'
 import type { NewJob } from '../messages.ts'
 
 export interface JobNumbers {
-  /** Each job's id. New ids rise above `highestJob`. If a flow's root job already exists, its descendants get 0. */
+  /** Each job's id. New ids are above `highestJob`. If the root of a job tree is a duplicate, its descendants get 0. */
   readonly ids: readonly number[]
-  /** The indexes of the jobs whose idempotency keys exist, in the store or earlier in the request. */
+  /** The indexes of duplicate jobs, whose idempotency key is already stored or appears earlier in the request. */
   readonly known: readonly number[]
   /** The idempotency keys of the new jobs, see {@link scopedKey}. */
   readonly keys: readonly string[]

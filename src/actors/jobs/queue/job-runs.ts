@@ -1,6 +1,6 @@
 /**
  * Creates the jobs of schedules that are due. Each job is written in the same batch as the update of its schedule. A
- * schedule's row holds the job's tube and options. Its payload is the job's body, or an encoded tree of jobs.
+ * schedule stores the job's tube and options, and either the job's body or an encoded tree of jobs.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -68,7 +68,10 @@ export class JobRuns implements Runs {
     return { value, key: null, headers: [], tube, priority, ttrMs, jobKey, keepMs, keepFailedMs, ...flow }
   }
 
-  /** Whether the schedule's last job is unfinished. A job left in a former tube is ignored: it may have no workers. */
+  /**
+   * Whether the schedule's last job is unfinished. If the schedule has since moved to another tube, that job is
+   * ignored, because the old tube may have no workers left.
+   */
   isRunning (row: number): boolean {
     const [rows, flows] = [this.#options.tables.rows, this.#options.tables.flows]
     const run = rows.find(rows.optional.number(row, 'lastRun'))

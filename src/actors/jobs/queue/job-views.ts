@@ -69,15 +69,15 @@ export class JobViews {
     return this.#readings > 0
   }
 
-  /** Resets the state when this replica becomes the leader. The client-facing actors report their tubes again. */
+  /** Resets the state on becoming the leader. The network actors then report again which tubes their clients use. */
   begin (): void {
     this.#edges.clear()
     this.#readings = 0
   }
 
   /**
-   * Records the tubes that one actor's clients use. New tubes above the cluster-wide limit are left out: each actor
-   * limits only its own tubes, and a cluster may have hundreds of such actors.
+   * Records which tubes the clients of one network thread use. Each thread limits only its own tubes, and a cluster may
+   * have hundreds of threads, so new tubes beyond the cluster-wide limit are ignored here.
    */
   use ({ from, tubes: reported }: UseTubes, now: number): void {
     const known = this.#options.tables.tubes
@@ -113,8 +113,8 @@ export class JobViews {
     const respond = (): void =>
       request.kind === 'find-job' ? this.#find(request, time.now, time.dateMs, out) : this.#list(request, out)
     const read = (): void => responses.confirm(out, respond)
-    // A job leaves its tube's heap as soon as a change to it is in flight. Wait for the commit, or the search would
-    // reflect an uncommitted change.
+    // A job is taken out of its tube's queue as soon as a change to it is written, before the change is committed. Wait
+    // for that commit, so that the response does not reveal an uncommitted change.
     const state = request.kind === 'find-job' && request.id === 0 ? request.state : undefined
     const isInHeap = state === 'ready' || state === 'delayed' || state === 'buried'
     const row = isInHeap ? tables.tubes.find(request.tube)?.lastPicked(state) ?? -1 : -1

@@ -29,7 +29,8 @@ export class Kicks {
   handle (request: KickJobs, out: Outbox): void {
     const { busy, tables } = this.#options
     const tube = tables.tubes.find(request.tube)
-    // Delayed jobs are kicked only if none is buried. If the last buried job is being changed, wait for the commit.
+    // A kick applies to delayed jobs only if the tube has no buried job. So if the last buried job has an uncommitted
+    // change, wait for that change before choosing which kind to kick.
     const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
     const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
     if (busy.has(row)) busy.wait(row, () => this.handle(request, out))

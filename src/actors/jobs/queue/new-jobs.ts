@@ -2,8 +2,8 @@
  * Stores new jobs, in one batch per event loop turn. While a tube has a job with an idempotency key, in any state, no
  * second job with that key is stored.
  *
- * A duplicate is reported only when the existing job has no entry in flight and leadership is confirmed, because the
- * job may have ended under another leader.
+ * Before a put is reported as a duplicate, any change to the existing job must be committed, and this broker must
+ * confirm that it still leads, because the job may have ended under a newer leader.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
@@ -26,10 +26,10 @@ const entryBytes = 64
 const putTracesBytesMax = 1 << 20
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
-/** A placeholder for a scheduled job in capacity checks, which only look at whether it has an idempotency key. */
+/** A dummy job for checking whether a scheduled job fits. All that matters is that it has an idempotency key. */
 const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
 
-/** Returns the bytes that a debounce id adds to a batch: in the job, and in a row that marks the newest put. */
+/** Returns the bytes that a debounce id adds to a batch. It is stored in the job and in a record of the latest put. */
 const debounceBytes = ({ tube, debounceId }: NewJob): number =>
   debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
 
@@ -46,7 +46,7 @@ interface PutInFlight extends Put {
   readonly newTubes: number
   readonly newKeys: number
   readonly bytes: number
-  /** The end offset of the put's batch. The put is committed once the store reaches it. */
+  /** The log offset just after these jobs. They are committed once the job store has applied the log up to here. */
   end: number
   /** The idempotency keys of the new jobs, see {@link scopedKey}. */
   readonly keys: readonly string[]
@@ -54,7 +54,7 @@ interface PutInFlight extends Put {
 
 type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'responses' | 'entries' | 'bodies'>
 export interface NewJobsOptions extends Parts {
-  /** The partition's state on every replica. `highestJob` is the highest job id ever assigned. */
+  /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
   readonly results: Results
@@ -63,7 +63,7 @@ export interface NewJobsOptions extends Parts {
 }
 
 export class NewJobs {
-  /** The number of rows that only serve to detect retried schedule changes. They do not count toward the job limit. */
+  /** How many stored entries only serve to detect retried schedule changes. The job limit does not count them. */
   scheduleReceipts = 0
   readonly #options: NewJobsOptions
   #ofTurn: PutInFlight[] = []
@@ -74,7 +74,7 @@ export class NewJobs {
   #tubes = 0
   /** An upper bound on the number of fairness keys that will be added by jobs which are written but not yet applied. */
   #keys = 0
-  /** The size of all puts that are not committed, including those that wait for another one. */
+  /** The size of all uncommitted puts, including those queued behind a write with the same idempotency key. */
   #bytes = 0
   /** For each idempotency key of a new job in flight, the waiting requests that put the same key. */
   readonly #waiting = new Map<string, Array<() => void>>()
@@ -90,7 +90,7 @@ export class NewJobs {
 
   /**
    * @param hasSpace  whether the disk has space for new jobs
-   * @param jobs      the request's jobs, or copies of them
+   * @param jobs the request's jobs; a put that had to wait passes copies of them
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
     const { replica, tables, entries, responses, state, respond, receipts } = this.#options
@@ -172,7 +172,7 @@ export class NewJobs {
     return state.highestJob - before
   }
 
-  /** Cancels a debounced job that arrived after a newer one. It is stored, as done, only if it has a `keepMs`. */
+  /** Cancels a debounced job that arrived after a newer one. It is stored only if `keepMs` asks to keep its status. */
   #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
     const { entries, bodies } = this.#options
     // Pass the id through the body cache anyway, because a gap in the ids would make the cache start a new buffer.
@@ -278,7 +278,7 @@ export class NewJobs {
     this.#bytes += times * bytes
   }
 
-  /** Adds a tube's pause or limits to this turn's batch. They are stored like a job without a body. */
+  /** Adds a tube's pause or limits to the next batch for the log. They are stored like a job without a body. */
   putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number): void {
     const columns = { priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 0, tube: request.tube, ...setting }
     this.#options.entries.put(id, columns, noBody, dateMs)
@@ -293,7 +293,7 @@ export class NewJobs {
    */
   #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
     const { busy, tables, results } = this.#options
-    // Search backwards: entries are applied in order, so waiting for the last key also covers the earlier ones.
+    // Start with the last job. Log entries are applied in order, so waiting for its entry also covers earlier ones.
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
       if (ownId === '') continue
@@ -314,7 +314,7 @@ export class NewJobs {
     return undefined
   }
 
-  /** Appends the new jobs, at the end of the turn or when the batch is full. */
+  /** Appends the new jobs to the log. It is called at the end of the event loop turn, or when the batch is full. */
   flush (dateMs: number, out: Outbox): void {
     if (this.#ofTurn.length === 0) return
     const { replica, entries, state } = this.#options

@@ -6,9 +6,9 @@ interface Piece {
   readonly memory: Uint8Array
   /** The id of the first job. The other ids are consecutive. */
   readonly firstId: number
-  /** Where the body of each job ends. */
+  /** For each job, the position in `memory` at which its body ends. */
   readonly ends: number[]
-  /** The number of jobs that have not ended. */
+  /** The number of unfinished jobs whose bodies are in this buffer. */
   count: number
 }
 

@@ -17,7 +17,7 @@ import type { Results } from '../flows/results.ts'
 import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
-/** The most stored rows that a new leader indexes per event loop turn. A job with dependencies takes about 1 µs. */
+/** The most jobs and other records that a new leader indexes per event loop turn. A job in a flow takes about 1 µs. */
 const rowsPerTurn = 16_384
 
 type Parts = JobParts<'busy' | 'tables' | 'time' | 'deadlineOf' | 'reservations' | 'progress'>
@@ -39,7 +39,7 @@ export class Placement {
   /** How far a new leader has come in indexing the store: the rows below this number are done. */
   #placedEnd = 0
   #isComplete = false
-  /** The outbox of the current change, saved so that {@link refresh} can use it for the dependent jobs. */
+  /** Saved while a job's change is handled, so that {@link refresh} can send messages about the dependent jobs. */
   #out!: Outbox
 
   constructor (options: PlacementOptions) {
@@ -50,7 +50,7 @@ export class Placement {
   get isComplete (): boolean {
     return this.#isComplete
   }
-  /** Whether a new leader has indexed some of the store's rows, but not all. */
+  /** Whether a newly elected leader is partway through building its in-memory indexes of the stored jobs. */
   get isRunning (): boolean {
     return !this.#isComplete && this.#placedEnd > 0
   }
@@ -69,7 +69,7 @@ export class Placement {
     this.#placedEnd = 0
   }
 
-  /** Called when a row was added or changed, before the requests that wait for it are resumed. */
+  /** Indexes a row that was added or changed. It runs before the requests that wait for that change are resumed. */
   set (row: number, out: Outbox): void {
     // The new leader's initial scan has not reached this row yet, and will index it when it does.
     if (!this.#isComplete && row >= this.#placedEnd) return
@@ -154,7 +154,7 @@ export class Placement {
     const { tables, busy, results, time } = this.#options
     if (tables.rows.state(row) === RowState.done) return results.place(row)
     if (busy.has(row)) {
-      // Update the tube's counts now, or they would show the job as blocked although its children have finished.
+      // The job has a write in flight. Recount it anyway, or it would show as blocked after its children finished.
       if (tables.rows.state(row) === RowState.job && tables.tubes.isHeldBack(row)) tables.tubes.put(row, time.dateMs)
       this.setAside(row)
     } else {
@@ -162,13 +162,13 @@ export class Placement {
     }
   }
 
-  /** Takes a job with a log entry in flight out of its tube's heap, so that it is not picked until that is applied. */
+  /** Keeps a job from being picked while a change to it is being committed, and re-indexes it afterwards. */
   setAside (row: number): void {
     const { tables, busy } = this.#options
     tables.tubes.pick(row)
     busy.wait(row, (outcome, out) => {
       if (outcome !== undefined) return
-      // Another callback that waited for this row may have run first and started a new change.
+      // Another operation that waited for this job may have resumed first and begun a new write. If so, wait again.
       if (busy.has(row)) this.setAside(row)
       else this.place(row, out)
     })
@@ -215,7 +215,7 @@ export class Placement {
     receipts.move(from, to)
   }
 
-  /** Called when the store uses fewer row numbers than before. */
+  /** Shrinks the in-memory indexes after the job store's table has become smaller. */
   shrunk (): void {
     if (!this.#isComplete) return
     const { tables, results, flowCancels, receipts } = this.#options

@@ -1,8 +1,8 @@
 /**
- * Makes a client's call take effect once, however often it is retried. Each change is written in one batch with a
- * *receipt*: a row stored like a job, with the call's id as idempotency key, its lifetime as TTR, and the response as
- * body. A debounced put also writes a *mark* row, which identifies older puts as outdated even after its job is gone.
- * See docs/internals/job-control.md.
+ * Makes a client's call take effect once, however often it is retried. Each change is written atomically with a
+ * *receipt*, which holds the response for retries. A receipt is stored like a job: the call's id is its idempotency
+ * key, its lifetime the TTR, and the response its body. A debounced put also stores a *mark*, by which older puts are
+ * recognized as outdated even after its job is gone. See docs/internals/job-control.md.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { decode, encodeInPlace } from '../../../base/encoding/msgpack.ts'
@@ -16,9 +16,9 @@ import type { JobParts } from '../job-parts.ts'
 import { callOf } from '../job-responses.ts'
 import { type JobRequest, reject, type Retried, type RetryToken } from '../messages.ts'
 
-/** The first id for receipts (stored responses for retries). Their range lies between those of pauses and limits. */
+/** Receipts (responses stored for retries) get ids from here on, apart from the ids of tube pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 49
-/** The tube name for receipts (stored responses). No job can use it, so call ids never clash with idempotency keys. */
+/** Responses kept for retries are stored like jobs in this tube. Real jobs cannot use it, so keys never clash. */
 const noTube = ''
 /** How long a delayed request may still arrive after its client has timed out. */
 const lateMsMax = 60_000
@@ -41,14 +41,14 @@ export class Receipts {
   /** The receipts (stored responses) by expiry. The time is monotonic, so that a clock change removes none early. */
   #expiring = new DueRows()
   /**
-   * The receipts (stored responses) by monotonic write time, plus {@link keepMsMax} to keep it positive. The oldest is
-   * evicted first: evicting by expiry would let a client with a long timeout crowd out all other clients.
+   * The stored responses, ordered by monotonic write time. {@link keepMsMax} is added to keep that time positive. They
+   * are evicted by age and not by expiry, so that a client with a long timeout cannot crowd out all other clients.
    */
   #byAge = new DueRows()
   readonly #options: ReceiptsOptions
-  /** The newest debounced put for each sender, tube and debounce id. `id` identifies the row that records the put. */
+  /** The latest debounced put per sender, tube and debounce id, to detect outdated ones. `id` is its stored record. */
   readonly #newestOfSender = new Map<string, { readonly id: number, readonly sequence: number }>()
-  /** For each tube and debounce id, the newest put that this leader has seen, and when its call began (monotonic). */
+  /** The newest put that this leader saw per tube and debounce id, and the monotonic time when its call began. */
   readonly #newest = new Map<string, { readonly id: number, readonly sender: string, readonly calledAt: number }>()
   #nextId = firstId
   /** Receipts written up to this monotonic time may have been evicted, so retries of such calls cannot be detected. */
@@ -87,7 +87,8 @@ export class Receipts {
       return false
     }
     bodies.read([row], tables.store, out, ([body]) => {
-      // The stored response may have moved in the log. Report a timeout, as a storage error would imply no effect.
+      // The read can fail if the stored response has just moved in the log. Report a timeout, because a storage error
+      // would wrongly tell the client that its request had no effect.
       if (body === undefined) return responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out)
       responses.succeed(request, decode<object>(jobBytes(body)!), out)
     })
@@ -95,8 +96,9 @@ export class Receipts {
   }
 
   /**
-   * Stores a request's response for its retries, in the batch of new jobs or of the running `entries.together`.
-   * @param result the response fields that differ from an error response; the field names are stored too
+   * Stores a request's response, so that a retry gets the same one. It shares a log batch with the request's change, so
+   * call it while new jobs are being written, or inside `entries.together`.
+   * @param result the fields that differ from an error response; their names are written to the log too
    */
   write (request: JobRequest & Retried, result: object): void {
     if (request.retry === undefined || this.#options.isDiskFull()) return
@@ -167,7 +169,7 @@ export class Receipts {
     this.#newest.clear()
   }
 
-  /** Returns the oldest receipt's row for eviction, and notes that retries of calls this old are now undetectable. */
+  /** Returns the oldest stored response for eviction, and records that retries this old are no longer recognized. */
   #forgetOldest (): number {
     this.#forgottenAt = Math.max(this.#forgottenAt, this.#byAge.nextDue - keepMsMax)
     return this.#byAge.first

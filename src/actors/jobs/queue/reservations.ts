@@ -1,6 +1,6 @@
 /**
- * The reserved jobs and their deadlines. Deadlines are kept only in memory, so a new leader gives each reservation its
- * TTR again, less what the log records as used (inherited-reservations.ts).
+ * The reserved jobs and their deadlines. Deadlines are kept only in memory, so a new leader restarts each job's time to
+ * run (TTR), minus any time that the log records as already used (inherited-reservations.ts).
  */
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
@@ -65,7 +65,7 @@ export class Reservations {
     this.#deadlines.add(reservation)
   }
 
-  /** Expires the reservations of a claim immediately. */
+  /** Immediately expires all reservations that were made by the worker's request with this token. */
   abandon (token: number, how: Abandonment): void {
     for (const reservation of this.with(token)) {
       if ((reservation.abandoned ?? 'lost') === 'lost') reservation.abandoned = how
@@ -73,7 +73,7 @@ export class Reservations {
     }
   }
 
-  /** Gives each job of a claim its full TTR from now, because the worker is about to receive the jobs. */
+  /** Restarts the time to run (TTR) of the jobs reserved with this token, as their worker is about to receive them. */
   restart (token: number, deadlineOf: (row: number) => number): void {
     for (const reservation of this.with(token)) {
       const deadlineMs = deadlineOf(reservation.row)

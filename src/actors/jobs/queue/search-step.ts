@@ -8,7 +8,7 @@ import { type Rows, RowState } from '../../../pending/rows.ts'
 
 /** The most rows that one search step scans, including those of other tubes. This many take about a millisecond. */
 const rowsMax = 65_536
-/** Limits the job bodies of one search step, because all are matched in one event loop turn and may be returned. */
+/** The limit on body bytes per search page. All are searched without yielding, and all may end up in the response. */
 const bytesMax = 1 << 20
 
 export interface Selection {

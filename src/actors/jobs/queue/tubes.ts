@@ -10,8 +10,8 @@
  *   done      by expiry                 removed, see results.ts
  * ```
  * {@link Tubes.put} adds a job to the heap for its state. A job with an uncommitted change is in no heap, so it cannot
- * be chosen again. A job is *running* from when a claim takes it until the end of its reservation commits. Limits count
- * running jobs, because two concurrent claims would otherwise both see the same free slot.
+ * be chosen again. For concurrency limits, a job is *running* from the moment it is picked for a worker until the end
+ * of its reservation commits. Counting it that early stops two workers from both taking the last place.
  */
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import { copied, IndexHeap, type IndexOrder, Places } from '../../../base/collections/index-heap.ts'
@@ -30,17 +30,15 @@ export interface Claim {
   readonly limit: number
   readonly jobs: ClaimedJob[]
   bytes: number
-  /** The monotonic time at which its jobs were picked. */
+  /** The monotonic time at which the leader chose the jobs for this request. */
   pickedAt: number
-  /** The number of commits that the claim awaits: one per job being reserved, or one that delays its next search. */
+  /** How many job changes must commit first: its own reservations, or a change it awaits before searching again. */
   open: number
   /** Whether the claim has stopped waiting for more jobs. */
   isEnded: boolean
   /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
   isAbandoned: boolean
-  /**
-   * The row of the next job in order, if the claim waits until that job's body has been copied out of an old segment.
-   */
+  /** The row of the job that this request waits for, while that job's body is being copied out of an old segment. */
   awaitedRow?: number
   timer: TimerId | undefined
 }
@@ -62,12 +60,12 @@ const StatusInTube = {
   failed: 7,
   done: 8,
   reserved: 9,
-  /** A newer job with the same debounce id replaces this one, so it is in no heap or count. See debounces.ts. */
+  /** A newer job with the same debounce id replaces this one, so it is neither queued nor counted. See debounces.ts. */
   replaced: 10
 } as const
-/** A flag that is added to a job's status while the job is out of its heap, because a change to it is in flight. */
+/** A flag in a job's status: the job was taken out of its tube's queue while a change to it is being committed. */
 const picked = 16
-/** A flag that is added to a job's status on top of `picked` if the change in flight reserves the job. */
+/** A flag that is added to a job's status, along with `picked`, while its reservation is being written to the log. */
 const taken = 32
 
 /** Whether a status is `ready` or `urgent`, with or without flags. */
@@ -105,11 +103,10 @@ export class Tube implements HeapItem {
   /** Enforces the tube's rate and concurrency limits. Undefined if the tube has no limits. */
   limiter: Limiter | undefined = undefined
   running = 0
-  /** For each heap, the row of the job that was last taken out of it to be changed, or -1. */
+  /** For each state, the storage row of the last job that was removed from its heap to be updated, or -1. */
   readonly picks = { ready: -1, delayed: -1, buried: -1 }
-  /** The row of the tube's pause, or -1 if the tube is not paused. */
+  /** A pause is stored like a job. This is its row in the job store, or -1 if the tube is not paused. */
   pause = -1
-  /** The requested length of the pause. */
   pauseMs = 0
   /** The numbers of connections that put jobs into the tube (`using`) and that claim jobs from it (`watching`). */
   using = 0
@@ -163,13 +160,12 @@ export class Tube implements HeapItem {
     return limiter.waitMs > 0 ? 'rate' : undefined
   }
 
-  /** Applies new or changed limits, or lifts them. */
   limit (limiter: Limiter | undefined): void {
     this.limiter = limiter
     this.keys?.limit(limiter?.limits.keyConcurrency)
   }
 
-  /** Returns the tube's index of fairness keys. The first call creates it, and it then replaces the `ready` heap. */
+  /** Returns the ready jobs grouped by fairness key (tenant). The first call converts the plain `ready` heap. */
   withKeys (options: KeysOptions): Keys {
     if (this.ready instanceof Keys) return this.ready
     const keys = this.ready = this.keys = new Keys(options, this.ready, this.running)
@@ -184,8 +180,8 @@ export class Tube implements HeapItem {
   }
 
   /**
-   * If any job in this state is out of its heap because a change to it is in flight, returns the row that was last
-   * taken from that heap. Otherwise returns -1.
+   * A job leaves its state's heap while a change to it awaits its commit. If this state has any such jobs, returns the
+   * row number of the job that left the heap last. Otherwise returns -1.
    */
   lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
     return this.counts[state] > this[state].count ? this.picks[state] : -1
@@ -193,7 +189,7 @@ export class Tube implements HeapItem {
 }
 
 export interface TubesOptions {
-  /** Returns how other jobs keep a queued job from running, if they do. Call `put` again when the answer changes. */
+  /** Returns a job's status if other jobs keep it from running. When the result changes, call `Tubes.put` again. */
   readonly heldAs?: (row: number) => 'blocked' | 'failed' | 'replaced' | undefined
 }
 
@@ -202,7 +198,7 @@ export class Tubes {
   readonly #rows: Rows
   readonly #jobs: JobTable
   readonly #places = new Places()
-  /** The {@link StatusInTube} of each row, and the number of its tube. */
+  /** These two arrays hold each job's {@link StatusInTube} and tube number, indexed by its row in the store. */
   #statuses = new Uint8Array(0)
   #tubeOf = new Uint32Array(0)
   /** When each row became ready, in seconds since 1970. */
@@ -291,7 +287,7 @@ export class Tubes {
     return !this.isHeld(row) && this.#tube(row).limitOn(row) === undefined
   }
 
-  /** Whether other jobs keep an unreserved job from running. */
+  /** Whether an unreserved job has to wait for other jobs, such as its children, before it may run. */
   isHeld (row: number): boolean {
     return this.#heldAs?.(row) !== undefined
   }
@@ -300,12 +296,13 @@ export class Tubes {
     return this.#tube(row).limiter
   }
 
-  /** Picks a job for a claim. It counts against the tube's limits from now on. */
+  /** Sets a job aside for a worker that is reserving it. It counts against the tube's limits from now on. */
   take (row: number): void {
     const tube = this.pick(row)!
     tube.limiter?.charge()
     tube.keys?.served(row)
-    // Do not count the job as running twice: after a failed body read it stays `taken`, yet can be claimed by id.
+    // A job whose body could not be read still counts as running, but a client can reserve it again by its id. Do not
+    // count it a second time.
     if (this.#statuses[row]! >= taken) return
     this.#statuses[row]! += taken
     tube.countRunning(row, 1)
@@ -317,12 +314,12 @@ export class Tubes {
     return attemptsMax > 0 && this.#jobs.attempts(row) >= attemptsMax
   }
 
-  /** Whether the job was never put into its tube. */
+  /** Whether {@link put} has yet to add the job to its tube's heaps and counts. */
   isNew (row: number): boolean {
     return (this.#statuses[row] ?? 0) === 0
   }
 
-  /** Files a job or a pause in its tube's heaps and counts according to its stored state, and returns the tube. */
+  /** Updates a tube's heaps and counters to match the stored state of a job or pause, and returns the tube. */
   put (row: number, dateMs: number): Tube {
     const wasReady = isReady(this.#statuses[row]!)
     const status = this.#statusOf(row, dateMs)
@@ -338,7 +335,7 @@ export class Tubes {
     return tube
   }
 
-  /** Takes a job out of its heap while it has an entry in flight. Returns its tube, or undefined if it has none yet. */
+  /** Makes a job unavailable while a change to it commits. Returns its tube, or undefined if it is in none yet. */
   pick (row: number): Tube | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
@@ -383,7 +380,7 @@ export class Tubes {
     return status >= StatusInTube.ready && status <= StatusInTube.done
   }
 
-  /** Follows a row that the store has renumbered. The row must be in a heap ({@link isInOrder}) or in no tube. */
+  /** Updates the tube when a job gets a new row number. The job must satisfy {@link isInOrder} or be in no tube. */
   move (from: number, to: number): void {
     if (this.isNew(from)) return
     this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
@@ -399,13 +396,12 @@ export class Tubes {
     return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
   }
 
-  /** Whether the job is delayed or buried. */
   isKickable (row: number): boolean {
     const status = this.#statuses[row]! % picked
     return status === StatusInTube.delayed || status === StatusInTube.buried
   }
 
-  /** Whether the job counts as blocked or failed. */
+  /** Whether the job waits for other jobs (blocked), or cannot run because a descendant is buried (failed). */
   isHeldBack (row: number): boolean {
     const status = this.#statuses[row]! % picked
     return status === StatusInTube.blocked || status === StatusInTube.failed
@@ -424,7 +420,7 @@ export class Tubes {
     if (due !== Infinity) this.#timed.add(tube)
   }
 
-  /** Makes the due jobs ready. Returns the tubes in which a job or the end of a pause was due. */
+  /** Makes the due jobs ready. Returns the tubes that had such a job, or whose pause has expired. */
   due (dateMs: number): Tube[] {
     const tubes: Tube[] = []
     let left = duePerTurn
@@ -434,7 +430,8 @@ export class Tubes {
         if (left-- === 0) return tubes
         this.put(row, dateMs)
       }
-      // If the tube is still due, its pause has expired. The caller ends the pause, so stop timing the tube.
+      // No delayed job is due any more, so if the tube is still due, its pause has expired. Take the tube off the timer
+      // heap, and leave it to the caller to end the pause.
       if (tube.rank <= dateMs) {
         this.#timed.remove(tube)
         tube.rank = Infinity

@@ -1,6 +1,6 @@
 /**
- * Decides how far a partition's log may be compacted and purged. These are the safety rules of compaction; they only
- * read, and {@link Compaction} acts on them.
+ * Computes up to which offsets it is safe to compact a partition's log, and to remove (purge) its tombstones. This
+ * module changes nothing; {@link Compaction} acts on its results.
  *
  * ```
  *  start     purgeTo     agedEnd     cleanEnd     cleanTo     limit      log end
@@ -28,8 +28,8 @@ export class CompactionBounds {
   }
 
   /**
-   * Returns the offset below which the log is final. Above it, a record could be superseded by one that is later
-   * truncated or aborted, or the body of a pending message could move.
+   * Returns the offset below which compaction is safe. Above it, compaction could drop a record in favour of a newer
+   * one that is later truncated or aborted, or could move the body of an undelivered message within its file.
    */
   limit (): number {
     const { log, highWatermark } = this.#replica
@@ -39,9 +39,9 @@ export class CompactionBounds {
   }
 
   /**
-   * Returns the offset below which this replica removes tombstones and transaction markers. It is 0 until the replica
-   * has compacted up to the newest `purgeTo`. Until then, its old batches differ from those of the other replicas, and
-   * if it leads, the version that it sends to followers must not change during its term.
+   * Returns the offset below which this replica may remove tombstones and the records that end transactions. It is 0
+   * until the replica has compacted up to the newest `purgeTo`. Before that, its old batches differ from those of other
+   * replicas, and as a leader it must send followers the same version of them throughout its term.
    */
   purgeBelow (): number {
     const { log } = this.#replica
@@ -50,21 +50,22 @@ export class CompactionBounds {
   }
 
   /**
-   * Returns the new state of the timer that tracks how long the log has been compacted up to an offset, or undefined if
-   * it is unchanged. A tombstone may be removed only `retentionMs` after compaction removed the key's old values, so a
-   * consumer that has read such a value has that long to reach the tombstone.
+   * Advances the retention timer of tombstones, the records that delete a key. Returns its new state, or undefined if
+   * it is unchanged. A tombstone stays for `retentionMs` after compaction removed the key's old values, so that a
+   * consumer that has read such a value has time to see the deletion.
    */
   aged (wallMs: number, retentionMs: number): Ageing | undefined {
     const { cleanEnd, agedEnd, agingEnd, agingSinceMs } = this.#replica.log.compaction.cleaned
-    // A start time in the future comes from a wrong clock. Restart the timer, or tombstones would stay until that date.
+    // If the tombstone retention timer started in the future, the clock was wrong. Restart the timer, so that
+    // tombstones are not kept until that date.
     if (agingEnd > agedEnd && agingSinceMs > wallMs) return { agedEnd, agingEnd, agingSinceMs: wallMs }
     if (agingEnd > agedEnd ? wallMs - agingSinceMs < retentionMs : cleanEnd <= agedEnd) return undefined
     return { agedEnd: Math.max(agedEnd, agingEnd) as Offset, agingEnd: cleanEnd, agingSinceMs: wallMs }
   }
 
   /**
-   * Leader only: returns the offset up to which the next compaction entry tells the replicas to compact. It equals the
-   * last entry's `cleanTo` unless the dirty ratio or the maximum compaction lag is reached.
+   * Leader only: returns the offset up to which the replicas should compact next. It advances only when the uncompacted
+   * part of the log is large enough (`dirtyRatioMin`) or old enough (`lagMsMax`).
    */
   nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number): number {
     const { cleanTo } = this.#state.compactions.last
@@ -90,14 +91,14 @@ export class CompactionBounds {
   }
 
   /**
-   * Leader only: returns the offset below which the next compaction entry lets the replicas remove tombstones and
-   * markers. It equals the last entry's `purgeTo` unless more can be removed and every replica has that entry.
+   * Leader only: returns the offset below which replicas may next remove tombstones and commit or abort records. It
+   * advances only if more can be removed and every replica has the log entry that ordered the last compaction.
    */
   nextPurgeTo (): number {
     return this.isHeldByAll() ? this.wantedPurgeTo() : this.#state.compactions.last.purgeTo
   }
 
-  /** Leader only: like {@link nextPurgeTo}, but without requiring that every replica has the last compaction entry. */
+  /** Leader only: returns how far tombstones could be removed if no replica lagged; see {@link nextPurgeTo}. */
   wantedPurgeTo (): number {
     const { log } = this.#replica
     const { cleanTo, purgeTo } = this.#state.compactions.last
@@ -107,10 +108,10 @@ export class CompactionBounds {
   }
 
   /**
-   * Leader only: whether every replica, learners included, has the newest compaction entry, and so every tombstone and
-   * marker before it. Only then may those be removed. A replica that missed a tombstone would keep the key, and one
-   * that missed an abort marker would apply the producer's next commit marker to the aborted records. Compaction
-   * entries are always fsynced, so a replica cannot lose one in a power loss after acknowledging it.
+   * Leader only: whether every replica, non-voters included, has the log up to the newest entry that orders a
+   * compaction. Only then may earlier tombstones and commit or abort records be removed. A replica that missed a
+   * tombstone would keep the key, and one that missed an abort would commit those records with the next transaction.
+   * The entry is always fsynced, so a replica cannot lose it in a power loss after acknowledging it.
    */
   isHeldByAll (): boolean {
     const { offset } = this.#state.compactions.last
@@ -135,8 +136,8 @@ export class CompactionBounds {
   }
 
   /**
-   * The last offset below the last stable offset that clients can see. Compaction must keep its batch: a replica that
-   * reopens or copies the log derives from it the offsets that it reports, and those must never decrease.
+   * The last client-visible offset before any undecided transaction. Compaction must keep its batch, because a replica
+   * that reopens or copies the log computes its reported offsets from that batch, and they must never decrease.
    */
   get #lastStable (): number {
     return this.#replica.log.visibleEnd(this.#stableEnd) - 1
@@ -144,9 +145,9 @@ export class CompactionBounds {
 }
 
 /**
- * Estimates how many bytes of a closed segment lie at or above `cleanEnd`, in proportion to its offsets, because on a
- * follower `cleanEnd` usually lies inside a segment. A segment without client records counts as 0. Otherwise each
- * compaction entry would itself make the log dirty, and cause another entry.
+ * Estimates how many bytes of a closed segment are not compacted yet, from the share of its offsets at or above
+ * `cleanEnd`. On a follower, that offset usually lies inside a segment. A segment without client records counts as 0,
+ * so that the log entry which orders one compaction does not itself trigger the next.
  */
 function dirtyBytesOf ({ base, size, maxTimestamp }: Segment, end: number, cleanEnd: number): number {
   return end <= cleanEnd || maxTimestamp === -1 ? 0 : size * Math.min(1, (end - cleanEnd) / (end - base))

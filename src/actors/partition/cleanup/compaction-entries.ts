@@ -17,7 +17,7 @@ export type CompactionEntriesSnapshot = ReadonlyArray<readonly [offset: number, 
 export class CompactionEntries {
   /** The uncommitted entries in log order. There are few, as a leader waits for each commit before writing the next. */
   #uncommitted: LoggedEntry[] = []
-  /** The newest entry that is committed and durable on this replica. */
+  /** The newest log entry that says how far to compact, among those committed and durable on this replica. */
   committed = noEntry
 
   /** The newest entry, committed or not. */
@@ -36,7 +36,7 @@ export class CompactionEntries {
     }
   }
 
-  /** Drops the entries at or above `end`. A committed one is lost only after a failed fsync, and is then resent. */
+  /** Drops the entries at or above `end`. Only a failed fsync can cost a committed one, which the leader resends. */
   truncate (end: number): void {
     if (this.committed.offset >= end) this.committed = noEntry
     this.#uncommitted = this.#uncommitted.filter(({ offset }) => offset < end)

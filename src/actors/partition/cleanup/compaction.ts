@@ -22,7 +22,6 @@ import type { PartitionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 
 export interface CompactionMetrics {
-  /** Reports a compaction round that has ended. */
   compacted(outcome: RoundOutcome): void
 }
 
@@ -43,7 +42,7 @@ export interface CompactionStatus {
   readonly dirtyShare: number
   /** The number of tombstones in the compacted part of the log. */
   readonly tombstones: number
-  /** Whether this replica leads and could remove tombstones or markers, but waits for a replica that is behind. */
+  /** Whether this leader must wait for a lagging replica before it removes tombstones or commit and abort records. */
   readonly awaitsMember: boolean
 }
 
@@ -66,7 +65,7 @@ export class Compaction {
     this.#bounds = new CompactionBounds(replica, state)
   }
 
-  /** Whether the topic is compacted, or once was, so that its log has a compaction entry. */
+  /** Whether compaction is enabled for the topic, or the log shows that it has been compacted before. */
   get isActive (): boolean {
     return this.#options.limits().compaction.isEnabled || this.#entries.last !== noEntry
   }
@@ -83,8 +82,8 @@ export class Compaction {
   }
 
   /**
-   * Whether a snapshot must be saved before the committed compaction entry is carried out. Compaction rewrites only the
-   * segments that a snapshot covers, and removes only the markers below the older of the two retained snapshots.
+   * Whether a snapshot must be saved before the next compaction. Compaction rewrites only segments that a snapshot
+   * covers, and removes a transaction's commit or abort record only if both retained snapshots cover it.
    */
   get needsSnapshot (): boolean {
     const { committed } = this.#entries
@@ -106,8 +105,8 @@ export class Compaction {
 
   /**
    * Starts the compaction work that need not wait for the periodic retention check. Each pass rereads the whole
-   * compacted part of the log, so a pass starts only if it can get as far as `cleanTo`. The leader writes a new
-   * compaction entry only after it has compacted its own log up to the committed one.
+   * compacted part of the log, so a pass starts only if it can cover the whole range that the leader ordered. The
+   * leader orders the next compaction only after it has finished the last one in its own log.
    */
   step (out: Outbox, now: number): void {
     if (!this.isActive) return
@@ -119,17 +118,18 @@ export class Compaction {
 
   /**
    * Starts all possible compaction work, at the periodic retention check. Unlike {@link step}, it also retries a failed
-   * pass, and starts a pass that cannot get as far as `cleanTo`.
+   * pass, and starts a pass even if only a part of the range that the leader ordered can be compacted yet.
    */
   check (out: Outbox, now: number): void {
     if (!this.isActive) return
     this.#hasFailed = false
     this.#age(out, now)
     if (this.#log.closedEnd < this.#entries.committed.cleanTo) this.#closeSegment(out)
-    // Wait at most one check for a snapshot. Each new compaction entry needs another, so the wait might never end.
+    // If compaction needs a snapshot first, postpone it, but only until the next check. Each new compaction entry in
+    // the log calls for a newer snapshot, so waiting longer could postpone compaction forever.
     this.#hasDeferred = this.needsSnapshot && !this.#hasDeferred
     if (!this.#hasDeferred) this.#startRound(out)
-    // Followers load the segments' timestamps too, because they need them to report their dirty ratio.
+    // Followers also load the segments' timestamps, which they need to report how much of the log awaits compaction.
     if (this.#log.compaction.loadTimes(out)) this.#writeEntry(out, now)
   }
 
@@ -153,9 +153,7 @@ export class Compaction {
     }
   }
 
-  /**
-   * The first segment boundary at or above the committed `cleanTo`; undefined if `cleanTo` is in the active segment.
-   */
+  /** The offset to compact up to, rounded up to a segment boundary. Undefined if it lies in the active segment. */
   get #roundEnd (): number | undefined {
     const { cleanTo } = this.#entries.committed
     return this.#log.segments.find(({ base }) => base >= cleanTo)?.base
@@ -171,8 +169,8 @@ export class Compaction {
   }
 
   /**
-   * Rolls the active segment so that it can be compacted. Replicas roll independently, so the `cleanTo` that the leader
-   * chose may lie in a follower's active segment.
+   * Closes the active segment, as only closed segments are compacted. The leader chooses the offset to compact up to,
+   * but each replica has its own segment boundaries, so that offset may lie in a follower's active segment.
    */
   #closeSegment (out: Outbox): void {
     const isEnded = this.#roundEnd !== undefined && this.#log.segments.at(-1)!.size > 0

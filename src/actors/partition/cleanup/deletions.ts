@@ -37,7 +37,7 @@ export class Deletions {
   readonly #starts: LogStarts
   readonly #offsets: ClientOffsets
   #waiting: Deletion[] = []
-  /** The log start offset that this replica chose without a control batch, while it was the only replica. */
+  /** The log start offset from deletions made while this was the only replica. Those are not recorded in the log. */
   #localStart = 0 as Offset
 
   constructor (replica: Replica, starts: LogStarts, offsets: ClientOffsets) {
@@ -56,7 +56,7 @@ export class Deletions {
     const target = (request.offset === -1 ? highWatermark : request.offset) as Offset
     let problem = errorCode
     if (problem === ErrorCode.NONE && policy.isEnabled && !policy.deletes) problem = ErrorCode.POLICY_VIOLATION
-    // A new leader may not know yet how far its predecessor committed.
+    // A new leader may not know yet how much of the log is committed, so an offset that seems too high may be valid.
     if (problem === ErrorCode.NONE && target > highWatermark && !established) problem = ErrorCode.OFFSET_NOT_AVAILABLE
     if (problem === ErrorCode.NONE && (target < 0 || target > highWatermark)) problem = ErrorCode.OFFSET_OUT_OF_RANGE
     if (problem === ErrorCode.NONE && this.#waiting.length >= deletionsMax) problem = ErrorCode.NOT_ENOUGH_REPLICAS
@@ -85,7 +85,7 @@ export class Deletions {
 
   #begin (deletion: Deletion, target: Offset, out: Outbox): void {
     deletion.target = target
-    // A sole replica needs no control batch.
+    // With no other replicas to inform, the new start offset need not be written to the log as a control batch.
     if (this.#replica.isAlone) this.#localStart = Math.max(this.#localStart, target) as Offset
     else if (target > Math.max(this.#replica.log.logStartOffset, this.#localStart, this.#starts.last)) {
       this.#append(target, out)
@@ -101,10 +101,11 @@ export class Deletions {
     const { log, highWatermark, state } = this.#replica
     this.#starts.commit(highWatermark)
     const start = Math.max(this.#localStart, this.#starts.committed) as Offset
-    // Also delete the internal batches after the last deleted message. Clients cannot, so their files would stay.
+    // Clients cannot ask to delete internal batches. Delete those that directly follow the deleted messages too, so
+    // that they do not keep files on disk.
     const hiddenEnd = start === 0 ? 0 : log.skipHidden(start)
     if (hiddenEnd > log.wantedStartOffset) {
-      // The only batch that holds the Raft configuration must not be deleted before a snapshot holds it too.
+      // Do not delete the batch that lists the Raft group's members until a snapshot contains that list too.
       const limit = Math.min(log.highWatermark, state.neededFrom(log.snapshotOffset))
       const fileStart = log.segments.findLast(({ base }) => base <= Math.min(limit, hiddenEnd))?.base ?? 0
       const wanted = Math.max(start, fileStart) as Offset
@@ -114,9 +115,10 @@ export class Deletions {
   }
 
   /**
-   * Leader only: replicates the log start offset if the files still hold deleted messages below it, because a new
-   * replica copies whole files and must not expose them. This happens after a deletion by a sole replica, and when
-   * expired segments are kept for undelivered messages. Otherwise each replica applies retention by itself.
+   * Tells the other replicas where the log starts, if the leader's files still hold deleted messages before that point.
+   * A new replica copies whole files, and must know which messages to hide. Such messages remain if they were deleted
+   * while there was only one replica, or if expired segments are kept for undelivered messages. In all other cases,
+   * each replica applies retention by itself.
    */
   share (out: Outbox): void {
     const replica = this.#replica

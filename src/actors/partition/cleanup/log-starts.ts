@@ -1,6 +1,6 @@
 /**
- * Tracks the log start offset that the log's control batches set. Like the producer state it is derived from the log,
- * so a replica still moves its start if it restarts between storing such a batch and learning of its commit.
+ * Tracks the log start offset, which is moved by writing a control batch to the log. This state is rebuilt from the
+ * log, so a replica that restarts before it learns of such a batch's commit still moves its start.
  */
 import type { Offset } from '../../../base/ids.ts'
 import type { HiddenRun } from '../../../record/control-record.ts'
@@ -9,30 +9,30 @@ import type { HiddenRun } from '../../../record/control-record.ts'
 const uncommittedMax = 1000
 
 /**
- * A log entry that makes all replicas report the same end offset after an upgrade. Older versions did not save where
- * the messages removed by retention ended, so an emptied replica could only report its own log start. The entry holds
- * the leader's log start, and the range of internal batches after its last stable message. A replica with a lower log
- * start deletes up to the leader's. One whose log start lies in that range reports the range's start.
+ * A log entry that makes all replicas report the same end offset after an upgrade. In older versions, a replica that
+ * retention had emptied forgot where its messages ended, and reported its own log start instead. This entry holds the
+ * leader's log start, up to which all replicas delete. It also holds the range of internal batches after the leader's
+ * last stable message. A replica whose log starts within that range reports the range's start.
  */
 export interface Agreement extends HiddenRun {
-  /** The offset of the entry. */
   readonly at: number
 }
 
-/** The placeholder for a partition that older versions never replicated, so its replicas agree on offsets already. */
+/** The value for partitions that need no {@link Agreement}, because no older version has ever replicated them. */
 export const agreedFromStart: Agreement = { at: -1, start: 0, end: 0 }
 
 /** The committed log start, then (batch offset, new start) for each uncommitted one, then any {@link Agreement}. */
 export type LogStartsSnapshot = readonly [committed: number, ...rest: Array<number | Agreement>]
 
 export class LogStarts {
-  /**
-   * The control batches not known to be committed, in ascending order: the offset of each, and the start that it sets.
-   */
+  /** The changes of the log start not known to be committed, oldest first. The batch at `at` sets it to `offset`. */
   #uncommitted: Array<{ readonly at: number, readonly offset: number }> = []
-  /** The highest log start offset that a committed control batch sets. */
+  /** The offset at which the log starts, counting only the deletions that are committed. */
   committed = 0 as Offset
-  /** The entry that aligns replicas' offsets. A log older than `visibleOffsetsLevel` has none until it is written. */
+  /**
+   * The log entry that makes all replicas report the same end offset after an upgrade. In a log created before
+   * `visibleOffsetsLevel`, it is undefined until the leader writes that entry.
+   */
   agreement: Agreement | undefined = agreedFromStart
 
   /** The highest log start offset that any control batch sets, committed or not. */
@@ -40,7 +40,7 @@ export class LogStarts {
     return this.#uncommitted.at(-1)?.offset ?? this.committed
   }
 
-  /** Records that the control batch at offset `at` sets the start to `offset`. */
+  /** Records that the log entry at offset `at` moves the log's start to `offset`. */
   add (at: number, offset: number, run?: HiddenRun): void {
     if (run !== undefined) this.agreement = { at, ...run }
     if (offset <= this.last) return
@@ -55,9 +55,9 @@ export class LogStarts {
   }
 
   /**
-   * Handles a truncation of the log at `end`. If a failed sync removed committed batches, the committed start is
-   * lowered to `end`, because different batches may take those offsets and must not count as deleted. If the same
-   * batches are replicated again, so is the control batch that deletes them.
+   * Handles a truncation of the log at `end`. After a failed fsync, `end` can lie below the committed log start. The
+   * start is then lowered to `end`, so that new batches at those offsets do not count as deleted. If the old batches
+   * are replicated again instead, the entry that deletes them comes back with them.
    */
   truncate (end: Offset): void {
     if (this.committed > end) this.committed = end

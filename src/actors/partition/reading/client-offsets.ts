@@ -26,7 +26,7 @@ export class ClientOffsets {
     this.featureLevel = featureLevel
   }
 
-  /** Whether reported offsets ignore internal batches. Until an upgrade completes they do not, as in older versions. */
+  /** Whether the offsets told to clients leave out internal batches. False during an upgrade, to match old brokers. */
   get excludesHidden (): boolean {
     const { agreement } = this.#state.starts
     return agreement !== undefined && agreement.at < this.#replica.highWatermark
@@ -40,7 +40,7 @@ export class ClientOffsets {
     return Math.max(this.#replica.log.logStartOffset, this.#deletedEnd) as Offset
   }
 
-  /** The lowest offset that a client may fetch from. No message lies between it and {@link logStart}. */
+  /** The lowest offset that a client may fetch. It can lie below {@link logStart} if no message was in between. */
   get visibleStart (): Offset {
     return Math.max(this.#agreed(this.#replica.log.visibleStart), this.#deletedEnd) as Offset
   }
@@ -50,8 +50,9 @@ export class ClientOffsets {
   }
 
   /**
-   * The exclusive end of the offsets that can be read. It is capped at the durable end offset: a majority may have a
-   * batch on disk before the leader does, and nothing would wake the readers once the leader has it too.
+   * The exclusive end of the offsets that can be read: those that are both committed and durable on this replica.
+   * Followers may commit a batch before the leader has it on disk, and a reader that was told of it too early would not
+   * be woken when the leader's write completes.
    */
   get readableEnd (): Offset {
     return Math.min(this.#replica.highWatermark, this.#replica.log.durableEndOffset) as Offset
@@ -66,21 +67,22 @@ export class ClientOffsets {
       : Math.min(end, Math.max(this.logStart, transactions.lastStableOffset(end))) as Offset
   }
 
-  /** Lowers a high watermark or a last stable offset to the end of the last message or marker below it. */
+  /** Moves `end` back over the broker's internal batches, to just after the last message, commit or abort record. */
   visibleEnd (end: Offset): Offset {
     return Math.max(this.#agreed(this.#replica.log.visibleEnd(end)), Math.min(this.visibleStart, end)) as Offset
   }
 
-  /** Returns what clients are told in place of a high watermark or a last stable offset. */
+  /** Converts an end offset into the one that clients see, which normally excludes trailing broker-only batches. */
   reportedEnd (end: Offset): Offset {
     if (this.excludesHidden) return this.visibleEnd(end)
-    // During an upgrade, act like earlier versions, which ignore trailing internal batches only in compacted topics.
+    // During a cluster upgrade, report the same offset as older brokers do. They leave out the internal batches at the
+    // end of the log only if the topic is compacted.
     return this.#replica.log.config.isCompacted
       ? Math.max(this.visibleEnd(end), Math.min(this.logStart, end)) as Offset
       : end
   }
 
-  /** Once the feature level allows it, logs the {@link Agreement} after which offsets ignore internal batches. */
+  /** Once all brokers support it, logs an {@link Agreement} that offsets shown to clients ignore internal batches. */
   maybeAgree (out: Outbox): void {
     const replica = this.#replica
     const { starts } = this.#state
@@ -94,7 +96,7 @@ export class ClientOffsets {
     }
   }
 
-  /** The offset below which records count as deleted. A new leader includes deletions not yet known as committed. */
+  /** The offset below which records are deleted. Until a new leader knows what is committed, all deletions count. */
   get #deletedEnd (): number {
     const { starts } = this.#state
     return this.#replica.established ? starts.committed : starts.last

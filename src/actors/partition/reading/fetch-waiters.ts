@@ -42,7 +42,6 @@ export class FetchWaiters {
     return waiters.filter(waiter => waiter.beyond < visibleEnd)
   }
 
-  /** Removes and returns all waiting fetches. */
   takeAll (): readonly Fetch[] {
     const waiters = this.#waiters
     this.#waiters = []

@@ -1,6 +1,6 @@
 /**
- * Handles fetches and requests for the end of an epoch. The reply is sent immediately, when there is something to read,
- * or when leadership is confirmed.
+ * Handles fetches, and requests for the offset at which a leader's term (epoch) ended. A reply may have to wait until
+ * there is something to read, or until this replica has confirmed that it still leads.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'

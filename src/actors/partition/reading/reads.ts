@@ -1,4 +1,4 @@
-/** Serves a replica's read requests: the location of records, the offset for a timestamp, and the end of an epoch. */
+/** Serves a replica's reads: it locates records, the offset for a timestamp, and where a leader's term ended. */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
 import { planFiller, type ReadPlan } from '../../../log/reading/read-plan.ts'
@@ -17,7 +17,7 @@ import {
 } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 
-/** The most aborted transactions that one read covers. The read ends where the next such transaction begins. */
+/** The most aborted transactions that one read may span. If there are more, the read ends before the next one. */
 const abortedRangesMax = 1000
 
 export class Reads {
@@ -37,8 +37,8 @@ export class Reads {
   }
 
   /**
-   * Like {@link visibleEnd}, for read-committed consumers. Aborted records also wake a fetch, because the response
-   * advances the consumer past them.
+   * Like {@link visibleEnd}, for read-committed consumers. It includes the records of aborted transactions, so that a
+   * waiting fetch wakes up and moves the consumer past them.
    */
   get visibleLastStableOffset (): Offset {
     const offsets = this.#offsets
@@ -65,15 +65,15 @@ export class Reads {
   }
 
   /**
-   * Returns the error code for a fetch, or 0 if this replica can serve it. A follower can if the client allows that,
-   * and once it knows what its leader has committed.
+   * Returns the error code for a fetch, or 0 if this replica can serve it. A follower serves fetches only if the client
+   * accepts reading from followers, and only once it has learned what the leader has committed.
    *
    * @param confirmed  a majority has confirmed this replica's leadership since the fetch arrived
    */
   fetchProblem ({ leaderEpoch, lastFetchedEpoch = -1, replicaOk }: Fetch, confirmed = false): number {
     const { readable, role, leader, established, term } = this.#replica
-    // The client has read either from a newer leader that this replica has not heard of, or from another log with the
-    // same name.
+    // The client has read from a later term than this replica knows. Either there is a newer leader or, if this leader
+    // is confirmed, the client has read a different log with the same name.
     if (lastFetchedEpoch > term) return confirmed ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.UNKNOWN_LEADER_EPOCH
     if (readable) return this.#epochProblem(leaderEpoch)
     if (replicaOk !== true || role !== 'follower' || leader === 0 || !established) {
@@ -82,7 +82,7 @@ export class Reads {
     return this.#epochProblem(leaderEpoch)
   }
 
-  /** Returns whether this replica leads and the fetch is beyond the log's end offset or latest epoch. */
+  /** Whether this replica leads, and the client has an offset or a Raft term that this log has not reached. */
   isBeyond (fetch: Fetch): boolean {
     const { readable, log, term } = this.#replica
     if ((fetch.lastFetchedEpoch ?? -1) > term) return this.leaderProblem(fetch.leaderEpoch) === ErrorCode.NONE
@@ -106,12 +106,12 @@ export class Reads {
     // client, so it returns an empty response instead.
     const beyond = readable && offset > log.logEndOffset && confirmed
     const outside = offset < visibleStart || beyond
-    // A follower may have removed records that other replicas still have. Only the leader reports them as out of range,
-    // because some clients would reset their position at once.
+    // A follower may have deleted old records that other replicas still have, so it sends the client to the leader.
+    // OFFSET_OUT_OF_RANGE would make some clients reset their position at once.
     if (errorCode === ErrorCode.NONE && diverging === null && outside) {
       errorCode = readable ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
-    // Nothing above the high watermark is served, even while a new leader is still establishing it.
+    // Serve only records that are known to be committed, even if a new leader has yet to learn of later commits.
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
     const plan = errorCode === ErrorCode.NONE && diverging === null && offset < end
       ? this.#plan(fetch, end) ?? null
@@ -129,8 +129,8 @@ export class Reads {
   }
 
   /**
-   * Returns the end offset to report to a client at `position`. If only internal batches lie between `position` and
-   * `end`, the client has read everything. It is then told its own position, because clients test for equality.
+   * Returns the end offset to report to a client at `position`. A client is caught up only if the two are equal, so if
+   * nothing but broker-internal batches lies between `position` and `end`, it is told its own position.
    */
   #endFor (position: number, end: Offset): Offset {
     const reported = this.#offsets.reportedEnd(end)
@@ -139,7 +139,8 @@ export class Reads {
 
   #plan ({ offset: position, bytesMax, committedOnly, passed }: Fetch, end: Offset): ReadPlan | undefined {
     const { log } = this.#replica
-    // Skip what an earlier read has scanned only if its term still matches: a reopened log may have lost that range.
+    // An earlier read found nothing for this client up to `passed.end`, so resume there. Check the term first, because
+    // the log may have been reopened since and lost that range.
     const hasPassed = passed !== undefined && log.termAt(passed.end - 1 as Offset) === passed.term
     if (hasPassed) log.noteHidden(passed.hiddenFrom, passed.end)
     const offset = log.skipHidden(Math.max(hasPassed ? passed.end : position, this.#offsets.logStart))
@@ -157,9 +158,11 @@ export class Reads {
   #diverging ({ offset, lastFetchedEpoch = -1 }: Fetch): { readonly epoch: number, readonly endOffset: number } | null {
     if (lastFetchedEpoch < 0) return null
     const { log, readable, term } = this.#replica
-    // A client in the leader's own term has not diverged, even if the log (of a sole replica) lacks that term so far.
+    // A partition's only replica can lead before its log has an entry of the current term. A client that names this
+    // term has not diverged, although the check below would say so.
     if (readable && lastFetchedEpoch === term && log.lastTerm < term) return null
-    // A follower may just be behind the client. It can detect divergence only once its log has a later term.
+    // A follower that lacks the client's records may simply be lagging. It can tell that they were lost only once its
+    // log has entries from a later term than the one that the client last read.
     if (!readable && log.lastTerm <= lastFetchedEpoch) return null
     const end = log.epochEndOffset(lastFetchedEpoch as Term)
     if (end === undefined) return null // retention has removed that epoch
@@ -171,7 +174,8 @@ export class Reads {
     const { replyTo, correlation, timestamp, leaderEpoch, committedOnly, visibleOnly } = request
     const { log, term, highWatermark, established } = this.#replica
     const offsets = this.#offsets
-    // The reply's leader epoch is at most that of the next batch which a client at `offset` will receive.
+    // The reply includes a Raft term (Kafka's leader epoch). It must be no higher than the term of the first batch that
+    // the client will receive when it reads from `offset`.
     const respond = (errorCode: number, offset: number, plan: TimestampPlan | null = null): void => {
       const next = log.skipHidden(Math.max(offset, offsets.logStart))
       const epoch = offset >= 0 ? Math.max(0, next < log.logEndOffset ? log.termAt(next) ?? 0 : term) : -1
@@ -194,8 +198,8 @@ export class Reads {
         return respond(ErrorCode.NONE, -1)
       default:
     }
-    // A new leader's high watermark may be lower than one that its predecessor reported, so the requested offset may
-    // lie above it.
+    // A new leader may not know yet how much of its log is committed. Make the client retry, rather than report a lower
+    // offset than the previous leader did.
     if (!established || isInDoubt) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
     const logEnd = committedOnly === true ? offsets.stableEnd(highWatermark) : highWatermark
     const end = visibleOnly === true ? offsets.visibleEnd(logEnd) : offsets.reportedEnd(logEnd)
@@ -203,14 +207,14 @@ export class Reads {
     respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
   }
 
-  /** Returns whether this replica leads and the request is for an epoch above its term. */
+  /** Whether this replica is the leader, and the client asks about a leader epoch (Raft term) newer than its own. */
   isFutureEpoch ({ leaderEpoch, currentLeaderEpoch }: EpochEnd): boolean {
     return leaderEpoch > this.#replica.term && this.leaderProblem(currentLeaderEpoch) === ErrorCode.NONE
   }
 
   /**
-   * Replies with the end offset of an epoch. A future epoch has none, and that reply makes clients reset their
-   * position. It is therefore sent only once it is certain that no newer leader exists.
+   * Replies with the offset at which a leader's term (epoch) ended. For a term newer than this leader's, the reply has
+   * no offset, which makes the client reset its position. So that reply is sent only if no newer leader can exist.
    *
    * @param confirmed  this replica is the only one, or a majority has confirmed its leadership since the request
    *   arrived
@@ -223,8 +227,8 @@ export class Reads {
       : this.leaderProblem(currentLeaderEpoch)
     let end = { term: -1, endOffset: -1 }
     if (errorCode === ErrorCode.NONE && leaderEpoch >= 0 && leaderEpoch <= term) {
-      // An epoch older than all retained ones ends at the log start offset, so a client that has read that far
-      // continues.
+      // If the log no longer has anything from the requested leader epoch or an older one, report the log start offset
+      // as its end. A client that has read that far can then continue.
       end = leaderEpoch === term
         ? { term, endOffset: log.logEndOffset }
         : log.epochEndOffset(leaderEpoch as Term) ?? { term: leaderEpoch, endOffset: this.#offsets.logStart }

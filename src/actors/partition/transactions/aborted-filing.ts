@@ -7,9 +7,9 @@
  *  filed      | filed       | an open transaction begins here, and may still be aborted
  *                      5–9           in the files of both
  * ```
- * A file is valid only while the partition's state lists its segment. A segment is listed only once all of its abort
- * markers are committed and durable, so they lie below every snapshot that lists it. A truncation that removes one of
- * these markers therefore removes those snapshots too.
+ * A file is valid only while the partition's state lists its segment, which happens only after the abort records of all
+ * its transactions are committed and durable. Any snapshot that lists the segment is thus newer than those records, so
+ * a truncation that removes one of them removes the snapshot too.
  */
 import type { EffectSink } from '../../../base/effect.ts'
 import type { SegmentAborted } from '../../../log/segments/aborted-files.ts'
@@ -17,16 +17,16 @@ import type { Log } from '../../../log/log.ts'
 import type { Transactions } from './transactions.ts'
 
 /**
- * The active segment is rolled when this many aborted ranges are in memory, because only those of closed segments can
- * move to files. Otherwise small transactions would reach the in-memory limit before the segment is full.
+ * The log starts a new segment once this many aborted transactions are tracked in memory, because only those in closed
+ * segments can move to files. Small transactions could hit the memory limit long before a segment is full.
  */
 export const filingPace = { rangesMax: 10_000 } // lower in simulations
-/** The maximum number of files that one call writes. */
+/** The maximum number of files that one call of {@link fileAborted} writes. */
 const filesMax = 10
 
 /**
- * Moves the aborted ranges of some closed segments into files. Call it periodically: one call starts writing the files,
- * and a later call finds them written and drops their ranges from memory.
+ * Moves the offset ranges of aborted transactions from memory into files, for a few closed segments at a time. Call it
+ * periodically: one call starts writing the files, and a later one frees the memory once they are written.
  */
 export function fileAborted (transactions: Transactions, log: Log, out: EffectSink): void {
   const { readableSegments: segments, closedEnd } = log
@@ -40,7 +40,7 @@ export function fileAborted (transactions: Transactions, log: Log, out: EffectSi
       log.endSegment(out)
     }
     if (base >= closedEnd || end > lastStableOffset || unwritten.length === filesMax) break
-    // Skip the part whose ranges are in a file already. It can end mid-segment if compaction has merged segments.
+    // Aborted transactions below `filedEnd` are saved already. That can be mid-segment if compaction merged segments.
     const start = Math.max(base, transactions.filedEnd)
     const ranges = transactions.abortedIn(start, end, Infinity).ranges!
     if (ranges.length > 0 && !segment.hasAborted) unwritten.push({ segment, ranges })

@@ -1,7 +1,7 @@
 /**
- * Holds the batches of transactions that are not yet open in this partition. Before the first batch is appended, the
- * transaction coordinator must confirm that the partition is a participant. Otherwise a late batch could open a
- * transaction that never ends.
+ * Queues a transaction's first batches for this partition until the transaction coordinator confirms that the
+ * transaction includes the partition. Without this check, a batch that arrives after its transaction has ended could
+ * open a new one that never ends.
  *
  * ```
  *  batch --> open here? --yes--> appended
@@ -9,8 +9,8 @@
  *               v
  *            a copy waits, with others of its producer --> join-transaction --> yes: appended in their order
  * ```
- * The coordinator's reply may be outdated when it arrives. It is therefore accepted only if this replica has led
- * without a break since it asked, and if the log has no marker of the same or a later transaction by then.
+ * The coordinator's reply may be outdated when it arrives. So it is accepted only if this replica has been the leader
+ * ever since it asked, and the log has no commit or abort record of this or a later transaction.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
@@ -25,7 +25,7 @@ import type { Append } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import { producersMaxDefault } from '../writing/producer-state.ts'
 
-/** The longest that a batch waits for its transaction coordinator, which gets less time so that it replies in time. */
+/** How long a batch may wait for the transaction coordinator. `coordinatorMs` is less, so the reply comes first. */
 const heldMsMax = 6000
 const coordinatorMs = 4000
 /** The time allowed for the round trip to the coordinator. */
@@ -44,7 +44,7 @@ export interface JoinsOptions {
   readonly metrics: TransactionMetrics
   /** Appends a batch whose transaction the coordinator has confirmed. */
   readonly append: (append: Append, out: Outbox, now: number) => void
-  /** Aborts the producer's previous transaction, whose marker was lost. See {@link Markers.abortLost}. */
+  /** Aborts the producer's previous transaction, whose commit or abort record was lost: {@link Markers.abortLost}. */
   readonly abortLost: (producerId: number, epoch: number, number: number, out: Outbox, now: number) => void
   readonly reject: (append: Append, errorCode: number, out: Outbox) => void
 }
@@ -59,8 +59,8 @@ interface Join {
   /** The correlation id of the pending request to the coordinator. */
   correlation: number
   /**
-   * Whether the request was repeated because the coordinator confirmed a transaction that had already ended. The
-   * batches may belong to the next transaction.
+   * Whether the coordinator was asked a second time. That happens if its first reply was about a transaction that has
+   * already ended, because the waiting batches may belong to the producer's next one.
    */
   isRetried: boolean
 }
@@ -89,8 +89,8 @@ export class Joins {
     const { records, transaction } = append
     const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
     if (this.#state.transactions?.openEpoch(producerId) === epoch) return true
-    // With the newer transaction protocol (`adds`), even a batch with an old epoch needs the coordinator. The producer
-    // may continue if a transaction timeout raised its epoch, and only the coordinator knows whether one did.
+    // An old producer epoch is rejected locally only under the old transaction protocol (`adds` is false). Under the
+    // new one, the producer may continue if a timeout raised its epoch, which only the coordinator knows.
     return transaction?.adds === false && this.#state.producers.isOld(producerId, epoch)
   }
 
@@ -164,7 +164,7 @@ export class Joins {
     if (errorCode !== ErrorCode.NONE) return this.#reject(join, errorForProducer(errorCode), out)
     if (missing.length > 0) return this.#reject(join, ErrorCode.TRANSACTION_ABORTABLE, out)
     if (number <= (this.#state.producers.endedOf(producerId)?.number ?? -1)) {
-      // The transaction has ended since the coordinator replied.
+      // The reply is outdated, because its transaction has already ended here. Ask the coordinator once more.
       if (join.isRetried) return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
       join.isRetried = true
       return this.#ask(join, out, now)
@@ -175,7 +175,8 @@ export class Joins {
       if (openEpoch >= epoch || !this.#options.replica.canAppend) {
         return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
       }
-      // The open transaction lost its marker. Abort it first, or the new batches would become part of it.
+      // The producer's previous transaction is still open here, because its commit or abort record was lost. Abort it
+      // first, so that the new batches do not become part of it.
       this.#options.abortLost(producerId, openEpoch, number, out, now)
     }
     for (const append of this.#take(join)) this.#options.append(append, out, now)

@@ -1,8 +1,8 @@
 /**
- * Writes the markers that end transactions in this partition, at most once per transaction number. Most markers come
- * from coordinators, which get their reply after the commit; others replace lost markers. A marker is accepted whenever
- * the log is writable, because the limits for client batches must not keep consumers waiting for the end of a
- * transaction.
+ * Writes the commit and abort records (markers) that end transactions in this partition, at most one per transaction.
+ * Usually a coordinator requests the marker, and gets its reply once Raft has committed it. The partition also replaces
+ * lost markers itself. Markers are exempt from the limits on client batches, because consumers are waiting for them,
+ * and are accepted whenever the log is writable.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
@@ -14,9 +14,9 @@ import type { MarkersWritten, OutcomeKnown, TransactionMarker, WriteMarkers } fr
 import type { AbortTransaction, TransactionAborted } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 
-/** The maximum number of requests that wait for their commit. Coordinators have at most a few hundred in flight. */
+/** The most requests that may wait for Raft to commit their writes. Coordinators send at most a few hundred at once. */
 const waitingMax = 10_000
-/** A buffer for building markers. A thread's partitions can share it, because the log copies each marker at once. */
+/** A buffer for building commit and abort records. Partitions can share it, because the log copies them at once. */
 const scratch = new Uint8Array(markerBytes)
 
 /** The transaction events that are reported to operators. */
@@ -112,7 +112,7 @@ export class Markers {
     return problem === ErrorCode.NONE && this.waitingCount >= waitingMax ? ErrorCode.NOT_ENOUGH_REPLICAS : problem
   }
 
-  /** Replies once the producer's last marker is committed and so cannot be truncated. */
+  /** Replies once the record that ended the producer's last transaction is committed, and so cannot be lost. */
   #respondOnCommit (request: AbortTransaction, out: Outbox): void {
     const ended = this.#state.producers.endedOf(request.producerId)
     this.#waiting.push({ request, errorCodes: [ErrorCode.NONE], end: ended === undefined ? 0 : ended.offset + 1 })
@@ -120,23 +120,24 @@ export class Markers {
   }
 
   /**
-   * Writes a marker unless it is redundant.
+   * Writes the commit or abort record (marker) of a transaction, unless the transaction has already ended here.
    * @returns the offset that the high watermark must reach before the reply, or undefined if the coordinator must retry
    */
   #write (marker: TransactionMarker, out: Outbox, now: number): number | undefined {
     const { producerId, number } = marker
     const ended = this.#state.producers.endedOf(producerId)
-    // The log has this marker or a later one. The reply waits for its commit, because it may still be truncated.
+    // The log already records the end of this transaction or of a later one. That record can be lost until it is
+    // committed, so make the reply wait for it.
     if (ended !== undefined && number <= ended.number) return ended.offset + 1
     const { transactions } = this.#state
     const open = transactions?.openNumber(producerId)
-    // The producer has a later transaction open, so the marker's transaction has ended already and needs no write.
+    // The producer has already opened a later transaction, so this one has ended and needs no commit or abort record.
     if (open !== undefined && number < open) return 0
     if (open !== undefined || ended !== undefined || transactions?.openEpoch(producerId) === undefined) {
       return this.#append(marker, out, now)
     }
-    // The open transaction began under an earlier leader, and nothing else is known about the producer. The marker may
-    // belong to an earlier transaction, so the coordinators are asked first.
+    // The producer's open transaction began under an earlier leader, so its number is unknown here. This commit or
+    // abort may be meant for an older transaction, so ask the coordinators before writing it.
     this.#outcomes.search(producerId, transactions, out)
     return undefined
   }
@@ -149,8 +150,8 @@ export class Markers {
   }
 
   /**
-   * Aborts the producer's open transaction after its coordinator has begun another one. The old transaction must have
-   * ended, but its marker was lost and its outcome is unknown.
+   * Aborts a transaction that is still open in this partition although its producer has begun the next one. The old one
+   * must have ended, but its commit or abort record was lost, so its outcome is unknown.
    * @param number  the number of the new transaction
    */
   abortLost (producerId: number, epoch: number, number: number, out: Outbox, now: number): void {
@@ -158,7 +159,7 @@ export class Markers {
     this.#append({ producerId, epoch, number: number - 1, isCommit: false, coordinatorTerm: 0 }, out, now)
   }
 
-  /** Leader only: looks for hanging transactions. Call it periodically. */
+  /** Asks the coordinators about transactions that have been open too long. The leader calls it periodically. */
   checkHanging (timeoutMsMax: number, out: Outbox, now: number): void {
     const { transactions } = this.#state
     const hanging = transactions?.hanging(now, timeoutMsMax + hangingPace.graceMs) ?? []
@@ -190,8 +191,8 @@ export class Markers {
     if (!this.#replica.canAppend) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (outcome === undefined) this.#options.metrics.abortedLost(producerId, epoch)
     const isCommit = outcome?.outcome === 'committed'
-    // If the transaction's number is unknown, use that of the producer's last marker plus one. This is at most the real
-    // number, so the marker of the producer's next transaction will not be mistaken for a duplicate.
+    // Duplicate commit or abort records are detected by transaction number, so too high a number would suppress the
+    // next transaction's record. If the number is unknown, use the lowest possible: the last ended one plus one.
     const number = transactions.openNumber(producerId) ?? (this.#state.producers.endedOf(producerId)?.number ?? 0) + 1
     this.#append({ producerId, epoch: outcome?.markerEpoch ?? epoch, number, isCommit, coordinatorTerm: 0 }, out, now)
     return isCommit ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE

@@ -22,11 +22,11 @@ interface Transaction {
   readonly producerId: number
   readonly epoch: number
   readonly first: number
-  /** The coordinator's sequence number for the transaction. Only a leader that asked knows it; snapshots omit it. */
+  /** The transaction's sequence number, known only once the leader has asked the coordinator. Snapshots omit it. */
   number: number | undefined
   /** The monotonic time at which the check for hanging transactions first saw this one; undefined until then. */
   seenMs: number | undefined
-  /** The offset of the marker, or Infinity while the transaction is open. */
+  /** The offset of the transaction's commit or abort record, or Infinity while the transaction is open. */
   marker: number
   isCommit: boolean
 }
@@ -49,16 +49,16 @@ export class Transactions {
   /** The length of `#transactions` after finished transactions were last pruned from it. */
   #packedCount = 0
   readonly #open = new NumberMap<Transaction>()
-  /** The transactions whose marker is in the log but not yet committed and durable, in marker order. */
+  /** The transactions whose commit or abort record is appended, but not yet replicated and durable, in log order. */
   #ended: Transaction[] = []
-  /** The offset ranges of aborted transactions whose markers are final. Those below {@link filedEnd} are in files. */
+  /** The offset ranges of transactions whose abort is final. Those below {@link filedEnd} have moved to files. */
   #aborted = new AbortedRanges()
   /** The base and end offset of each closed segment whose aborted transactions are listed in a file. */
   #filed: number[] = []
   #filedEnd = 0
   #settledEnd = 0
 
-  /** Transaction markers below this offset are final, because they are committed and durable on this replica. */
+  /** Commit and abort records below this offset are final, as Raft has committed them and they are on disk here. */
   get settledEnd (): number {
     return this.#settledEnd
   }
@@ -84,7 +84,7 @@ export class Transactions {
     return this.#open.get(producerId)?.number
   }
 
-  /** Records the number that the coordinator reported for the producer's open transaction. */
+  /** Stores the serial number that the coordinator gave the producer's open transaction. */
   setNumber (producerId: number, number: number): void {
     const open = this.#open.get(producerId)
     if (open !== undefined) open.number = number
@@ -127,8 +127,8 @@ export class Transactions {
   }
 
   /**
-   * Applies a marker that is in the log. An abort marker without an open transaction still gets an aborted range, which
-   * hides it from readers.
+   * Applies a commit or abort record that is in the log. An abort record without an open transaction is treated as an
+   * aborted transaction of its own, so that readers skip it.
    */
   ended (producerId: number, epoch: number, offset: number, isCommit: boolean): void {
     if (isCommit && this.#open.get(producerId) === undefined) return
@@ -140,7 +140,7 @@ export class Transactions {
     this.#ended.push(transaction)
   }
 
-  /** Makes the transaction markers below `end` final. The log must be committed and locally durable up to `end`. */
+  /** Makes the commits and aborts below `end` final. The log must be committed and locally durable up to `end`. */
   settle (end: number): void {
     if (end <= this.#settledEnd) return
     this.#settledEnd = end
@@ -151,7 +151,7 @@ export class Transactions {
     if (this.#transactions.length >= 2 * this.#packedCount + packedMin) this.#pack()
   }
 
-  /** Prunes all transactions with a final marker from the list, even those behind one that is still open. */
+  /** Removes all transactions that have ended for good from the list, even those that follow an open one. */
   #pack (): void {
     this.#transactions = this.#transactions.filter(({ marker }) => marker >= this.#settledEnd)
     this.#front = 0
@@ -172,7 +172,7 @@ export class Transactions {
     return Math.min(end, this.#transactions[this.#front]?.first ?? Infinity)
   }
 
-  /** Returns the first offset of each transaction not ended below `end`. The last stable offset may stop at these. */
+  /** Returns where each transaction still open at `end` begins. Read-committed consumers may have to stop there. */
   firstOffsets (end: number): number[] {
     return this.#transactions.filter(({ marker }) => marker >= end).map(({ first }) => first)
   }
@@ -196,13 +196,13 @@ export class Transactions {
     return next % 2 === 1
   }
 
-  /** The offset below which aborted ranges have moved from memory into files beside their segments. */
+  /** Below this offset, the ranges of aborted transactions are in files beside the segments, not in memory. */
   get filedEnd (): number {
     return this.#filedEnd
   }
 
   /**
-   * Drops a closed segment's aborted ranges from memory, once they are durable in a file or if it has none.
+   * Drops a closed segment's aborted transactions from memory. If it has any, they must be durable in a file first.
    * @param end the segment's end offset, which must not exceed the last stable offset
    */
   filed (base: number, end: number, hasFile: boolean): void {
@@ -211,24 +211,24 @@ export class Transactions {
     this.#aborted.forgetBefore(end)
   }
 
-  /** A copy of the (base, end) pairs of the segments that have a file of aborted ranges. */
+  /** A flat list of the base and end offsets of the segments whose aborted transactions are listed in a file. */
   get filedRanges (): number[] {
     return [...this.#filed]
   }
 
-  /** Records that compaction has left no aborted batch or abort marker in `[base, end)`, and has removed the files. */
+  /** Records that compaction has removed all aborted transactions in `[base, end)`, and their `.aborted` files. */
   unfiled (base: number, end: number): void {
     const filed = this.#filed
     this.#filed = filed.filter((_, index) => filed[index & ~1]! < base || filed[index | 1]! > end)
   }
 
-  /** Drops the aborted ranges below the new log start offset, which no fetch needs any more. */
+  /** Forgets the aborted transactions below the new log start offset, which no fetch needs any more. */
   forgetBefore (start: number): void {
     this.#aborted.forgetBefore(start)
     while (this.#filed.length > 0 && this.#filed[1]! <= start) this.#filed.splice(0, 2)
   }
 
-  /** Handles a truncation at or above {@link settledEnd}. Transactions that lose their marker are open again. */
+  /** Truncates at or above {@link settledEnd}. A transaction that loses its commit or abort record is open again. */
   truncate (end: Offset): void {
     while (this.#transactions.length > 0 && this.#transactions.at(-1)!.first >= end) {
       const transaction = this.#transactions.pop()!
@@ -242,8 +242,8 @@ export class Transactions {
   }
 
   /**
-   * @param isWhole  false returns an empty snapshot, for a replica whose log is reset. That replica reopens each
-   *   transaction at the first batch of it that it receives.
+   * @param isWhole  pass false to get an empty snapshot, for a replica that discards its log and copies the leader's.
+   *   That replica learns of each open transaction from the batches that it receives.
    */
   snapshot (isWhole: boolean): TransactionsSnapshot {
     if (!isWhole) return [0, [], [], 0, []]

@@ -59,8 +59,9 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> 
 }
 
 /**
- * Once this many bytes are unflushed, they are written before the event loop turn ends, while still in the CPU cache
- * and before they outgrow the write cache. A log that fsyncs or replicates each write gains more from waiting.
+ * Buffered batches are normally written at the end of the event loop turn. At this size they are written at once, while
+ * they are still in the CPU cache and fit into the write cache. Logs that fsync or replicate each write still wait,
+ * because they gain more from large writes.
  */
 const earlyWriteBytes = 256 * 1024
 
@@ -124,7 +125,8 @@ export class Appends {
     if (!this.#passesSequenceAndFence(append, out)) return
 
     const mayBePending = limits.delaysByHeaders || delays === true || prepares
-    // A delayed or half message would hold back compaction, because the segment with its body must not be rewritten.
+    // Compacted topics reject messages that are delayed or await their producer's commit. A segment that holds such a
+    // message must not be rewritten, so it would block compaction.
     if (mayBePending && limits.compaction.isEnabled) {
       return this.#reject(append, appendRejection(AppendProblem.pendingCompacted), out)
     }
@@ -138,7 +140,8 @@ export class Appends {
     const batch = repeated === undefined ? records : repeated.batch
     if (batch === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
 
-    // The log must copy a batch that was rewritten or waited for its coordinator, as its buffer may soon be reused.
+    // The log may use the batch's buffer without copying it at once, unless that buffer may soon be reused. That is the
+    // case if deduplication rewrote the batch, or if it was buffered to wait for its transaction coordinator.
     const canLend = batch === records && !inTransaction
     const end = this.#store(batch, baseOffset, delayed, canLend, out)
     this.#counts.add(recordCount - duplicateCount, batch.length)
@@ -162,7 +165,8 @@ export class Appends {
       this.#respondStored(append, check, 0, out)
       return false
     }
-    // Reject ordered producers with outdated routing only now, so that retries of stored batches still succeed above.
+    // Reject the batch if its producer chose this partition from an outdated routing table. This comes after the
+    // duplicate check, so that the retry of an already stored batch still succeeds.
     const fenced = this.#state.slotFence?.errorFor(records, this.#replica.highWatermark) ?? ErrorCode.NONE
     if (fenced !== ErrorCode.NONE) this.#reject(append, fenced, out)
     else if (check.kind === 'old-epoch') this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
@@ -183,8 +187,8 @@ export class Appends {
   }
 
   /**
-   * Appends the batch, flushes the log if enough has gathered, and returns the offset after the batch.
-   * @param delayed  set if `Pending` has appended the batch already
+   * Appends the batch, flushes the log if enough bytes are buffered, and returns the offset after the batch.
+   * @param delayed  set if the code for delayed messages (`Pending`) has already appended the batch
    * @param canLend  whether the log may write from the batch's own memory instead of copying it
    */
   #store (batch: Uint8Array, baseOffset: Offset, delayed: Taken | undefined, canLend: boolean, out: Outbox): Offset {
@@ -201,12 +205,12 @@ export class Appends {
   }
 
   /**
-   * Returns whether an out-of-order batch is accepted as the start of its producer's sequence in this partition. If
-   * not, this method rejects the batch.
+   * Handles a batch with an unexpected sequence number. Returns true if it is accepted as its producer's first batch in
+   * this partition. Otherwise it sends the rejection, and returns false.
    */
   #startsAnyway ({ records, transaction, replyTo, correlation }: Append, out: Outbox): boolean {
     const id = producerIdOf(records, 0)
-    // A producer of the newer transaction protocol starts each transaction at sequence 0.
+    // With the newer transaction protocol (`adds`), every transaction starts at sequence 0, so allow no other start.
     if (!this.#returning.has(id) || this.#state.producers.hasSequence(id) || transaction?.adds === true) {
       this.#options.rejections.reject({ kind: 'append', replyTo, correlation }, out)
       return false

@@ -51,8 +51,8 @@ const sampledRecordsMax = 16
  */
 const unpackedBytesMax = 16 * 1024 * 1024
 /**
- * The maximum number of compressed batches accepted without decompression between two checks. The interval doubles with
- * each valid batch.
+ * Only some compressed batches are decompressed and checked. The number skipped between two checks doubles after each
+ * valid batch, up to this limit.
  */
 const unopenedMax = 63
 /** The maximum number of records that a rejection names. Each one adds an error message to the response. */
@@ -69,8 +69,8 @@ export class BatchCheck {
    */
   #clockMs = -Infinity
   /**
-   * The number of compressed batches that may still be accepted without decompression. After a valid batch it restarts
-   * from `#unopenedNext`, which doubles each time. Both are 0 at the start and after an invalid batch.
+   * Only a sample of compressed batches is decompressed and checked. `#unopened` is how many to skip before the next
+   * check. `#unopenedNext` is the following gap, which doubles with each passed check. A failed one resets both to 0.
    */
   #unopened = 0
   #unopenedNext = 0
@@ -81,8 +81,8 @@ export class BatchCheck {
   }
 
   /**
-   * Refreshes the cached clock. Call it periodically, so that a reading from a clock that was ahead and has been
-   * corrected is soon replaced.
+   * Refreshes the cached wall-clock time. Call it periodically, so that the cached time does not stay in the future
+   * after the system clock was set back.
    */
   readClock (now: number): void {
     this.#clockMs = this.#wallMs(now)
@@ -193,8 +193,8 @@ export class BatchCheck {
   }
 
   /**
-   * Checks a batch that is too large to decompress. Its record count must fit into the decompression limit, and its
-   * maximum timestamp is raised to its arrival time.
+   * Checks only the header of a batch that is too large to decompress. It must not claim more records than could fit in
+   * `unpackedBytesMax`. A maximum timestamp in the past is replaced by the arrival time.
    */
   #checkUnopened (batch: Uint8Array, count: number, { timestampAfterMaxMs }: Limits, now: number): ErrorCode {
     this.readClock(now)

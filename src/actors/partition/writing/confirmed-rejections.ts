@@ -1,7 +1,7 @@
 /**
- * Delays the rejections that a client treats as final until leadership is confirmed. After a fetch beyond the leader's
- * log, or a request for an epoch that has not begun, a consumer resets its position. After a batch whose predecessor is
- * not in the log, a producer gives up.
+ * Delays certain errors until leadership is confirmed, because clients treat them as final. A consumer resets its
+ * position if it is told that the offset or leader epoch that it asked for does not exist yet. A producer gives up if
+ * it is told that its previous batch is missing from the log.
  *
  * These rejections must be correct, but a leader that was deposed without noticing does not know what the log holds.
  * The leader therefore confirms its leadership with a majority first (Raft's ReadIndex). A rejection sent after that
@@ -20,7 +20,6 @@ export type Rejected = Fetch | EpochEnd | ListOffset | RejectedAppend
  */
 export type RespondRejected = (rejected: Rejected, confirmed: boolean, out: Outbox) => void
 
-/** The maximum number of requests that wait for the confirmation. */
 const waitingMax = 1000
 
 export class ConfirmedRejections {
@@ -39,13 +38,14 @@ export class ConfirmedRejections {
   }
 
   /**
-   * Sends the rejection after a majority has confirmed this replica's leadership. It is sent without waiting if this is
-   * the only replica, if this is not an established leader, or if too many rejections are waiting.
+   * Sends the rejection after a majority has confirmed this replica's leadership. It is sent at once if this is the
+   * only replica, if this is not a leader that has committed in its term, or if too many rejections are waiting.
    */
   reject (rejected: Rejected, out: Outbox): void {
     const { isAlone, role, established } = this.#replica
     if (isAlone || role !== 'leader' || !established || this.#waiting.isFull()) this.#respond(rejected, isAlone, out)
-    // A sole voter's leadership is confirmed at once. Respond now, as no reply from a learner may come to trigger it.
+    // If this leader is the only voter, its leadership is confirmed at once. Respond now, because the non-voting
+    // replicas may never send a reply that would trigger the response.
     else if (this.#waiting.add(rejected, out) <= this.#replica.confirmedRound) this.advanced(out)
   }
 

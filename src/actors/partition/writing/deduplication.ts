@@ -64,7 +64,8 @@ export interface Repeated {
   /** The batch to store in place of the client's, or undefined if nothing is stored. */
   readonly batch: Uint8Array | undefined
   /**
-   * Set if all messages are duplicates: the offset of the first one's original, and the highest offset of any original.
+   * Set only if every message is a duplicate. `baseOffset` is where the first of them was originally stored, and
+   * `lastOffset` is the highest offset at which any of them was.
    */
   readonly original: { readonly baseOffset: number, readonly lastOffset: number } | undefined
 }
@@ -75,7 +76,6 @@ export class Deduplication {
   #config: DedupConfig
   #table: MessageTable
   readonly #hash = new Uint32Array(4)
-  /** A view of the records that are being read. */
   #view: DataView = new DataView(new ArrayBuffer(0))
   readonly #parts = new RecordParts()
   readonly #header = new Header()
@@ -124,7 +124,8 @@ export class Deduplication {
       }
     }
     const rest = frameKept(batch, payload, this.#kept, this.#newestMs)
-    // Remember the rewritten batch as followers will read it, because its last record may have a different offset now.
+    // Dropping duplicates may have changed the last record's offset. Rebuild this batch's entries in the deduplication
+    // table from the rewritten batch, so that they match those of the followers.
     this.#table.truncate(offset)
     this.remember(rest, offset)
     return { count, batch: rest, original: undefined }
@@ -144,7 +145,7 @@ export class Deduplication {
     this.#table.expire(nowMs - this.#config.ttlMs)
   }
 
-  /** Serializes the remembered messages below the offset `below`. Returns undefined if there are none. */
+  /** Serializes the deduplication entries for offsets before `below`. Returns undefined if there are none. */
   snapshot (below: number): DedupSnapshot | undefined {
     const messages = this.#table.toBytes(below)
     return messages.length === 0 ? undefined : [this.#config.by, messages]
@@ -157,8 +158,8 @@ export class Deduplication {
   }
 
   /**
-   * Remembers the messages of a batch.
-   * @param nowMs  the time as of which duplicates are dropped; undefined keeps all messages
+   * Adds a batch's messages to the deduplication table.
+   * @param nowMs  the current time if duplicates are to be dropped, or undefined to keep all messages
    * @returns the uncompressed records, or undefined if they cannot be parsed, in which case none is remembered
    */
   #read (batch: Uint8Array, offset: number, nowMs: number | undefined): Uint8Array | undefined {
@@ -184,7 +185,7 @@ export class Deduplication {
     const count = recordCountOf(batch, 0)
     const lastDelta = lastOffsetDeltaOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
-    // For log-append timestamps and records without a timestamp, this header field has the arrival time.
+    // If the broker sets the timestamps, or the records have none, the batch's maximum timestamp is its arrival time.
     const arrivalMs = maxTimestampOf(batch, 0)
     const hasOwnTimes = !isLogAppendTime(batch, 0)
     this.#kept.length = 0

@@ -29,7 +29,7 @@ export function fenceSlots (request: FenceSlots, writeProblem: number, parts: Fe
   if (generation > (state.slotFence?.generation ?? 0) && isCommitted()) {
     state.fence(replica.append(slotFenceBatch(generation), out) - 1, generation)
   }
-  // The reply must count all pending messages written before the fence, so their store must have caught up.
+  // The reply counts the pending messages written before producers were shut out, so the store must be up to date.
   const isCounted = state.pendingFrom === undefined || (store !== undefined && store.end >= end)
   if (!isCommitted() || !isCounted || !replica.established) {
     return out.tell(replyTo, rejection(request, ErrorCode.OFFSET_NOT_AVAILABLE))

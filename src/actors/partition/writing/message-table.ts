@@ -21,7 +21,7 @@ export class MessageTable {
   #words = new Uint32Array(0)
   /** The memory of `#words` viewed as float64, for the entries' offsets and times. */
   #numbers = new Float64Array(0)
-  /** The hash chains, as entry numbers: the newest entry of each bucket, and for each entry the next older one. */
+  /** Each hash bucket is a linked list: `#newest` has the number of its first entry, and `#older` links to the next. */
   #newest = new Uint32Array(0)
   #older = new Uint32Array(0)
   /** The number of the next entry, modulo 2^32. An entry's place in the ring is its number modulo the capacity. */
@@ -48,7 +48,8 @@ export class MessageTable {
     let age = 0
     for (;;) {
       const next = (this.#end - number) >>> 0
-      // Stop at an evicted entry. Ages must also rise along a chain; if not, the ring slot has been reused.
+      // `next` is the entry's age, counted in entries. Stop if it is so old that it was evicted, or if it is not older
+      // than the previous entry of the chain, which means that its place in the ring buffer was reused.
       if (next > this.#count || next <= age) return -1
       age = next
       const place = number & mask

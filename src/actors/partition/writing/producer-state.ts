@@ -16,13 +16,13 @@ interface Producer {
   epoch: number
   /** The producer's most recent batches, oldest first, and at most {@link batchesKept}. */
   batches: Batch[]
-  /** The timestamp of the newest batch or marker, in milliseconds since 1970. It decides when the producer expires. */
+  /** The timestamp of the producer's last batch, commit or abort, in ms since 1970. Its expiry counts from then. */
   lastTimestamp: number
-  /** The end of the batch before `batches`, if known. The sequence resumes there if all `batches` are truncated. */
+  /** The last sequence number before `batches`, if known. It applies again if a log truncation removes them all. */
   floor: Floor | undefined
-  /** The producer's last transaction marker, or undefined if none is known. */
+  /** The commit or abort record that ended the producer's last transaction, or undefined if none is known. */
   ended: Ended | undefined
-  /** The log's committed and durable end when this producer's old markers were last pruned, to avoid pruning twice. */
+  /** The log offset up to which the `ended` chain was last pruned, so that the same work is not repeated. */
   settledEnd: number
 }
 
@@ -30,12 +30,12 @@ interface Producer {
 export interface Ended {
   /** The sequence number that the coordinator gave the transaction. */
   readonly number: number
-  /** The producer epoch in the marker. Batches with a lower epoch are rejected as outdated. */
+  /** The producer's epoch in the commit or abort record. Batches with a lower epoch are rejected as outdated. */
   readonly epoch: number
-  /** The term of the coordinator that sent the marker. */
+  /** The Raft term of the transaction coordinator that sent the commit or abort. */
   readonly coordinatorTerm: number
   readonly offset: number
-  /** The previous marker, which applies again if this one is truncated. Undefined once that cannot happen. */
+  /** The previous commit or abort record, kept for as long as a log truncation could remove this one. */
   before: Ended | undefined
 }
 
@@ -54,13 +54,13 @@ interface Batch {
   readonly appendTimeMs?: number | undefined
 }
 
-/** Returns the newest marker below `end` in the chain that begins with `ended`. */
+/** Walks back from `ended` through a producer's commit and abort records, and returns the first below offset `end`. */
 function lastBelow (ended: Ended | undefined, end: number): Ended | undefined {
   while (ended !== undefined && ended.offset >= end) ended = ended.before
   return ended
 }
 
-/** Returns a producer's state without its batches and markers at or above `end`, or undefined if nothing remains. */
+/** Rolls a producer's state back to before the offset `end`. Returns undefined if nothing of it remains. */
 function producerBefore (producer: Producer, end: number): Producer | undefined {
   const { batches, floor } = producer
   const ended = lastBelow(producer.ended, end)
@@ -76,7 +76,7 @@ function producerBefore (producer: Producer, end: number): Producer | undefined 
 const lastOf = ({ batches, floor }: Producer): Pick<Batch, 'lastSequence' | 'lastOffset'> | undefined =>
   batches.at(-1) ?? floor
 
-/** Prunes old markers. The log is never truncated below `end`, so only the newest marker below it can apply again. */
+/** Forgets the commit and abort records below `end`, except the newest. The log is never truncated below `end`. */
 function forgetSettled (producer: Producer, end: number): void {
   const settled = lastBelow(producer.ended, end)
   if (settled !== undefined) settled.before = undefined
@@ -91,15 +91,15 @@ function isWhole ({ batches, floor }: Producer): boolean {
   return floor === undefined && (batches.length === 0 || batches[0]!.baseSequence === 0)
 }
 
-/** Whether a log truncation, which reduces the state `producer` to `before`, leaves the next sequence unknown. */
+/** Whether a producer's next sequence number is unknown after a log truncation rolls its state back to `before`. */
 const isLost = (producer: Producer, before: Producer | undefined): boolean =>
   (before === undefined || lastOf(before) === undefined) && !isWhole(producer)
 
 const floorAt = (epoch: number, { lastSequence, lastOffset }: Batch): Floor => ({ epoch, lastSequence, lastOffset })
 
 /**
- * A producer in a snapshot. Older snapshots lack `floor`, and empty lists are left out at the end. `ended` has the
- * newest marker first, and `appendTimes` has -1 for a batch without a log-append timestamp.
+ * A producer in a snapshot. Older snapshots lack `floor`, and trailing empty lists are omitted. `ended` lists commits
+ * and aborts, newest first. `appendTimes` has -1 for a batch whose timestamp was not set by the broker.
  */
 type Row = [
   id: number,
@@ -132,13 +132,13 @@ export class ProducerState {
   readonly #producersMax: number
   readonly #isOpen: (producerId: number) => boolean
   /**
-   * The highest producer id that was ever expired or evicted. An unknown producer with a higher id must be new, and so
-   * must start at sequence 0. Ids are allocated in ascending blocks, so new producers soon have higher ones.
+   * The highest id of a producer whose state was expired or evicted. An unknown producer with a higher id cannot have
+   * been forgotten, so it must start at sequence 0. Ids rise over time, so this soon covers new producers.
    */
   #forgottenMax = -1
   /**
-   * The offset of the newest gap left by compaction that held batches of an expired or evicted producer, or -1. See
-   * {@link passGap}.
+   * Compaction replaces removed batches with placeholders, called gaps. This is the offset of the newest gap that
+   * replaced batches of an expired or evicted producer, or -1. See {@link passGap}.
    */
   forgottenAt = -1
 
@@ -219,23 +219,23 @@ export class ProducerState {
   }
 
   /**
-   * Applies a marker that is in the log.
+   * Applies a commit or abort record from the log, which ends the producer's transaction.
    * @param settledEnd  the log is never truncated below this offset
    */
   end (producerId: number, ended: Omit<Ended, 'before'>, timestamp: number, settledEnd: number): void {
     const producer = this.#producers.get(producerId) ?? this.#add(producerId, ended.epoch, timestamp)
     producer.ended = { ...ended, before: producer.ended }
-    // Prune only when `settledEnd` has moved. It stands still during replay, where pruning at every marker would walk
-    // an ever longer chain and remove nothing.
+    // Prune the list of ended transactions only if `settledEnd` has advanced. It stays the same while the log is
+    // replayed, so pruning on every call would walk an ever longer list and remove nothing.
     if (settledEnd > producer.settledEnd) forgetSettled(producer, settledEnd)
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
   }
 
   /**
-   * Applies a gap, which is a range of offsets whose batches compaction has removed. A replica that receives the gap
-   * never sees those batches, so the producers that the compacting replica had expired or evicted count as forgotten
-   * here too. An earlier batch of such a producer may have survived, so if its last known batch lies before the gap, it
-   * may continue with any later sequence.
+   * Applies a gap, which is a placeholder for batches that compaction has removed. They may include the latest batches
+   * of producers that the compacting replica had forgotten (expired or evicted). This replica never sees those batches,
+   * so it treats these producers as forgotten too. If it knows such a producer only from a batch before the gap, it
+   * accepts any later sequence number from it.
    *
    * @param forgottenMax  the highest id of a forgotten producer that wrote in the gap, or -1
    */
@@ -246,8 +246,8 @@ export class ProducerState {
   }
 
   /**
-   * Returns for each producer the last offsets of the batches and the marker that compaction must keep. From these, a
-   * replica that catches up later rebuilds the same state.
+   * Returns the batches that compaction must keep for each producer, by last offset: its latest batches and its last
+   * commit or abort record. A replica that catches up later needs them to rebuild the same state.
    * @param settledEnd  the log is never truncated below this offset
    */
   keptOffsets (settledEnd: number): Map<number, number[]> {
@@ -260,19 +260,19 @@ export class ProducerState {
     )
   }
 
-  /** Whether a sequence of the producer is known here. */
+  /** Whether this partition knows the last sequence number that the producer wrote. */
   hasSequence (producerId: number): boolean {
     const producer = this.#producers.get(producerId)
     return producer !== undefined && lastOf(producer) !== undefined
   }
 
-  /** Whether batches of this epoch are fenced, because the producer has a higher epoch. */
+  /** Whether batches with this epoch (the version of a producer id) are outdated, as the producer has a newer one. */
   isOld (producerId: number, epoch: number): boolean {
     const producer = this.#producers.get(producerId)
     return producer !== undefined && isLate(producer, epoch)
   }
 
-  /** Returns the producer's last marker, or undefined if none is known. */
+  /** Returns the commit or abort record that ended the producer's last transaction, or undefined if none is known. */
   endedOf (producerId: number): Ended | undefined {
     return this.#producers.get(producerId)?.ended
   }
@@ -294,7 +294,7 @@ export class ProducerState {
     }))
   }
 
-  /** Forgets the batches and markers at or above `endOffset`, where the log was truncated. */
+  /** Forgets the batches, commits and aborts at or above `endOffset`, where the log was truncated. */
   truncate (endOffset: number): void {
     for (const [id, producer] of this.#producers) {
       const before = producerBefore(producer, endOffset)
@@ -327,7 +327,7 @@ export class ProducerState {
   }
 
   /**
-   * Encodes the state for the log's producer snapshot, without the batches and markers at or above `below`.
+   * Encodes the producers' state for a snapshot, as it was when the log ended at the offset `below`.
    * @param settledEnd  the log is never truncated below this offset
    */
   snapshot (below = Infinity, settledEnd = 0): Uint8Array {

@@ -2,10 +2,9 @@
  * Tracks idempotent producers that may have written to a deleted topic of the same name. They continue their old
  * sequence in the new topic, and librdkafka fails permanently if that is rejected as out of order.
  *
- * Kafka 4.3 accepts any first sequence. That loses an earlier batch which is still in flight (KAFKA-15591): the first
- * of two batches is rejected during an election, the second is stored, and the first can never follow. This class
- * therefore accepts a batch only when it is retried: clients retry in order, so an earlier batch would have arrived
- * before it.
+ * Kafka 4.3 lets a producer start at any sequence number, which can lose a batch (KAFKA-15591): if the first of two
+ * batches is rejected during an election and the second is stored, the first can never follow. This class therefore
+ * accepts a batch only when it is retried. Clients retry in order, so any earlier batch has arrived by then.
  *
  * | batches as they arrive | result |
  * |---|---|
@@ -32,7 +31,7 @@ export class ReturningProducers {
     return producerId < this.#idEnd
   }
 
-  /** Returns whether the batch is the retry of the producer's earliest batch. Otherwise its sequence is recorded. */
+  /** Tracks the lowest sequence number that the producer has sent, and accepts only a retry of that batch. */
   accepts (producerId: number, baseSequence: number): boolean {
     const lowest = this.#lowest.get(producerId) ?? Infinity
     if (baseSequence === lowest) return this.#lowest.delete(producerId)
@@ -42,8 +41,8 @@ export class ReturningProducers {
   }
 
   /**
-   * Clears the producer's entry when one of its batches is rejected for a reason other than its sequence, because that
-   * batch may have been an earlier one.
+   * Forgets the lowest sequence number seen from a producer. Call it when a batch is rejected for a reason other than
+   * its sequence: that batch may have had a still lower number, and must not be overtaken.
    */
   forget (producerId: number): void {
     this.#lowest.delete(producerId)

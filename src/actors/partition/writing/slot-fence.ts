@@ -1,12 +1,12 @@
 /**
- * Stops ordered producers from writing to a partition with an outdated slot table, which maps key hashes (slots) to
- * partitions. A *fence* is a control batch with the table's minimum generation, so later leaders enforce it too.
+ * Rejects ordered producers whose slot table, which maps key hashes to partitions, is outdated. The oldest allowed
+ * version (generation) of the table is written to the log as a *fence* entry, so later leaders enforce it too.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isRoutedBefore } from '../../../domain/slot-generation.ts'
 
-/** The slot table generation of the last committed fence entry, then the generation and offset of the newest one. */
+/** The oldest routing table version allowed: its committed value, its newest value, and the newest one's log offset. */
 export type SlotFenceSnapshot = readonly [committed: number, generation: number, offset: number]
 
 /** Tracks the log entries (fences) that shut out outdated producers. At most one is uncommitted at a time. */
@@ -37,8 +37,9 @@ export class SlotFence {
   }
 
   /**
-   * Returns the error for a batch routed with an outdated slot table, or 0. It is retriable until the fence commits:
-   * otherwise the producer would reroute this batch, while a new leader without the fence accepts its next one here.
+   * Returns the error for a batch whose producer used an outdated routing table, or 0. Until the log entry that bans
+   * that table is committed, the error only makes the producer retry. If it switched partitions sooner, a new leader
+   * that lacks the entry could still accept its next batch here, which would break the order.
    */
   errorFor (batch: Uint8Array, highWatermark: Offset): ErrorCode {
     if (!isRoutedBefore(batch, this.#generation)) return ErrorCode.NONE

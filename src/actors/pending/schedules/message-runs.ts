@@ -15,9 +15,9 @@ import { needsPacking, type Rejection, type Run, type Runs, type StartedRun } fr
 /** The headers added to each message of a schedule: its name, and the scheduled time in decimal ms since 1970. */
 const nameHeader = 'ringmq-schedule'
 const tickHeader = 'ringmq-tick'
-/** A schedule's message must not have the headers above, or delay headers, which work only in a client's batch. */
+/** The headers that a schedule's message must not set: the two above, and delays, which only direct sends support. */
 const refusedHeader = /^ringmq-(delay|deliver|schedule$|tick$)/
-/** The most bytes that the two schedule headers add to a message, including length fields but not the name itself. */
+/** The most bytes that `nameHeader` and `tickHeader` add to a message, not counting the schedule's name. */
 const addedBytesMax = 64
 /** Limits a schedule's message whatever the topic allows, as its batch must fit into a message between brokers. */
 const messageBytesMax = 16 << 20
@@ -89,7 +89,8 @@ export class MessageRuns implements Runs {
   start ({ name, tickMs, payload }: Run): StartedRun {
     const [record] = readRecords(payload, 1)
     const headers = [...record!.headers, { key: nameHeader, value: name }, { key: tickHeader, value: String(tickMs) }]
-    // The run's id is its message's offset. The batch that updates the schedules comes first and takes one offset.
+    // The id is the offset that the message will get. `push` returns the message's index plus 1, and the extra offset
+    // is taken by the batch that updates the schedules, which is written first.
     return { id: this.#options.replica.log.logEndOffset + this.#records.push({ ...record, headers }) }
   }
 
@@ -102,7 +103,8 @@ export class MessageRuns implements Runs {
     const batch = buildBatch({ records, timestamp: dateMs })
     if (limits().usesAppendTime === true) setLogAppendTime(batch, dateMs)
     const end = replica.append(batch, out)
-    // Record the batch for deduplication, as followers do. Drop no duplicates: a schedule repeats the same message.
+    // Add the messages to the deduplication table, so that it matches the followers' tables. They were not checked
+    // against that table, because a schedule sends the same message again on purpose.
     state.remember(batch, start)
     return end
   }

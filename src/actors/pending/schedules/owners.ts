@@ -14,7 +14,7 @@ import type { OwnerRights, ScheduleParts } from './parts.ts'
 import { flowTubesOf, type Rejection } from './runs.ts'
 
 export interface StoredOwner extends Owner {
-  /** The first few other tubes that the schedule's jobs go to, so that ACLs can be checked without reading its body. */
+  /** The first few additional tubes that the schedule's jobs go to, kept here so that ACL checks need no disk read. */
   readonly tubes: readonly string[]
 }
 
@@ -29,7 +29,6 @@ export interface Ownership {
   paid?: { readonly dueMs: number, readonly bytes: number, readonly atMs: number, readonly turnMs: number } | undefined
 }
 
-/** The part of a schedule that concerns its owner. */
 interface Owned {
   readonly name: string
   readonly tube: string
@@ -37,7 +36,7 @@ interface Owned {
 }
 
 const storedTubesMax = 8
-/** A manual run is allowed with up to this much quota debt, because a producer at its quota always has some. */
+/** A manual run is allowed if its user is throttled for at most this long, as one at its quota always is a little. */
 const triggerDebtMsMax = 1000
 
 export const ownerColumn = (owner: Owner, template: RunTemplate): string =>
@@ -81,7 +80,7 @@ export class Owners {
   }
 
   /**
-   * Whether the owner's rights allow a run now. Logs the beginning of a suspension.
+   * Whether the schedule's owner has the rights to run it now. If not, it is suspended, which is logged once.
    * @param payload  the schedule's payload, for the last check before the run is written
    */
   allows (schedule: Owned, row: number, payload?: Uint8Array): boolean {
@@ -105,12 +104,12 @@ export class Owners {
     return suspension === undefined
   }
 
-  /** Returns the time that decides whether a due run is too late. Time spent waiting for the quota does not count. */
+  /** Returns the time to use as "now" when checking if a run is too late. It excludes any wait for the quota. */
   judgedAt (schedule: Owned, row: number, dateMs: number): number {
     return Math.min(dateMs, this.#paymentOf(schedule, row)?.atMs ?? dateMs)
   }
 
-  /** Charges the due run to the owner's produce quota, only once, and returns how long the run must still wait. */
+  /** Charges a schedule's due run once to its owner's produce quota. Returns how long the quota still delays it. */
   payTick (schedule: Owned, row: number, dateMs: number): number {
     const [rights, { ownership }] = [this.#rights, schedule]
     if (rights === undefined || ownership === undefined) return 0
@@ -124,7 +123,7 @@ export class Owners {
     return debtMs
   }
 
-  /** Authorizes and charges a manual run. The caller pays too, or it could evade its quota via others' schedules. */
+  /** Authorizes a manual run, and charges both owner and caller, so nobody evades a quota via others' schedules. */
   admitTrigger (schedule: Owned, row: number, payload: Uint8Array, sender?: Owner): Rejection | undefined {
     const [rights, owner] = [this.#rights, schedule.ownership?.owner]
     if (rights === undefined) return undefined

@@ -30,7 +30,7 @@ export interface OwnerRights {
   mayWrite(owner: Owner, tube: string): boolean
   /** Writes to the audit log if the owner lacks Write on the tube, even if the `migrate` mode still allows access. */
   audit(owner: Owner, tube: string): void
-  /** Charges the produce quota, and returns the time until it is out of debt. */
+  /** Charges bytes to the owner's produce quota, and returns how long the owner must wait to be within it again. */
   charge(owner: Owner, bytes: number): number
 }
 
@@ -49,14 +49,14 @@ export interface ScheduleParts {
   readonly store: () => PendingStore
   /** The shared writer of log entries. Each component appends what it wrote before returning, leaving it empty. */
   readonly entries: EntryWriter
-  /** Calls `applied` once the store has reached `end`, and never while it is applying a batch. */
+  /** Calls `applied` once the pending store has applied the log up to `end`, but never in the middle of a batch. */
   readonly whenApplied: (end: Offset, applied: (out: Outbox) => void) => void
 }
 
-/** The cost of computing a cron schedule's next run, charged to an event loop turn's budget ({@link TurnShare}). */
+/** How much computing one cron time counts against the work limit per event loop turn ({@link TurnShare}). */
 export const cronTickWork = 4096
 
-/** Returns an error if the cluster's feature level is too low for `features`, a plural phrase for its message. */
+/** Returns an error if the cluster's feature level is too low. The error's text begins "<features> need". */
 export function levelRejection ({ featureLevel }: ScheduleParts, features: string): Rejection | undefined {
   if (featureLevel() >= jobControlLevel) return undefined
   return [

@@ -21,7 +21,7 @@ const keyOf = ({ sender, sequence }: ScheduleRetry): string => `${sender.slice(0
 
 export class Receipts {
   readonly #parts: ScheduleParts
-  /** For each remembered call, by sender and sequence, the id of the row that records it. The oldest comes first. */
+  /** Maps a call's sender and sequence number to the id of the row that records the call, oldest first. */
   readonly #ids = new Map<string, number>()
 
   constructor (parts: ScheduleParts) {
@@ -83,7 +83,7 @@ export class Receipts {
     if (this.count < before) whenApplied(runs.append(entries, dateMs, out), () => {})
   }
 
-  /** Deletes the record of a call. Returns false if that must wait, because another write to it is in flight. */
+  /** Deletes the receipt that identifies a call's retries. Returns false if a write to it is still in flight. */
   #remove (key: string): boolean {
     const { store, busy, entries } = this.#parts
     const id = this.#ids.get(key)!

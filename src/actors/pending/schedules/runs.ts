@@ -33,7 +33,7 @@ export interface ScheduleAccess {
 
 export interface Runs {
   readonly access?: ScheduleAccess
-  /** Whether the limits allow one more run. */
+  /** Whether the limits leave room for a schedule to store one more job or message. */
   readonly hasCapacity: boolean
   /** If set, the reason why no schedule may run until an operator has changed a setting. */
   readonly pauseReason?: string | undefined
@@ -47,15 +47,15 @@ export interface Runs {
   isRunning(row: number): boolean
   /** Whether the queue's limits have room for one run of this schedule, which may create a whole tree of jobs. */
   fits(row: number, payload: Uint8Array): boolean
-  /** Reports how many stored rows only serve to detect retried calls, so they do not count toward the job limit. */
+  /** Reports the number of receipts, the rows stored only to detect retried calls. The job limit excludes them. */
   countReceipts?(count: number): void
   /** Adds a run to the batch in `entries`. Returns undefined if its idempotency key is taken. */
   start(run: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined
-  /** Appends the entries atomically with the runs that were started, and returns the end offset. */
+  /** Atomically appends `entries` and the jobs or messages that {@link start} added. Returns the end offset. */
   append(entries: EntryWriter, dateMs: number, out: Outbox): Offset
 }
 
-/** Whether a schedule's jobs must be encoded in its payload, as its row has no columns for flows or `keepFailedMs`. */
+/** Whether the scheduled job uses flows or `keepFailedMs`. These have no columns, so they must go into the payload. */
 export const needsPacking = ({ keepFailedMs = 0, onChildFailure = 0, descendants = [] }: RunTemplate): boolean =>
   keepFailedMs !== 0 || onChildFailure !== 0 || descendants.length > 0
 

@@ -1,6 +1,6 @@
 /**
  * Writes clients' changes to schedules. The caller has checked the ACLs, and that no other change is in flight. Each
- * change shares a batch with the record that detects its retries, and is answered once that batch is applied.
+ * change is written atomically with a record by which a retry is recognized. The reply is sent once both are applied.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { PendingStatus } from '../../../domain/pending-status.ts'
@@ -47,7 +47,8 @@ export class ScheduleChanges {
     if (sender !== undefined) this.#parts.ownerRights?.charge(sender, payload.length)
     const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
     const droppedBefore = previous?.before.droppedTicks ?? 0
-    // If the timing changes during an upgrade, drop the old timing's due runs, which older brokers cannot take over.
+    // During a cluster upgrade, older brokers cannot handle overdue runs that remain from a schedule's previous timing.
+    // So if the timing changes then, drop those runs.
     if (previous !== undefined && !this.#table.hasControl && !hasSameTicks(previous.table.timing, timing)) {
       previous.before = dropUntil(previous.table, previous.before, dateMs)
     }
@@ -106,7 +107,7 @@ export class ScheduleChanges {
     const rejection = this.#table.owners.admitTrigger(schedule, row, payload, call.request.sender)
     if (rejection !== undefined) return rejection
     const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
-    // A run's idempotency key includes its time. If a stored job has that key, try a later time until one is free.
+    // A scheduled job's idempotency key contains its due time. If that key is taken, try again with a later time.
     for (let notBeforeMs = 0;;) {
       const plan = planTrigger(schedule.timetable!, before, { nowMs: dateMs, isRunning, notBeforeMs })
       const run = runs.start({ row, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
@@ -128,7 +129,8 @@ export class ScheduleChanges {
 
   #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
     const { space } = this.#parts
-    // Allow updates on a fuller disk: workers set their schedules at startup, and must start to clear the backlog.
+    // Updating a schedule requires less free disk space than creating one. Workers set their schedules at startup, and
+    // must be able to start on a nearly full disk to clear the backlog.
     const isShort = existing === undefined ? space.isShort : space.isShortForClaims
     if (isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a schedule']
     if (existing !== undefined) return undefined

@@ -63,11 +63,11 @@ export class ScheduleRequests {
   readonly #receipts: Receipts
   readonly #changes: ScheduleChanges
   readonly #reads = new Map<RowBodies, { readonly request: ControlSchedule, readonly schedule: Schedule }>()
-  /** The requests without a response, each with the payload that it stores. */
+  /** Maps each unanswered request to the payload that it wants to store. */
   readonly #open = new Map<ScheduleRequest, Uint8Array>()
   #openBytes = 0
   readonly #unconfirmed: ReadIndexQueue<ScheduleRequest>
-  /** The requests that passed ReadIndex, and wait for a busy schedule or the next event loop turn, oldest first. */
+  /** Requests for which leadership is confirmed, oldest first. They await a locked schedule or the event loop. */
   #waiting: ScheduleRequest[] = []
 
   constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
@@ -82,7 +82,7 @@ export class ScheduleRequests {
     return this.#open.size
   }
 
-  /** Queues a request at an established leader. Returns false if it was rejected. */
+  /** Queues a request, or returns false if it was rejected. Call it only on a leader that has committed in its term. */
   add (received: ScheduleRequest, out: Outbox): boolean {
     const isSet = received.kind === 'set-schedule'
     const request = isSet
@@ -103,7 +103,7 @@ export class ScheduleRequests {
 
   /**
    * Serves the requests that are ready. Returns whether some must wait for the next event loop turn.
-   * @param yields whether requests for a schedule that is due should let it run first
+   * @param yields whether a request for a schedule that is due must wait until the schedule has run
    */
   advance (dateMs: number, out: Outbox, yields: boolean): boolean {
     const { store, share } = this.#parts
@@ -113,7 +113,7 @@ export class ScheduleRequests {
     return this.#waiting.length > 0 && share.isSpent
   }
 
-  /** Continues the request that waited for a schedule's body. Returns false if no request started this read. */
+  /** Resumes a request once its schedule's payload has been read from disk. Returns false if none was waiting. */
   bodyRead (round: RowBodies, dateMs: number, out: Outbox): boolean {
     const read = this.#reads.get(round)
     if (read === undefined) return false
@@ -121,7 +121,7 @@ export class ScheduleRequests {
     const { request, schedule } = read
     const rejection = this.#useBody(this.#callOf(request, dateMs, out), schedule, round.bodies[0])
     if (rejection !== undefined) this.#reject(request, rejection, out)
-    // An unanswered request has written a log entry, and the schedule is unlocked when that entry is applied.
+    // If the request is still unanswered, it has written a log entry. Keep the schedule locked until that is applied.
     if (this.#open.has(request)) return true
     this.#parts.busy.free(round.rows[0]!, out)
     this.#table.release(schedule)
@@ -160,7 +160,7 @@ export class ScheduleRequests {
     const [schedule, other] = this.#meant(request)
     if (earlier === 'in-flight' || this.#reads.size === readsMax) return false
     if (schedule !== undefined) {
-      // Wait for any write in flight. It may record a run, and overwriting that record would repeat the run.
+      // A write in flight may record that the schedule has run. Wait, because overwriting it would repeat that run.
       if (schedule.isHeld || busy.has(this.#table.rowOf(schedule))) return false
       if (yields && !schedule.hasTicked && schedule.rank <= dateMs) return false
     }
@@ -177,7 +177,7 @@ export class ScheduleRequests {
     return { request, dateMs, out, respond: (fields, out) => this.#respond(request, fields, out) }
   }
 
-  /** Returns up to two schedules that match the request. Ones hidden from the client do not make a name ambiguous. */
+  /** Returns the schedule that the request names, and a second one if the client has access to several of that name. */
   #meant (request: NamedRequest): Array<Schedule | undefined> {
     const named = this.#table.named(request.name)
     const { tube } = request.kind === 'set-schedule' ? request.template : request
@@ -185,7 +185,8 @@ export class ScheduleRequests {
     const own = named.values().filter(one =>
       this.#shows(request, one) || this.#shows(request, one, operationOf(request)) || this.#deletesOwn(request, one)
     )
-    // A denial reveals that the name exists, so deny only changes by clients with Describe. Others see no schedule.
+    // An "access denied" error reveals that the schedule exists. So it goes only to a client that has Describe and
+    // tries to change the schedule. Any other client without access is told that there is no such schedule.
     const denied = operationOf(request) === Operation.Read
       ? undefined
       : named.values().find(one => this.#shows(request, one, Operation.Describe))
@@ -243,7 +244,7 @@ export class ScheduleRequests {
     return undefined
   }
 
-  /** Answers the retry of a call that already took effect. A retried `set` gets its schedule even if it is now gone. */
+  /** Answers a retry of a call that already took effect. For `set`, it returns the schedule even if since deleted. */
   #repeat ({ request, dateMs, out, respond }: Call, schedule: Schedule | undefined, run: number): void {
     const schedules: SeenSchedule[] = []
     if (schedule !== undefined && this.#shows(request, schedule, operationOf(request))) {
@@ -288,7 +289,7 @@ export class ScheduleRequests {
     return this.#denial(request, flowTubesOf(template), "each tube of the schedule's flow")
   }
 
-  /** Returns an error unless the ACLs allow the request on all `tubes`. It names no tube, to avoid revealing one. */
+  /** Returns an error unless the ACLs allow the request on all `tubes`. The error reveals no tube names. */
   #denial (request: NamedRequest, tubes: readonly string[], which: string): Rejection | undefined {
     const [{ access }, operation] = [this.#parts.runs, operationOf(request)]
     if (tubes.every(tube => access?.allows(request, apis[request.kind], operation, tube) !== false)) return undefined

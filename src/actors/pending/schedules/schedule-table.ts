@@ -18,7 +18,7 @@ import type { SeenSchedule } from '../../partition/messages.ts'
 import { Owners, type Ownership, ownershipOf } from './owners.ts'
 import type { ScheduleParts } from './parts.ts'
 
-/** Schedules share an id space with messages, jobs, and tubes' pauses and limits, so their ids start above those. */
+/** The lowest schedule id. Lower ids in the same store belong to messages, jobs, and tubes' pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 51
 const warningPauseMs = 600_000
 const noSchedules: ReadonlyMap<string, Schedule> = new Map()
@@ -34,7 +34,7 @@ export interface Schedule extends HeapItem {
   timetable?: Timetable
   ownership?: Ownership | undefined
   isHeld: boolean
-  /** Whether the leader last worked on this schedule to run it, rather than to serve a client's request. */
+  /** Whether the schedule was last processed because it was due, rather than because of a client's request. */
   hasTicked: boolean
   /** The backlog of overdue runs, kept in memory while the cluster's feature level is too low to store it. */
   unstored?: Pick<Progression, 'backlogMs' | 'freshMs'> | undefined
@@ -78,7 +78,7 @@ export class ScheduleTable {
     return this.#sorted
   }
 
-  /** Indexes the stored schedules. Returns the rows of the receipts, which serve to recognize retried requests. */
+  /** Indexes the stored schedules. Returns the other rows found, which record past requests to detect retries. */
   load (): number[] {
     const { rows } = this.#parts.store()
     const receipts: number[] = []
@@ -118,7 +118,7 @@ export class ScheduleTable {
     this.#byDue.remove(schedule)
   }
 
-  /** Ends the leader's work on a schedule: queues it for its next run, or forgets it if it is not in the store. */
+  /** Unlocks a schedule and queues it for its next run. If it is not in the store, removes it from the index. */
   release (schedule: Schedule, notBeforeMs = 0): void {
     const { rows } = this.#parts.store()
     const row = this.rowOf(schedule)
@@ -147,7 +147,7 @@ export class ScheduleTable {
     return { position: positionOf(rows, row), lastRun, lastTickMs, droppedTicks, isPaused: isPaused === 1, ...backlog }
   }
 
-  /** Returns the changed columns for a log entry. The backlog stays in memory if the feature level is too low. */
+  /** Returns the changed columns to log. At too low a feature level, overdue runs are tracked only in memory. */
   columnsOf (schedule: Schedule, after: Progression, before: OptionalColumns = {}): OptionalColumns {
     const { position: { utcOffsetMs, sinceMs }, isPaused, backlogMs, freshMs, ...history } = after
     schedule.unstored = this.hasControl ? undefined : { backlogMs, freshMs }
@@ -181,7 +181,7 @@ export class ScheduleTable {
     return { name, tube, bytes, owner, suspension, ...describeTicks(timetable!, this.progressionOf(schedule), dateMs) }
   }
 
-  /** Logs a lasting problem of a schedule once in a while. */
+  /** Logs a problem of a schedule, at most once per `warningPauseMs` for each kind of problem. */
   warn (schedule: Schedule, trouble: Trouble, problem: string, dateMs: number): void {
     const warnedMs = schedule.warnedMs ??= {}
     if (Math.abs(dateMs - (warnedMs[trouble] ?? Infinity)) < warningPauseMs) return

@@ -35,7 +35,7 @@ export type ScheduleEvent = SchedulesTime | ScheduleBodiesRead
 
 export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' | 'entries' | 'whenApplied'> {
   readonly zones?: ZoneTable | undefined
-  /** The object that writes scheduled jobs, or for a partition, the options of the one that writes messages. */
+  /** Determines what a due schedule writes: the job queue passes its own writer, a partition the options for one. */
   readonly runs: Runs | MessageRunsOptions
 }
 
@@ -104,7 +104,7 @@ export class Schedules {
     else if (!this.#requests.bodyRead(event.round, dateMs, out)) this.#ticks.bodiesRead(event, dateMs, out)
   }
 
-  /** Continues all work that has become possible. The store must have applied the entries of earlier leaders. */
+  /** Serves waiting requests and runs due schedules. The store must have applied all log entries of earlier leaders. */
   advance (dateMs: number, now: number, out: Outbox): void {
     if (this.#checkAt === undefined) this.#receipts.load(this.#table.load())
     const { end } = this.#parts.store()
@@ -116,7 +116,7 @@ export class Schedules {
       this.#parts.entries.shrink()
     }
     this.#lastDateMs = dateMs
-    // On a due schedule, runs and clients' requests alternate, so that neither can starve the other.
+    // A due schedule takes turns between running and serving clients' requests, so that neither starves the other.
     this.#requests.advance(dateMs, out, true)
     const waitMs = this.#ticks.advance(dateMs, out)
     const hasRequests = this.#requests.advance(dateMs, out, false)

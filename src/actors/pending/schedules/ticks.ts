@@ -16,13 +16,13 @@ import { WriteWindow } from '../write-window.ts'
 import { cronTickWork, type ScheduleParts } from './parts.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
 
-/** The retry interval while too many written bytes are not durable yet. */
+/** How long due schedules wait before trying again when too many earlier writes have not reached the disk yet. */
 const windowMs = 5
-/** The retry interval while the disk or the queue is full or schedules may not run, and after a failed read. */
+/** The retry delay after a failed read, while the disk or the queue is full, or while schedules may not run. */
 const retryMs = 1000
 /** How many schedules that wait for their previous job to end are checked at once. The rest are checked later. */
 const turnChecksMax = 4
-/** Counting the runs missed in an outage costs at most about as much CPU time as computing this many run times. */
+/** Caps the CPU cost charged for counting missed runs, which takes at most about as long as this many cron lookups. */
 const countingTicksMax = 32
 
 interface Picked {
@@ -51,7 +51,7 @@ export class Ticks {
   readonly #awaitingTurn = new Set<Schedule>()
   #reading: Round | undefined
   #isPaused = false
-  /** Since when this leader has been able to run schedules: its start, or the last time it could not write. */
+  /** The time since which this leader could run schedules without a break. It is reset whenever it cannot write. */
   #ableFromMs = Infinity
 
   constructor (parts: ScheduleParts, table: ScheduleTable) {
@@ -119,7 +119,7 @@ export class Ticks {
     return this.#isPaused
   }
 
-  /** Makes schedules due again whose last run has ended. */
+  /** Requeues the schedules that were waiting for their previous job, if that job has now finished. */
   #checkTurns (): void {
     const table = this.#table
     for (let left = Math.min(turnChecksMax, this.#awaitingTurn.size); left > 0; left--) {
@@ -143,7 +143,7 @@ export class Ticks {
       const schedule = table.first
       const row = table.rowOf(schedule)
       table.hold(schedule)
-      // The row is locked while its body is copied out of an old log segment, so retry when that is done.
+      // The schedule is locked while its payload is copied out of an old log segment, so retry when that is done.
       if (busy.has(row)) {
         busy.wait(row, () => table.release(schedule))
         continue
@@ -176,7 +176,7 @@ export class Ticks {
     return picked
   }
 
-  /** Retries a schedule later. The attempt counts against the work budget, as thousands may wait for one owner. */
+  /** Retries a schedule later. This uses up CPU budget too, as thousands may be waiting for one user's quota. */
   #postpone (schedule: Schedule, untilMs: number, work = 0): void {
     this.#parts.share.spend(work, false)
     this.#table.release(schedule, untilMs)

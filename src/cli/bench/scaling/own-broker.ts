@@ -26,7 +26,7 @@ export async function withOwnBroker<T> (
   const folder = join(plan.dir, `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 12)}`)
   const entry = join(import.meta.dirname, `./keeper${extname(import.meta.filename)}`)
   const keeper = spawn(process.execPath, [entry, folder, ...brokerArguments(threads, folder, plan)], {
-    // The keeper gets its own process group, so that it can still clean up if this command's group is killed.
+    // The cleanup process (keeper.ts) gets its own process group, to survive if this command's group is killed.
     detached: true,
     windowsHide: true,
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^RINGMQ_/i.test(name)))
@@ -43,7 +43,7 @@ export async function withOwnBroker<T> (
   keeper.on('exit', code => {
     if (code !== 0) killGroup(keeper.pid!)
   })
-  // The broker shares the keeper's pipes, so they close when both have ended.
+  // The broker inherits the output pipes of its parent (`keeper`), so 'close' fires only when both have exited.
   const closed = once(keeper, 'close')
   const failed = closed.then(() => {
     const reason = output.match(/(?<=^ringmq: ).*|^(\{|\w*Error|FATAL).*/gm)?.at(-1)
@@ -60,7 +60,7 @@ export async function withOwnBroker<T> (
   } finally {
     keeper.stdin.destroy()
     await closed
-    // The folder is still there if the keeper itself was killed.
+    // The broker's parent process (the keeper) normally removes the folder, but cannot if it was killed itself.
     rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
   }
 }

@@ -63,7 +63,7 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
   const { load } = steps.at(-1)!
   const batchBytes = batchOf(load).length
   const inFlightBytes = load.connections * load.inFlight * batchBytes
-  // The disk must hold all requests in flight three times: for the warm-up, the measurement and the final writes.
+  // The warm-up, the measurement and the final writes each need disk space for one full set of requests in flight.
   if (3 * inFlightBytes > diskBytesMax) {
     throw new CliError(
       `this load needs at least ${formatBytes(3 * inFlightBytes)} in ${dir}, but may use ${

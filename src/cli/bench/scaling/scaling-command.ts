@@ -18,7 +18,7 @@ import { withOwnBroker } from './own-broker.ts'
 import { fitToDisk, type Plan, planScaling, type ScalingFlags, type Step } from './plan.ts'
 import { headingOf, jsonOf, legendOf, notesOf, panelsOf, type Result, tableOf } from './report.ts'
 
-/** A row of the table, with a result for each round so far. */
+/** A row of the benchmark's result table: one broker setup, and its measurement from each repetition so far. */
 interface Row {
   readonly step: Step
   /** The addresses given with --compare, or undefined if this row measures a broker that the command starts. */
@@ -121,7 +121,8 @@ async function measureRow (
   const { brokerThreads } = isCompared ? round : step
   const { threads: clientThreads, connections } = step.load
   const usage = observer.usage!
-  // The idle count always treats one core as busy, so other programs' usage is known only if more are busy.
+  // The measurement of idle cores always counts at least one core as busy. So the CPU usage of other programs can be
+  // derived from it only if more than one core is busy.
   const busyCores = plan.cores - usage.idleCores
   const otherCores = busyCores > 1 ? busyCores - usage.clientCores - (measured.cores ?? NaN) : NaN
   return {

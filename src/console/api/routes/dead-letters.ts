@@ -42,7 +42,7 @@ export const deadLetterRoutes = [
   route(schemas.listLetters, async (door, { params, query }) => {
     const isChosen = choice(query)
     const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
-    // Dead letters from different partitions arrive unsorted, so scan them all and keep those with the lowest keys.
+    // Dead letters from different partitions arrive unsorted, so read them all to find the first ones after the cursor.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
     let [beyond, pageBytes] = ['z', 0]
     for await (const letter of new DeadLetterBox(door.parts, await find(door, params)).letters(door.signal)) {

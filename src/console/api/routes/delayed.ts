@@ -84,7 +84,7 @@ export const halfRoutes = [
   })
 ]
 
-/** Identifies the message in a URL. An id could point into any topic, so it is checked against the URL's topic. */
+/** Parses the message id or idempotency key in a URL, and checks that an id belongs to the URL's topic. */
 async function nameIn (
   door: Door,
   { topic, id }: { readonly topic: string, readonly id: string },
@@ -138,7 +138,7 @@ async function halves (door: Door, topics: readonly TopicInfo[], query: InputOf<
   const survey = new Survey(door)
   const keyOf = (topic: string, partition: number): string => `${topic} ${padded(partition)}`
   const [, afterKey = '', afterOffset] = query.cursor === undefined ? [] : keyIn(query.cursor, /^(.*) (\d{1,15})$/)
-  // Half messages count towards `pendingBytes`, so partitions where that is 0 need not be searched.
+  // Skip partitions without `pendingBytes`, which includes all messages that await their producer's commit.
   const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
     .map(({ topic, partition }) => ({ topic, partition, key: keyOf(topic, partition) }))
     .filter(({ key }) => key >= afterKey).sort((a, b) => a.key < b.key ? -1 : 1)

@@ -1,4 +1,4 @@
-/** The endpoints for messages that consumers cannot read yet: delayed ones, half messages and transactions. */
+/** The endpoints for messages that consumers cannot read yet, because they are delayed or await a commit. */
 import * as v from 'valibot'
 import {
   boundedBytes,

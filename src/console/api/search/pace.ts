@@ -7,14 +7,14 @@ import { sleep } from '../../../client/timers.ts'
 import type { Door } from '../../door.ts'
 
 const bytesPerMs = 24 * 2 ** 20 / 1000
-/** A reader may use this much time's worth of the rate in one burst, so an ordinary page of messages never waits. */
+/** A reader may save up this many milliseconds of its read rate, so an ordinary page of messages never waits. */
 const burstMs = 200
 /** The extra bytes charged for each fetch. Even an empty fetch costs a broker about as much as sending these. */
 const fetchBytes = 64 * 1024
 
 /** Divides the read rate equally among the principals that are reading, however many requests each has open. */
 export class ReadBudget {
-  /** For each principal, the time at which its share of the rate will have covered the bytes it has read so far. */
+  /** The time at which each principal may fetch again. Every fetch moves it forward, in proportion to its size. */
   readonly #paidMs = new Map<string, number>()
 
   /** Accounts for one fetch, and returns the time until the next may follow. */

@@ -16,7 +16,7 @@ export interface ScanContext {
 }
 
 const [fetchBytesMin, fetchBytesMax] = [16 * 1024, 2 ** 20]
-/** A search step ends after this many decompressed bytes. It also caps the matches kept, but one always fits. */
+/** Limits the decompressed bytes that one step searches, and the size of the matches it keeps (at least one). */
 const stepBytes = 4 * 2 ** 20
 const growth = 4
 
@@ -38,12 +38,13 @@ export class PartitionScan {
   constructor (context: ScanContext, partition: number, start: number, end: number) {
     this.#context = context
     this.partition = partition
-    // If `start` is beyond `end`, make the range empty at the offset where the scan begins, which the cursor records.
+    // If `start` is beyond `end`, make the range empty. Keep the bound at which the scan begins, because the paging
+    // cursor reports it as the place to resume.
     this.#start = context.isBackwards ? Math.min(start, end) : start
     this.#end = context.isBackwards ? end : Math.max(start, end)
   }
 
-  /** The offset at which a later search must resume, so that it also finds the matches that are not taken yet. */
+  /** The offset at which the next page must resume, so that it includes the matches found but not yet returned. */
   get position (): number {
     const next = this.#matches.at(-1)?.offset
     return this.#context.isBackwards ? (next === undefined ? this.#end : next + 1) : next ?? this.#start
@@ -61,7 +62,7 @@ export class PartitionScan {
     return this.#matches.reduce((sum, match) => sum + sizeOf(match), 0)
   }
 
-  /** A sort key from the scan's current timestamp. Taking the lowest-ranked scan next merges partitions by time. */
+  /** The key for merging the partitions' results by time: the search continues with the scan of the lowest rank. */
   get rank (): number {
     const timestamp = this.#matches.at(-1)?.timestamp ?? this.#timestamp
     return timestamp === undefined ? -Infinity : this.#context.isBackwards ? -timestamp : timestamp
@@ -119,7 +120,7 @@ export class PartitionScan {
         timestamp ??= batch.timestamp
         searchedBytes += batch.bytes
         this.#context.bytes += batch.bytes
-        // The window holds far more bytes than expected, so give up this step and retry with a smaller window.
+        // This range of offsets holds far more bytes than expected, so give up and retry with a smaller range.
         if (offset < this.#end && searchedBytes > 2 * stepBytes) {
           this.#span = Math.ceil((this.#end - offset) / growth)
           return

@@ -41,7 +41,7 @@ export class Search {
   readonly #isolation: Isolation
   readonly #context: ScanContext
   readonly #scans: PartitionScan[] = []
-  /** The given cursor's positions in partitions that are unreachable now. They carry over to the next cursor. */
+  /** The search offsets of partitions that are unreachable now. They are copied into the next page's cursor. */
   readonly #unread = new Map<number, number>()
   #hasUnread = false
 
@@ -51,7 +51,7 @@ export class Search {
       throw lookupFailure(error, name, 'Read', undefined)
     })
     if (topic.internal) throw invalid(`topic ${name} is internal, and has no messages that clients can read`)
-    // Check the Read right now. An empty topic is never fetched, so the caller would otherwise get no denial.
+    // Check the Read permission explicitly, because for an empty topic there is no fetch that the broker could deny.
     await explainDenial(door, 'Read', 'topic', name)
     const search = new Search(new Survey(door), topic, query)
     await search.#findRanges(query)
@@ -79,7 +79,8 @@ export class Search {
     const part = [{ ...topic, partitions: indexes.map(index => topic.partitions[index]!) }]
     const at = async (timestamp: number | undefined) =>
       timestamp === undefined ? undefined : await offsetsAt(this.#survey, part, timestamp, this.#isolation)
-    // Read the end offsets first. Otherwise a message that arrives after the lookup of `since` could be skipped.
+    // Read the end offsets first. If no message is as new as `since`, the search starts at the end offset, and an end
+    // that was read later would skip the messages that arrived in between.
     const ends = await at(logEnd)
     const [starts, sinces, untils] = await Promise.all([at(logStart), at(since), at(until)])
     for (const index of indexes) {
@@ -97,7 +98,7 @@ export class Search {
       const given = from === undefined
         ? undefined
         : { earliest: first, latest: last }[from] ?? Number(from) + +isBackwards
-      // A partition that the cursor lacks is new or was unreachable, and is searched as without a cursor.
+      // Continue at the cursor. A partition that is new or was unreachable has none, so it starts where the query says.
       const begin = position ?? given
       this.#scans.push(
         isBackwards
@@ -121,7 +122,8 @@ export class Search {
     let spent: 'time' | 'bytes' | undefined
     this.#context.bytes = 0
     while (items.length < limit && pageBytes < budget.pageBytes) {
-      // At the time or byte limit, return the matches already found, even if an unsearched message may be earlier.
+      // Once the time or byte limit is reached, return the matches that are already found. A partition that is not
+      // fully searched may still hold an earlier match.
       const scan = this.#next(spent !== undefined)
       if (scan === undefined) break
       if (scan.hasMatch) {

@@ -165,8 +165,8 @@ function csvLine ({ partition, offset, timestamp, key, value, headers }: Message
 }
 
 /**
- * Matches cells that need an apostrophe in front, or spreadsheets would run them as formulas, even with full-width
- * signs or leading white space. A cell's own leading apostrophe is doubled, so that a reader can undo the change.
+ * Matches the CSV cells to prefix with an apostrophe, so that spreadsheets do not run them as formulas. Full-width
+ * signs and leading white space count too. So does a leading apostrophe, which keeps the escaping reversible.
  */
 const needsApostrophe = /^(?:[\t\r\n']|[\s\p{Cc}]*[=+\-@＝＋－＠])/u
 const csvCell = (text: string): string => `"${needsApostrophe.test(text) ? "'" : ''}${text.replaceAll('"', '""')}"`

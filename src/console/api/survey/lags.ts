@@ -20,11 +20,11 @@ export async function logsOf (survey: Survey, topics: readonly TopicInfo[]): Pro
 
 export type Lag = { -readonly [Name in keyof PartitionLag]: PartitionLag[Name] } & { readonly group: string }
 
-/** Limits the fetches and the time spent on finding the ages of unread messages, as each fetches a whole batch. */
+/** Finding the age of an unread message fetches a whole batch, so the number and time of such reads are limited. */
 export const ageLimits = { list: { reads: 40, ms: 300 }, details: { reads: 200, ms: 1500 } } as const
 const readsAtOnce = 10
 
-/** Computes the lag at each group position. Positions in topics that are not in `topics` are left out. */
+/** Computes the lag for each consumer group and partition in `positions`, skipping topics not in `topics`. */
 export async function lagsOf (
   survey: Survey,
   { topics, starts, ends }: Logs,
@@ -63,7 +63,7 @@ async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<
     age: await ageOfNext(survey.door.cluster, topic, partition, end! - lag.lag!, end!, systemClock.wallMs())
   }), topic.partitions[partition]!.leader)
   if (found === undefined) return
-  // There is no lag if only transaction markers and delayed messages that are not due occupy the remaining offsets.
+  // The remaining offsets may hold only commit or abort records, or messages not due yet. That counts as no lag.
   if (found.age === undefined) lag.lag = 0
   lag.lagSeconds = found.age === undefined ? 0 : found.age
 }

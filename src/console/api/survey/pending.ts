@@ -1,4 +1,4 @@
-/** Finds the partitions that hold delayed messages, half messages or schedules. */
+/** Finds the partitions that hold delayed messages, messages that await their producer's commit, or schedules. */
 import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { idOf, idsOf } from '../../../client/cluster/topic-ids.ts'

@@ -57,8 +57,8 @@ export class Survey {
   }
 
   /**
-   * Returns whether an internal topic may exist, and records that some `things` are missing if a partition of it has no
-   * leader. Many broker requests create their internal topic, so a read-only route must check this first.
+   * Returns whether an internal topic may exist. Read-only routes check this first, because many broker requests would
+   * create the topic. If one of its partitions has no leader, the response will say that some `things` are missing.
    */
   async mayHave (things: string, { name }: { readonly name: string }): Promise<boolean> {
     const topics = await this.door.cluster.existingTopics([name]).catch((error: unknown) => {

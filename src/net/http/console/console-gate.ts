@@ -39,7 +39,7 @@ export interface ConsoleGateParts extends Pick<Delegation, 'broker' | 'dialAt'> 
 export class ConsoleGate {
   readonly #parts: ConsoleGateParts
   readonly #forwarder: Forwarder
-  /** The names that the operator has given for proxies. */
+  /** The host names under which proxies serve the console, from `http.hosts` and `http.public_url`. */
   readonly #hosts: readonly string[]
   readonly #pathPrefix: string
   readonly #keptShares = new SharedPool(keptConnectionsMax)
@@ -100,7 +100,7 @@ export class ConsoleGate {
     if (Number(headers['content-length']) > 0 || 'transfer-encoding' in headers) return tooLarge(0)
     const problem = client.listener.login === 'none' ? this.#hostProblem(exchange) : undefined
     if (problem !== undefined) return problem
-    // A client that has not logged in must not keep a connection.
+    // These files need no login, so close the connection afterwards. Only logged-in clients may keep one open.
     response.setHeader('connection', 'close')
     client.admit!(anonymousOf(exchange).caller)
     const { signIn } = this.#parts

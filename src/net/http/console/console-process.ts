@@ -43,7 +43,7 @@ interface Run {
   /** The connections that the process has not taken yet. */
   readonly waiting: Set<net.Socket>
   isReady: boolean
-  /** How many connections were accepted for this process. Its report of being idle counts only if it has seen all. */
+  /** The connections accepted for the process so far. It is stopped as idle only if it reports this same count. */
   connections: number
 }
 

@@ -19,7 +19,7 @@ export interface CookieParts {
   readonly loginMs: number
   /** Returns the cluster secrets. New cookies are signed with the first; a cookie signed with any of them is valid. */
   secrets(): readonly Uint8Array[]
-  /** Returns a text that changes with the caller's credentials. */
+  /** Returns a string that changes with the caller's credentials, so that a new password invalidates old cookies. */
   stampOf(caller: Caller): string
   wallMs(): number
 }
@@ -124,8 +124,8 @@ export class Cookies {
   }
 
   /**
-   * Signs a cookie and its listener's name. Listeners accept different logins, so it must not be valid on another.
-   * @param caller undefined for a pending sign-in, whose signature can therefore never be valid for a login cookie
+   * Signs a cookie so that it is valid on one listener only, because listeners accept different kinds of login.
+   * @param caller undefined for the cookie of an unfinished sign-in, so that it can never pass as a login cookie
    */
   #sign (secret: Uint8Array, text: string, caller: Caller | undefined): string {
     const key = hmac('SCRAM-SHA-256', secret, 'ringmq cookie key')
@@ -150,7 +150,7 @@ function setCookie (name: string, value: string, lifetimeMs: number, sameSite = 
 
 const removalOf = (name: string): string => setCookie(name, '', 0)
 
-/** Parses `Cookie`. It trims only plain spaces, as other white space before `__Host-` evades the browser's checks. */
+/** Parses `Cookie`. Only plain spaces are trimmed, or a name with other padding could pose as a `__Host-` cookie. */
 const valuesOf = (header = ''): Map<string, string> =>
   new Map(Array.from(header.matchAll(/(?:^|;) *([\w-]+)=([\w.-]*)/g), ([, name, value]) => [name!, value!]))
 

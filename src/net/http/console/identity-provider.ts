@@ -1,4 +1,4 @@
-/** The broker as a client of an OpenID Connect provider. This module is loaded only if sign-in is configured. */
+/** Talks to an OpenID Connect provider for the web console's sign-in. It is loaded only if sign-in is configured. */
 import * as oidc from 'openid-client'
 import type { BrokerConfig } from '../../../config/config.ts'
 import { callbackPath } from '../../../base/public-url.ts'
@@ -85,7 +85,7 @@ export class IdentityProvider {
     return { ...await oidc.fetchUserInfo(this.#client, tokens.access_token, claims.sub), ...claims }
   }
 
-  /** Tests our client credentials with a made-up code: the error says if client or code is wrong (RFC 6749, 5.2). */
+  /** Tests our credentials by redeeming a fake code. The error blames either them or the code (RFC 6749, 5.2). */
   async acceptsClient (): Promise<boolean> {
     const { state: code, verifier } = newChallenge()
     const form = { code, code_verifier: verifier, redirect_uri: this.redirectUri }

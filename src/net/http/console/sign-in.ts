@@ -29,7 +29,7 @@ import {
 } from './identity-provider.ts'
 import { ProviderDown } from './provider-fetch.ts'
 
-/** The time limit of a sign-in request. It covers the four requests to the provider that a callback can need. */
+/** The time limit of a sign-in request. It allows for up to four calls to the identity provider. */
 const requestMsMax = 40_000
 /** The provider's discovery document is cached this long, so that anonymous clients cannot flood the provider. */
 const discoveryMs = 1000

@@ -33,7 +33,8 @@ export class KafkaLogins {
   openSurplus (create: (memory: FrameMemory) => Session): Session {
     const memory = new ConnectionMemory(this.#parts.memory.strangers)
     const session = create(memory)
-    // Do not count it as a pending login: excess connections have their own limit, and closing one frees no place.
+    // Connections that have not logged in are normally tracked, so that one can be closed to make room. Skip that here:
+    // excess connections have their own limit, and closing one makes no room for a regular client.
     const strangers = { add: () => () => {} }
     session.login = new SaslLogin(session, memory, { ...this.#parts, strangers, isSurplus: true })
     session.connection.limitFrames(messageBytesMax)

@@ -30,9 +30,9 @@ import type { Strangers } from './strangers.ts'
 
 /** The maximum size of a SASL message. It fits an OAuth token that lists many groups. */
 export const messageBytesMax = 64 * 1024
-/** The most requests before a login, which needs up to five. It bounds the responses that a client can leave unread. */
+/** The most requests that a client may send until it is logged in, to bound unread responses. A login takes up to 5. */
 const strangerRequestsMax = 8
-/** The longest lifetime of a login that expires. More would overflow clients' timers, so they would renew at once. */
+/** Caps the lifetime of expiring logins. A longer one would overflow clients' timers and make them renew at once. */
 const lifetimeMsMax = 2 ** 31 - 1
 /** Every rejection has this text, so that it does not tell which users exist. */
 const rejectionText = 'Authentication failed: the credentials are invalid'
@@ -42,12 +42,11 @@ const noBytes = new Uint8Array(0)
 
 type Answer = Exclude<SaslStep, { kind: 'unavailable' }>
 
-/** The services that the logins of a thread share. */
 export interface SaslParts {
   readonly logins: Logins
   readonly gateway: Gateway
   readonly strangers: Pick<Strangers, 'add'>
-  /** Whether the connection is above the limit of the thread, or above a quota of its address. */
+  /** Whether this connection exceeds the thread's connection limit, or a quota of the client's IP address. */
   readonly isSurplus?: boolean
   /** Whether other clients have used up the broker's connection limit while this one was logging in. */
   readonly isFull?: () => boolean
@@ -59,8 +58,9 @@ export interface SaslParts {
 }
 
 /**
- * Whether the client retries if it is disconnected in mid-login, as all but the administrator are when over the
- * connection limit. KafkaJS assumes a wrong password and gives up, so any client that may be it is closed earlier.
+ * Whether the client reconnects if it is dropped during its login. Above the connection limit, that happens to every
+ * user except the administrator. KafkaJS takes it for a wrong password and gives up, so a client that might be KafkaJS
+ * is dropped earlier.
  */
 const retriesCutLogin = ({ takesHints, clientId }: Session): boolean =>
   takesHints || clientId?.startsWith('ringmq') === true
@@ -102,7 +102,8 @@ export class SaslLogin implements SessionLogin {
     }
     const caller = parts.logins.identify(connection, listener)
     if (caller.mechanism !== 'none' || listener.login !== 'required') {
-      // No SASL is needed, so the very first request may be large. Give the connection its user's memory pool now.
+      // This client needs no SASL login, so its first request may already be large. Let it use its user's memory pool
+      // now, instead of the pool for clients that have not logged in.
       this.#implied = caller
       this.#lendAs(caller)
     } else {
@@ -204,7 +205,7 @@ export class SaslLogin implements SessionLogin {
     return true
   }
 
-  /** Passes a message to the mechanism, and its outcome to `send` unless the client is to get no response. */
+  /** Verifies a client's SASL message, and passes the answer to `send` unless the connection is closed instead. */
   #check (message: Uint8Array, send: (step: Answer) => void): boolean {
     const { connection } = this.#session
     if (message.length > messageBytesMax) return this.#close(`a SASL message of ${message.length} bytes`)
@@ -254,7 +255,7 @@ export class SaslLogin implements SessionLogin {
 
   // ---- results
 
-  /** Restores a login from another thread. It rechecks the user, since a revocation misses connections in transit. */
+  /** Restores the login of a connection from another thread, unless its user was revoked during the move. */
   #restore ({ expiresAt, epoch }: SavedLogin): void {
     const { caller, connection } = this.#session
     if (epoch !== this.#parts.logins.epochOf(caller)) return connection.destroy('the user was deleted or disconnected')
@@ -296,7 +297,7 @@ export class SaslLogin implements SessionLogin {
     return shortage === undefined
   }
 
-  /** Returns the reason if there is no place for the connection, which must then be closed. */
+  /** Marks the connection as logged in. If it exceeds a connection limit, returns the reason for closing it. */
   #admit (caller: Caller, isSurplus: boolean): string | undefined {
     const { connection, listener, throttle } = this.#session
     const { logins, gateway: { audit } } = this.#parts

@@ -27,7 +27,7 @@ const workApis: ReadonlySet<AnyApi> = new Set<AnyApi>([
   apis.jobFinish
 ])
 
-/** Whether a request says anything about the thread on which its connection belongs. */
+/** Whether requests of this API count when choosing the best thread for a connection. */
 export const isWork = (api: AnyApi): boolean => workApis.has(api)
 
 /** The size of a window: after this many client requests, the broker decides whether to move the connection. */
@@ -39,7 +39,7 @@ const leadMin = 0.8
 /** The wait after a connection's first attempt to move before it may try again. It doubles with each attempt. */
 const firstStayMs = 1000
 const stayMsMax = 64_000
-/** A longer gap between two load checks means that the client paused, so the gap does not count as low load. */
+/** If load checks are further apart than this, the client has paused, so the period of low load starts over. */
 const pauseMsMin = 2000
 
 /** Returned in place of a thread index if no single thread gets nearly all of a connection's requests. */
@@ -52,7 +52,7 @@ export interface Itinerary {
   /** The monotonic time before which the connection does not move. */
   readonly stayUntil: number
   readonly nextStayMs: number
-  /** The overloaded thread that last sent the connection back to the thread that accepted it. */
+  /** The last thread that, being overloaded, sent the connection back to its `home` thread. */
   readonly returnedBy?: number
 }
 
@@ -84,8 +84,8 @@ export class Affinity implements RequestTally {
   }
 
   /**
-   * Counts a client request. After every `windowRequests` of them, if the connection may move, it returns the thread
-   * that got nearly all of its work (possibly the current one), or {@link scattered} if no thread did.
+   * Counts a client request, and picks a thread once per `windowRequests` requests if the connection may move. Returns
+   * the thread that served nearly all of them (possibly the current one), or {@link scattered} if none did.
    */
   choose (now: number): number | undefined {
     if (++this.#clientRequests < windowRequests) return undefined
@@ -97,7 +97,7 @@ export class Affinity implements RequestTally {
     return isClear ? this.#candidate : scattered
   }
 
-  /** Records whether the current and the wanted thread have low load, and returns how long that has been true. */
+  /** Records whether the source and target threads of a move both have low load, and returns for how long they have. */
   calmMs (isCalm: boolean, now: number): number {
     if (!isCalm || now - this.#calmAt > pauseMsMin) this.#calmSince = now
     this.#calmAt = now

@@ -101,7 +101,7 @@ export class ConnectionMoves {
     for (const port of this.#reservations) port.close()
   }
 
-  // ---- the source
+  // ---- on the thread that the connection leaves
 
   /** Moves the session if the threads' loads favour it. `wanted` is the thread that {@link Affinity.choose} picked. */
   consider (session: Session, wanted: number): void {
@@ -149,9 +149,9 @@ export class ConnectionMoves {
     session.connection.transfer(unread => port.postMessage({ unread, session: moved } satisfies Parcel))
   }
 
-  // ---- the target
+  // ---- the thread that receives a connection
 
-  /** Answers another thread that wants to send a connection through this port. */
+  /** Prepares to take over a client connection from another thread, or declines by closing the message port. */
   reserve (port: MovePort): void {
     const { gateway } = this.#parts
     if (this.#isStopped || !gateway.isReady || gateway.logins?.isReady === false) return port.close()

@@ -8,7 +8,6 @@ import type { Itinerary } from './affinity.ts'
 
 export interface MovedSession {
   readonly remote: string
-  /** The name of the listener. */
   readonly listener: string
   readonly itinerary: Itinerary
   readonly caller: Caller

@@ -1,27 +1,30 @@
 /**
- * Decides from a thread's load whether connections may move to it, or should move away. Serving a connection away from
- * its partitions' thread costs more CPU, so it pays only if requests queue up there and the machine has a spare core.
+ * Decides from a thread's load whether connections may move to it, or should move away. A connection costs the least
+ * CPU on the thread that runs its partitions. It should leave only if requests queue up there and a core is free.
  */
 import { type Affinity, scattered } from './affinity.ts'
 
 /** A thread that is busier than this may be overloaded. */
 const busyMin = 0.8
 /**
- * Requests count as queueing only if event loop turns take longer than this, since a request waits about one turn. With
- * shorter turns, even a busy thread responds sooner than a request could get to another thread and back.
+ * A request waits for about one event loop turn, so a thread can count as overloaded only if its turns are longer than
+ * this. With shorter turns, waiting is quicker than a round trip to another thread.
  */
 const queuedTurnMsMin = 0.25
 /** A thread counts as overloaded only if this many cores are idle. Otherwise the whole machine is the bottleneck. */
 const overloadedIdleCoresMin = 0.1
 /** The machine counts as having a free core if at least this many cores are idle on average. */
 const freeCoreMin = 0.5
-/** Above this utilization, an overloaded thread sends back connections that moved to it, if a core is free. */
+/** Above this utilization, if a core is free, an overloaded thread returns connections to their original threads. */
 const saturatedMin = 0.95
 /** A connection is sent back to the thread that accepted it only if that thread's utilization is below this. */
 const homeUtilizationMax = 0.5
-/** Of the connections that have moved to a saturated thread, the share that it sends back at a time. */
+/** A saturated thread sends connections back to the threads that they came from, this fraction at a time. */
 const returnShare = 1 / 4
-/** Work that a thread shed returns only once both threads' summed load has stayed this low for `calmSecondsMin`. */
+/**
+ * Work that was moved off an overloaded thread may move back only after the combined load of the old and the new thread
+ * has stayed this low for `calmSecondsMin`.
+ */
 export const calmLoadMax = 0.5
 export const calmSecondsMin = 5
 
@@ -29,13 +32,12 @@ export const calmSecondsMin = 5
 export interface LoadSample {
   /** The share of the time in which the thread was busy. */
   readonly utilization: number
-  /** The mean time that it was busy in each turn of its event loop. */
+  /** The mean time that the thread spent working in each iteration of its event loop. */
   readonly turnMs: number
 }
 
 /** What a thread knows of the others, from their last samples. */
 export interface OtherThreads {
-  /** The index of this thread. */
   readonly thread: number
   utilizationOf(thread: number): number
   isOverloaded(thread: number): boolean
@@ -44,7 +46,7 @@ export interface OtherThreads {
 export class ThreadLoad {
   /** Whether this thread is overloaded, so that other threads should not move connections to it. */
   isOverloaded = false
-  /** Whether it is overloaded and a core is free, so that it should give work away. */
+  /** Whether this thread should move work to other threads, because it is overloaded and a CPU core is free. */
   shouldShed = false
   readonly #idleCores: () => number
   /** The number of consecutive samples in which requests have queued up. */
@@ -59,18 +61,20 @@ export class ThreadLoad {
   /** Updates the load state; call it once a second. `guests` counts the connections that moved here from elsewhere. */
   measure ({ utilization, turnMs }: LoadSample, guests: number): void {
     this.#queuedSamples = utilization > busyMin && turnMs > queuedTurnMsMin ? this.#queuedSamples + 1 : 0
-    // Idle cores are averaged since the previous call, so the first reading of a busy period is not used.
+    // `#idleCores` returns the average since its last call. Its first result in a busy period includes the quiet time
+    // before, so overload is judged only from the second sample on.
     const idleCores = this.#queuedSamples > 0 ? this.#idleCores() : 0
     this.isOverloaded = this.#queuedSamples > 1 && idleCores >= overloadedIdleCoresMin
     this.shouldShed = this.isOverloaded && idleCores >= freeCoreMin
     const isSaturated = this.shouldShed && utilization > saturatedMin
-    // Send connections back only at every second sample, so that the effect of the last round is visible first.
-    // Rounding down keeps a few here, so that their partitions have no reason to follow the connections that left.
+    // Decide how many connections may return to their original threads. Skip every other sample, so that the last moves
+    // show in the load first. Round down to keep a few here, or their partitions would move after them.
     this.#returns = isSaturated && this.#queuedSamples % 2 === 0 ? Math.floor(guests * returnShare) : 0
   }
 
   /**
-   * Returns the thread to which a busy connection should move, if any. It also limits how many are sent back.
+   * Returns the thread to which a busy connection should move, if any. It also limits how many connections return to
+   * their original threads at a time.
    * @param wanted the thread that gets nearly all of the connection's requests, or `scattered` if none does
    */
   destinationOf (affinity: Affinity, wanted: number, others: OtherThreads, now: number): number | undefined {
@@ -78,7 +82,8 @@ export class ThreadLoad {
     const { thread, utilizationOf } = others
     if (wanted === scattered || wanted === thread) {
       if (!this.shouldShed || home === thread || utilizationOf(home) >= homeUtilizationMax) return undefined
-      // Only a few connections whose work is on this thread may leave at a time. Those with scattered work all may.
+      // A connection whose requests mostly go to this thread costs more CPU elsewhere, so only a few of those may leave
+      // at a time. There is no limit for connections whose requests go to many threads.
       if (wanted === thread && this.#returns-- <= 0) return undefined
       affinity.itinerary = { ...affinity.itinerary, returnedBy: thread }
       return home

@@ -26,7 +26,7 @@ export interface PartitionRequests<
   problem?(requested: Requested): number
   /** Returns a partition's initial result. Its `errorCode` is set if the partition gives no reply. */
   emptyResult(requested: Requested): PartitionResult
-  /** Fills in the result for an internal topic's partition, shown to clients as empty. If absent, it gets an error. */
+  /** Fills in a result that makes an internal topic's partition look empty. By default the result is an error. */
   ofEmpty?(requested: Requested, result: PartitionResult): void
   /** Fills in the result from a reply, and calls `done` now or later. */
   onReply(reply: Reply, result: PartitionResult, done: () => void): void

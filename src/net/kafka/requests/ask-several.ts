@@ -1,4 +1,4 @@
-/** The pattern of handlers that send one request to each of several actors and respond when all have replied. */
+/** Helpers for request handlers that ask several actors, and respond to the client once all have replied. */
 import type { ActorId } from '../../../base/ids.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'

@@ -1,6 +1,6 @@
 /**
- * Bit masks for the authorized operations in responses, by which some clients hide forbidden actions. Handlers report
- * all operations; with security on, the API's authorization rule then removes those that the client may not perform.
+ * Bit masks that tell a client which operations it may perform, so that it can hide the others from its user. Handlers
+ * set all bits. With security on, the authorization layer then clears those that the ACLs do not allow.
  */
 import { Operation } from '../../../domain/acl.ts'
 

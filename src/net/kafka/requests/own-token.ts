@@ -6,10 +6,10 @@ import type { RetryToken } from '../../../actors/jobs/messages.ts'
 import { anonymousPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Exchange } from '../session.ts'
 
-/** Caches a hash of each caller's principal. It is short, as it is stored with the outcome of every retriable call. */
+/** Caches a hash of each caller's principal. The hash is short, since it is stored for every retriable call. */
 const scopes = new WeakMap<Caller, string>()
 
-/** Prefixes the token's sender with a hash of the principal (13 characters in all), unless it is anonymous. */
+/** Prefixes the token's sender with 13 characters derived from the user's name, unless the client is anonymous. */
 export function ownToken (retry: RetryToken, { session: { caller } }: Exchange): RetryToken {
   if (caller.principal === anonymousPrincipal) return retry
   if (!scopes.has(caller)) {

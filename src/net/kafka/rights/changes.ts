@@ -1,4 +1,4 @@
-/** Records administrative changes and their outcomes in the audit log. ACL checks have removed the denied ones. */
+/** Records administrative changes and their outcomes in the audit log. Changes that ACLs deny never get this far. */
 import { resourceText } from '../../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
@@ -38,7 +38,7 @@ export const topicRows = (
   context: RequestContext
 ): Array<Outcome & { name: string }> => topics.map(row => ({ ...row, name: nameOrId(row, context) }))
 
-/** Audits a request's changes. `rowsOf` returns the result of each; omit it if the response has only one error. */
+/** Logs a request's changes for audit. Pass `rowsOf` if the response has a separate result for each change. */
 export function audited<Name extends ApiName> (
   changesOf: (request: Request<Name>, context: RequestContext) => readonly Change[],
   rowsOf?: (

@@ -47,7 +47,7 @@ const denial: Denial = {
     `ACLs must allow Read on the topic and on the group that ${claimSetting} names`
 }
 
-/** Parses each claim on a group's failed messages in a topic's settings. A request may repeat that setting. */
+/** Parses `ringmq.retry.of`, which names the group whose failed messages a topic holds. A request may repeat it. */
 const claimsIn = (configs: readonly Setting[]): Array<Claim & { value: string }> =>
   configs.flatMap(({ name, value, configOperation = setOperation }) => {
     if (name !== claimSetting || configOperation !== setOperation) return []
@@ -58,8 +58,9 @@ const claimsIn = (configs: readonly Setting[]): Array<Claim & { value: string }>
   })
 
 /**
- * Whether the client sets up one of a group's own topics for failed messages, as a member or as a tool that manages the
- * retry topic. A tool qualifies only if it does not thereby gain a way to send messages to the group.
+ * Whether `name` is one of a group's own topics for failed messages, and the client may set it up. It needs the rights
+ * of a group member, or the right to manage the retry topic. A manager that can write to `name` must also be able to
+ * write to the retry topic, so that it gains no new way to send messages to the group.
  */
 function setsUp (exchange: Exchange, name: string, claim: Claim, context: RequestContext): boolean {
   if (!isDerivedName(name, claim)) return false
@@ -69,9 +70,9 @@ function setsUp (exchange: Exchange, name: string, claim: Claim, context: Reques
 }
 
 /**
- * Checks a topic's claim on a group's failed messages. An unauthorized claim is denied only at feature levels that
- * cannot store its owner; at later ones it is stored but ignored. An unchanged claim needs no right, because some tools
- * send all settings in order to change one.
+ * Checks the right to set `ringmq.retry.of`, which marks a topic as holding a group's failed messages. Newer feature
+ * levels store who set it and ignore an unauthorized value, so the request is denied only at older levels. An unchanged
+ * value needs no right, because some tools resend all settings in order to change one.
  */
 export const mayClaim: Need<ConfiguredTopic> = (exchange, { name, configs }, context) => {
   if (context.metadata.cluster.featureLevel >= claimOwnersLevel) return undefined
@@ -82,7 +83,7 @@ export const mayClaim: Need<ConfiguredTopic> = (exchange, { name, configs }, con
   return isDenied ? denial : undefined
 }
 
-/** Adds a setting that says who owns the topic's claim on failed messages. An owner sent by the client is dropped. */
+/** Adds a setting that records who made this a retry or dead-letter topic. Clients cannot set it themselves. */
 export function withClaimOwner<Given extends Setting> (
   exchange: Exchange,
   name: string,

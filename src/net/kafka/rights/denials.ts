@@ -8,9 +8,9 @@ import type { Handler } from '../routes.ts'
 import type { Exchange } from '../session.ts'
 import type { Denial } from './needs.ts'
 
-/** A request with more denied array elements than this closes the connection. It is twice the largest ACL batch. */
+/** The connection closes if more items of one request are denied. This is twice the limit for ACLs per request. */
 export const deniedElementsMax = 20_000
-/** After a request with more denied elements than this, the client's next one waits until the response is sent. */
+/** If more elements of a request than this are denied, the client's next request waits until the response is sent. */
 const largeDenial = 100
 
 /** Pauses a client after a request with many denials, so that pipelining cannot stall the thread or fill memory. */

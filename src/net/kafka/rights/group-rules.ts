@@ -47,7 +47,7 @@ const deniedOffsets = (entry: RequestedTopic, denial: Denial): FetchedTopic => d
 
 type FetchedTopic = NonNullable<Response<'offsetFetch'>['topics']>[number]
 
-/** One group's allowed topics in OffsetFetch. `complete` adds denials to the results, or hides forbidden topics. */
+/** The topics whose offsets the client may fetch. `complete` adds errors for the others, or filters them out. */
 interface CheckedTopics<Topic> {
   readonly topics: Topic[] | null
   complete(rows: readonly FetchedTopic[]): readonly FetchedTopic[]
@@ -80,7 +80,7 @@ const fetchesOneGroup: Rule<'offsetFetch'> = chain(
 const fetchesGroups: Rule<'offsetFetch'> = chain(
   each('groups', 'groups', describesGroup, ({ groupId }, denial) => ({ groupId, ...denial, topics: [] })),
   next => (exchange, request, context) => {
-    // The handler responds once to a group that is named several times, so its entries are checked as one.
+    // A request may list a group several times but gets one result for it, so merge duplicates before checking ACLs.
     const checked = new Map(
       distinctGroups(request.groups).map(({ groupId, topics }) => [
         groupId,
@@ -100,7 +100,7 @@ const fetchesGroups: Rule<'offsetFetch'> = chain(
   }
 )
 
-/** Audits commits without a generation, which come from offset reset tools and from manually assigned consumers. */
+/** Audits offset commits from outside a group's membership: by reset tools and by manually assigned consumers. */
 const auditedReset: Rule<'offsetCommit'> = branch(
   request => request.generationIdOrMemberEpoch >= 0,
   next => next,

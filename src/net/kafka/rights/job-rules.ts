@@ -55,7 +55,7 @@ function changeIn ({ kick, pauseMs, isEndless }: Request<'jobTubes'>): string | 
   return pauseMs < 0 ? undefined : isEndless && pauseMs > 0 ? 'pause without end' : `pause for ${pauseMs} ms`
 }
 
-/** Audits a cancellation from its response, as the request lacks the tube. The job queue's leader audits denials. */
+/** Audits a job's cancellation once the response reveals its tube. Denials are audited by the job queue's leader. */
 const auditedCancel: Rule<'jobCancel'> = next => (exchange, request, context) => {
   exchange.outlivesClient = true
   exchange.amend((response: Response<'jobCancel'>) => {

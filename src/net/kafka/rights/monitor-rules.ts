@@ -16,7 +16,10 @@ const resources: Readonly<Record<SeriesScope, Resource<string>>> = {
   tube: named(topic, tubeResource)
 }
 
-/** Requires Describe on each series' resource, except to list topics, groups or tubes (no key), which is filtered. */
+/**
+ * Requires the Describe right on the resource that each metric series is about. A request for all topics, groups or
+ * tubes (a null key) is let through, because its response is filtered instead.
+ */
 const describesSeries: Need<Request<'describeHistory'>> = (exchange, { names, key }, context) => {
   for (const scope of new Set(names.filter(isSeriesName).map(scopeOf))) {
     if (key === null && resources[scope] !== cluster) continue

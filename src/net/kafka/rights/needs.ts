@@ -27,7 +27,7 @@ export type Condition<Subject> = (exchange: Exchange, subject: Subject, context:
 export interface Resource<Subject> {
   readonly type: ResourceType
   readonly errorCode: ErrorCode
-  /** Returns undefined for a topic id that this thread does not know. */
+  /** Returns the resource's name, or undefined if the request gives a topic id that this thread does not know. */
   readonly nameOf: (subject: Subject, context: RequestContext) => string | undefined
 }
 
@@ -42,7 +42,7 @@ export const cluster: Resource<unknown> = {
   nameOf: () => clusterResource
 }
 
-/** A name takes precedence over an id, as in `MetadataCache.find`, so that rule and handler mean the same topic. */
+/** Prefers a topic's name to its id, like `MetadataCache.find`, so the topic checked is the one the handler uses. */
 export const topic: Resource<NamedTopic> = {
   type: ResourceType.Topic,
   errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
@@ -71,8 +71,8 @@ export function named<Subject> (resource: Resource<never>, nameOf: (subject: Sub
 export const rightsOf = ({ gateway }: RequestContext): Rights => gateway.rights!
 
 /**
- * The error for an unknown topic id. Its ACLs cannot be checked, yet the topic may appear while the handler runs. This
- * error is retriable, whereas an authorization error from a broker with stale metadata would end the application.
+ * Denies an unknown topic id, as the topic could appear while the handler runs and escape the ACL check. This broker's
+ * metadata may just be stale, so the error is retriable; an authorization error would end the application.
  */
 const unknownId: Denial = { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'no topic has this id' }
 
@@ -98,7 +98,7 @@ export function needs<Subject> (
   }
 }
 
-/** Tests for a right that makes another one unnecessary. Lacking it is not a denial, so nothing is audited. */
+/** Tests for an optional right, such as one that waives another check. Lacking it is not audited as a denial. */
 export function holds<Subject> (operation: Operation, { type, nameOf }: Resource<Subject>): Condition<Subject> {
   return ({ session }, subject, context) => {
     const name = nameOf(subject, context)

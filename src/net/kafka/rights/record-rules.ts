@@ -40,9 +40,9 @@ const closesIfUnacknowledged: Rule<'produce'> = next => (exchange, request, cont
 }
 
 /**
- * Keeps denied partitions out of fetch sessions, as incremental fetches do not name them again to be checked. Nor may
- * the client believe that its session has them. A full fetch with a denied partition therefore gets no session, and an
- * incremental one loses its session, which makes the client send a full fetch.
+ * In a fetch session the broker remembers the client's partitions, so later fetches omit them and skip the ACL check. A
+ * fetch with a denied partition therefore opens no session, and ends any existing one. Leaving out only that partition
+ * would mislead the client. Without a session, the client names all its partitions again.
  */
 const guardsSession: Rule<'fetch'> = next => {
   const checked = eachTopic<'fetch'>(reads, notFetched)((exchange, request, context) => {
@@ -52,7 +52,7 @@ const guardsSession: Rule<'fetch'> = next => {
   })
   return (exchange, request, context) => {
     const isTaken = checked(exchange, request, context)
-    // Drop the fetch session here too, because the callback of `checked` does not run if all partitions are denied.
+    // If all partitions are denied, the callback above never runs, so the fetch session must be dropped here too.
     if (exchange.isDenied) exchange.session.fetchSession = undefined
     return isTaken
   }
@@ -77,10 +77,10 @@ const guardsContent: Rule<'delayedQuery'> = next => (exchange, request, context)
 }
 
 const isTotalsOnly = ({ limit }: { readonly limit: number }): boolean => limit <= 0
-/** HalfCheck returns a producer group's undecided messages, so the group is protected like a transactional id. */
+/** A producer group needs the same ACLs as a transactional id, because HalfCheck reveals its uncommitted messages. */
 const producerGroup = named<Request<'halfCheck'>>(transaction, ({ groupId }) => groupId)
 
-/** Applications change delayed and half messages all the time, so the audit log counts such requests per topic. */
+/** Changes to undelivered messages are frequent, so mark them as routine, which lets the audit log merge them. */
 const pendingChanges = ({ topics }: { readonly topics: readonly NamedTopic[] }, context: RequestContext): Change[] =>
   topics.map(entry => routine(changeOf(topic, nameOrId(entry, context))))
 
@@ -141,9 +141,11 @@ export const recordRules: Rules<RecordApi> = {
     writes,
     ({ name, topicId, groups }, denial) => deniedTopic({ name, topicId, partitions: groups.map(() => -1) }, denial)
   ),
-  // A request without slots only reads the slot-to-partition table. Naming slots may assign them, so it needs Write.
+  // Asking for specific slots (hash buckets of message groups) may assign them to partitions, so it needs Write. A
+  // request without slots only reads the existing assignments.
   orderedSlots: whole(depending(({ slots }) => slots.length === 0 ? describes : writes), denial => denial),
-  // Before it releases slots, the client must check every consumer group. Listing all needs Describe on the cluster.
+  // Before ordered messages may move to other partitions, the client must check that every consumer group has read the
+  // earlier ones. Listing all groups needs Describe on the cluster.
   orderedRelease: chain(
     whole(both(needs(Alter, topic), reads), denial => denial),
     whole(needs(Describe, cluster), denial => denial),

@@ -26,7 +26,8 @@ const interrupted = new WeakSet<Exchange>()
 export function reviewSessions (sessions: Iterable<Session>, context: RequestContext): void {
   for (const session of sessions) {
     if (rightsOf(context).isSuperUser(session.caller)) continue
-    // Without its session, the client must name all its partitions in the next fetch, where they are checked again.
+    // A fetch session lets a client omit partitions that it has named before. Dropping the session makes the client
+    // name them all again, so that they are checked against the new ACLs.
     if (!mayKeepFetchSession(session, context)) session.fetchSession = undefined
     for (const exchange of session.exchanges()) review(exchange, context)
   }

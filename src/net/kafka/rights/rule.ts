@@ -45,8 +45,8 @@ export function whole<Name extends ApiName> (
 }
 
 /**
- * Removes the entries that fail the check `need` from the request's list `from`, and adds an error for each to the
- * response's list `to`. The handler is not called if no entry is left, because an empty list can mean all resources.
+ * Builds a rule that checks each entry of `request[from]` with `need`. Denied entries are removed, and get an error in
+ * `response[to]`. If none is left, the handler is skipped, as it could take an empty list to mean everything.
  */
 export function each<Name extends ApiName, From extends keyof Request<Name>, To extends keyof Response<Name>> (
   from: From,

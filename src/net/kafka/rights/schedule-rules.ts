@@ -1,7 +1,7 @@
 /**
- * The authorization rules for schedules. Some checks are left to the job queue's leader: it filters the list, checks a
- * schedule that is named without its tube and the other tubes of a flow, and lets a client that only has Write delete a
- * schedule only if that client owns it.
+ * The authorization rules for schedules. Some checks are left to the job queue's leader. It filters listings, and
+ * checks the tube if the request names none, as well as any other tubes that a scheduled flow uses. It also ensures
+ * that a client with only the Write permission deletes only its own schedules.
  */
 import { Operation, tubeResource } from '../../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../../domain/error-code.ts'

@@ -49,7 +49,7 @@ const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
   if (sifted === undefined) return next(exchange, request, context)
   exchange.amend<{ topics: readonly object[] }>(response => ({
     ...response,
-    // If all topics are denied, ignore the handler's: in version 0 it reads the empty list as a request for all.
+    // If all topics were denied, drop the handler's result, because in version 0 an empty list requests all topics.
     topics: sifted.merge(sifted.allowed.length === 0 ? [] : response.topics, ({ name, topicId }, { errorCode }) => ({
       ...name || topicId === zeroUuid ? { name } : { name: null, topicId },
       errorCode,
@@ -59,7 +59,7 @@ const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
   return next(exchange, { ...request, topics: sifted.allowed }, context)
 }
 
-/** Asks only for the topics that the client may see. A filtered response could reveal a name in its page cursor. */
+/** Filters out forbidden topics before the handler runs, so that its paging cursor cannot reveal one's name. */
 const visibleTopics: Rule<'describeTopicPartitions'> = next => (exchange, request, context) => {
   const topics = [...context.metadata.topics()].filter(({ name }) => isShown(exchange, { name }, context))
   if (topics.length > 0) return next(exchange, { ...request, topics }, context)
@@ -83,7 +83,7 @@ function withTopicOperations<
 const deletesTopic = needs(Delete, topic)
 const unknownTopic = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'there is no such topic' }
 
-/** A client that may describe a topic but not delete it learns whether the topic exists. */
+/** Checks the right to delete. If the topic is missing and the client may describe it, the error says so. */
 const deletesByName = both<NamedTopic, NamedTopic>(describes, (exchange, subject, context) => {
   const denial = deletesTopic(exchange, subject, context)
   return denial === undefined || exists(exchange, subject, context) ? denial : unknownTopic
@@ -154,7 +154,7 @@ export const topicRules: Rules<TopicApi> = {
       const all = [...topics, ...topicNames.map(name => ({ name, topicId: zeroUuid }))]
       return next(exchange, { topics: all, topicNames: [], timeoutMs }, context)
     },
-    // A client that may not delete a topic by its id learns the name if it may describe the topic.
+    // The error for a denied deletion by id has no topic name. Add the name if the client may describe the topic.
     amended(({ topics }, exchange, context) => ({
       topics: topics.map(row =>
         row.name === null && isShown(exchange, row, context) ? { ...row, name: topic.nameOf(row, context) } : row

@@ -84,7 +84,7 @@ function entityText ({ entity }: Quota): string {
 function SetQuota ({ quota }: { quota?: Quota }): VNode {
   const entityOf = ({ type = 'user', name }: Values): Quota['entity'] => quota?.entity ?? { [type]: name ?? null }
   const limitsOf = (values: Values) => limits.filter(limit => limit.isOfAddress === 'ip' in entityOf(values))
-  // An empty field is sent as null, which removes the limit, only if that limit was set when the form was opened.
+  // If the user has cleared a limit's field, send null to remove the limit. Omit fields that were empty all along.
   const changesOf = (values: Values) =>
     limitsOf(values).filter(({ name }) => name in values || quota?.values[name] !== undefined).map((
       { name }

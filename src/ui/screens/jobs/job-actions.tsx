@@ -62,7 +62,6 @@ export function JobOptions ({ children, initial = {} }: Parent & { initial?: Val
   </Row>
 }
 
-/** Reads the fields of {@link JobOptions}. */
 export function jobOptionsIn ({ priority, ttr, key, keep, keepFailed }: Values): QueryFor<'POST /tubes/:tube/jobs'> {
   return { priority: numberOf(priority), ttr, key, keep, keepFailed }
 }
@@ -78,7 +77,8 @@ export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): 
     done={() => `Job ${id} is ready.`}>
     <p>The job becomes ready at once, and the next free worker gets it.</p>
   </Action>
-  // Cancel differs from Delete only if the job, or a related job of its flow, runs. Otherwise a row offers Delete.
+  // A table row shows either Cancel or Delete. They differ only if the job or another job of its flow is running, so
+  // the row shows Cancel when that is possible.
   const showsCancel = !isShort || state === 'reserved' || isInFlow(job)
   return <>
     {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}

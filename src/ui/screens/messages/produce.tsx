@@ -88,7 +88,8 @@ export function Resend ({ topic, message }: { topic: string, message: Message })
             headers: headers === undefined
               ? []
               : message.headers.map(({ name, value }) => ({ name, value: same(value) })),
-            // Keep the original's partition, and so the key's order: its producer may have used another partitioner.
+            // Send the copy to the original's partition, so that messages with this key stay in order. Hashing the key
+            // could give another partition, as the original's producer may have used a different partitioner.
             partition: target === topic ? message.partition : undefined,
             delay
           }]

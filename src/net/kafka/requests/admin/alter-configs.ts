@@ -137,8 +137,8 @@ function decidedHere (
   if (unknownOperation !== undefined) return rejection(`there is no operation ${unknownOperation}`)
   const empty = changes.find(({ operation, value }) => value === null && operation !== 'delete')
   if (empty !== undefined) return rejection(`${empty.name} has no value`)
-  // Deleting a setting that cannot be set succeeds, because Kafka's tools do that to clean up
-  // (kafka-reassign-partitions --verify).
+  // Check only the settings that are written. Deleting an unsupported setting must succeed, because Kafka's tools do
+  // that to clean up (kafka-reassign-partitions --verify).
   const written = changes.filter(({ operation }) => operation !== 'delete').map(({ name }) => name)
   const notHere = rejection(`this is broker ${options.broker.nodeId}`)
   switch (resourceType) {

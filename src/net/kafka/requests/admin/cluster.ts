@@ -238,9 +238,7 @@ export function handleClusterStatus (
   return true
 }
 
-/**
- * Returns the status of this broker if the quorum does not list it: a standalone broker never registers with itself.
- */
+/** Returns this broker's status if the controller's list lacks it, because a standalone broker never registers. */
 function unregistered ({ errorCode, brokers }: QuorumDescribed, { metadata }: RequestContext): BrokerStatus[] {
   const own = metadata.broker(metadata.cluster.self)
   if (errorCode !== ErrorCode.NONE || own === undefined || brokers.some(({ nodeId }) => nodeId === own.nodeId)) {

@@ -7,7 +7,6 @@ export const configResource = { topic: 2, broker: 4, brokerLogger: 8, clientMetr
 /** The protocol's codes for the source of a value. */
 export const configSource = { topic: 1, broker: 2, allBrokers: 3, brokerFile: 4, fallback: 5, logger: 6 } as const
 
-/** The result for one resource. */
 export interface Outcome {
   readonly errorCode: number
   readonly errorMessage: string | null

@@ -18,11 +18,14 @@ type Features = Pick<
   'supportedFeatures' | 'finalizedFeaturesEpoch' | 'finalizedFeatures'
 >
 
-/** Kafka's transaction feature. At version 2, each transaction bumps the epoch and writes add partitions implicitly. */
+/**
+ * The feature that tells Kafka clients which transaction protocol to use. In version 2, the producer gets a new epoch
+ * for each transaction, and writing to a partition is enough to add it to the transaction.
+ */
 const transactionFeature = 'transaction.version'
 const transactionVersion = 2
 
-/** Returns the feature fields of ApiVersions. The level only rises, so it also serves as the features epoch. */
+/** Returns ApiVersions' feature fields. Kafka's change counter (epoch) for them is the level, which only rises. */
 export function describeFeatures ({ options, metadata }: RequestContext): Features {
   const { featureLevel } = metadata.cluster
   const { min, max } = options.features ?? featureRange

@@ -24,7 +24,8 @@ export function handleDescribeLogDirs (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof describeLogDirs>
-  // Tools take each thread's port for a broker and sum the sizes. To avoid duplicates, only the main port reports logs.
+  // If threads have their own ports, admin tools see each port as a separate broker and add up the sizes. Report the
+  // logs only on the main port, so that each is counted once.
   if (exchange.session.thread !== undefined) {
     exchange.respond({ results: [] } satisfies Response)
     return true
@@ -68,7 +69,7 @@ export function handleAlterReplicaLogDirs (
     const isOwn = resolve(path) === resolve(folderOf(context))
     const errorOf = (name: string, index: number): number => {
       if (!isOwn) return ErrorCode.LOG_DIR_NOT_FOUND
-      // Tools repeat the request on this error, until the reassignment has reached this broker.
+      // REPLICA_NOT_AVAILABLE makes Kafka's tools retry until the reassignment has created the replica on this broker.
       return isHere(context, name, index) ? ErrorCode.NONE : ErrorCode.REPLICA_NOT_AVAILABLE
     }
     return topics.map(({ name, partitions }) => ({

@@ -149,7 +149,7 @@ function describePartition (
   threads: ThreadAddresses | undefined
 ): MetadataTopic['partitions'][number] {
   const { term, leader, replicas, isr, adding, removing, offline } = partition
-  // A leader on a fenced broker is unreachable, so clients are told to wait for the next leader.
+  // If the leader's broker is considered down (fenced), report no leader, so that clients wait for the next one.
   const broker = metadata.broker(leader)
   const isLed = onListener(broker, listener)?.fenced === false
   const namesListener = broker?.fenced === false && (api.name !== 'metadata' || version >= listenerErrorVersion)

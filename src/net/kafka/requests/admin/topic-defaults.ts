@@ -8,8 +8,8 @@ type Settings = Readonly<Record<string, string>>
 const none: Settings = {}
 
 /**
- * Returns the default settings for new topics. There are none below the feature level of deduplication, because the
- * active controller may then run a version that rejects them.
+ * Returns the default settings for new topics. There are none until the whole cluster supports deduplication, because
+ * the active controller may still run an older version that rejects them.
  */
 export function topicDefaults ({ options, metadata }: RequestContext): Settings {
   return metadata.cluster.featureLevel < dedupLevel ? none : options.topicDefaults ?? none

@@ -37,8 +37,8 @@ import { mergedBy } from '../distinct.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
 
 /**
- * The error that makes a client retry. It is the only error that causes a new coordinator lookup and that Java
- * consumers do not treat as fatal in OffsetFetch.
+ * The error that makes a client look up the coordinator again and retry. Java consumers treat all other errors with
+ * that effect as fatal in OffsetFetch.
  */
 const tryAgain = ErrorCode.NOT_COORDINATOR
 
@@ -260,20 +260,20 @@ export function handleOffsetFetch (
         }))
       ])
     )
-    // Whether this broker learned of the topic only after it had queried the coordinator. The coordinator was then
-    // asked about an older topic of that name, or not asked about that name at all.
+    // Whether this broker learned of the topic only after it asked the coordinator for the offsets. The reply then says
+    // nothing about this topic, so the client must retry.
     const isNewer = (image: TopicImage | undefined): boolean => image !== undefined && !partitionsOf.has(image.id)
-    // Whether the group has offsets in a topic that this broker does not know, while its metadata may be stale. The
-    // topic may then be new rather than deleted, and reporting no offset would make a consumer skip or repeat records.
+    // If this broker's metadata may be stale, an unknown topic among the group's offsets may be new rather than
+    // deleted. Make the client retry then, because reporting no offset would make it skip or repeat records.
     const isBehind = !isCurrent && (topics.length < fetched.topics.length || !fetched.others.every(isKnown))
     const errorCode =
       fetched.errorCode === ErrorCode.NONE && (isBehind || requested.topics?.some(topic => isNewer(imageOf(topic))))
         ? tryAgain
         : fetched.errorCode
     if (errorCode !== ErrorCode.NONE) {
-      // Put an error on each partition too: version 1 has no group-level error, and aiokafka and sarama ignore it in
-      // later versions. librdkafka (version 7 and later) retries a partition only on UNSTABLE_OFFSET_COMMIT, not if it
-      // is missing or has another error.
+      // Put an error on each partition too: version 1 has no group-level error, and the aiokafka and sarama clients
+      // ignore it in later versions. From request version 7 on, use UNSTABLE_OFFSET_COMMIT, because nothing else makes
+      // librdkafka retry a partition.
       const partitionCode = exchange.version >= 7 ? ErrorCode.UNSTABLE_OFFSET_COMMIT : errorCode
       return { groupId, errorCode, topics: requested.topics?.map(topic => nothingFetched(topic, partitionCode)) ?? [] }
     }
@@ -446,8 +446,8 @@ export function handleListGroups (
 ): boolean {
   type Response = ResponseOf<typeof listGroups>
   const { statesFilter: states, typesFilter: types } = request
-  // A connection to a thread's own port gets an empty list. Tools see each thread as a broker and query them all, so
-  // they would show each group several times.
+  // If each thread has its own port, admin tools see the threads as brokers and query them all. Return an empty list on
+  // those ports, so that no group is shown twice.
   const targets = exchange.session.thread !== undefined ? [] : context.gateway.coordinators.here()
   const requests = targets.map(target => ({ target, body: { kind: 'list-groups', states, types } as const }))
   askSeveral(exchange, context, requests, groupDeadlineMs, (replies): Response => {

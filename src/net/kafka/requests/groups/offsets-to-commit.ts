@@ -5,8 +5,8 @@ import { zeroUuid } from '../../../../protocol/schema.ts'
 import type { RequestContext } from '../../request-context.ts'
 
 /**
- * An offset commit refreshes this thread's metadata only if the last refresh is this many milliseconds old, because
- * commits are frequent. Consumers send OffsetFetch first, which always refreshes it.
+ * Offset commits are frequent, so they refresh this thread's metadata only if it is at least this old. That is enough,
+ * because a consumer sends OffsetFetch before it commits, which always refreshes the metadata.
  */
 export const currentMs = 1000
 

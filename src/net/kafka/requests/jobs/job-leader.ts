@@ -28,7 +28,7 @@ export type JobHandler<N extends JobApi> = (exchange: Exchange, request: Request
 
 export interface JobRoute<Name extends JobApi> {
   readonly handle: JobHandler<Name>
-  /** The API needs the same permission as this kind of leader request. If absent, job-rules.ts must have a rule. */
+  /** The kind of internal request whose permission this API needs. If absent, job-rules.ts must define the check. */
   readonly rightOf?: JobRequestKind
   /** Describes an administrative change to the request's tube, for the audit log. */
   readonly change?: (request: Request<Name>) => string
@@ -127,7 +127,7 @@ export const hasControl = ({ metadata }: RequestContext): boolean => metadata.cl
 
 export const isValidRetry = (retry: RetryToken | null): boolean => retry === null || isRetryToken(retry)
 
-/** Returns the token that detects retries. Like an older broker, it ignores the token at too low a feature level. */
+/** Returns the token that identifies a retried request, or undefined if the cluster's feature level is too low. */
 export const retryOf = (
   retry: RetryToken | null,
   exchange: Exchange,

@@ -198,7 +198,7 @@ export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context)
   const wanted = jobStates[state]
   if (wanted === undefined || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if ((ownId !== '' || search !== null) && rejectsControl(exchange, context)) return true
-  // A search reads job bodies, so it must set `withBody`, the flag by which the request's permission was checked.
+  // A search reads job bodies. Require `withBody`, because the right to read them is checked only if it is set.
   if (search !== null && (!withBody || Buffer.byteLength(search.text) > searchBounds.textBytesMax)) {
     const text = `a search needs the bodies, and a text of at most ${searchBounds.textBytesMax} bytes`
     return reject(exchange, ErrorCode.INVALID_REQUEST, text)
@@ -301,7 +301,7 @@ function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
   return undefined
 }
 
-/** For older clients, hides finished jobs and shows a job that waits for its children as delayed, as for beanstalkd. */
+/** Adapts jobs for older clients: omits finished jobs, and reports those that wait for their children as delayed. */
 const inEarlierStates = (jobs: readonly SeenJob[]): SeenJob[] =>
   jobs.filter(({ state }) => state !== 'done').map(job => ({ ...job, state: earlierState(job.state) }))
 

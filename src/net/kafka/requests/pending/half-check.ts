@@ -29,7 +29,7 @@ type PartitionResult = ResponseOf<typeof halfCheck>['topics'][number]['partition
 const partitionsMax = 10_000
 const checksMax = 100
 const waitMsMax = 300_000
-/** A partition normally replies immediately when its poll is ended. After this long it is considered gone. */
+/** A partition that was told to end its long poll counts as gone if it has not replied within this time. */
 const responseTimeoutMsMax = 30_000
 
 interface Part {
@@ -50,7 +50,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
   readonly #context: RequestContext
   readonly #parts: Part[] = []
   readonly #topics: ResponseOf<typeof halfCheck>['topics']
-  /** The number of outstanding replies, plus one while requests are being sent. */
+  /** Counts the outstanding replies. It starts at 1, so that it cannot reach 0 before all requests are sent. */
   #open = 1
   #isEnded = false
   #timer: TimerId | undefined

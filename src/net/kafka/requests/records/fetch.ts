@@ -52,7 +52,7 @@ const retryMs = 5
 const planDeadlineMs = 30_000
 /** How long a fetch may keep skipping batches that clients must not see. The next fetch resumes where it stopped. */
 const skipMsMax = 5000
-/** Replaces `skipMsMax` once the fetch has records of another partition, so that they are not delayed. */
+/** A shorter `skipMsMax` for a fetch that already has records from another partition, so as not to delay them. */
 const skipBesideRecordsMsMax = 50
 
 interface Part {
@@ -68,7 +68,7 @@ interface Part {
   diverging: NonNullable<Fetched['diverging']> | null
   /** The replica that the client should read from instead, or {@link noNode} to stay here. */
   readReplica: NodeId
-  /** This partition's current share of `FetchRequest`'s totals `#updatedParts` and (below) `#plannedBytes`. */
+  /** What this partition currently adds to the request's totals `#updatedParts` and (below) `#plannedBytes`. */
   hasUpdate: boolean
   plannedBytes: number
   lease: ReadLease<Uint8Array | FileRange> | undefined
@@ -76,11 +76,11 @@ interface Part {
   waiting: boolean
   /** The correlation id of the request in flight to the partition, which is needed to cancel it. */
   correlation: number
-  /** The partition replies to the request in flight once the client can read beyond this offset. */
+  /** The partition holds back its reply until it has records for this client beyond this offset. */
   beyond: number
   /** How far this fetch has skipped over batches that the client must not see. The next read starts there. */
   passed: Fetch['passed']
-  /** An abort marker that advances the client's offset past the skipped batches. It is sent if no records follow. */
+  /** A transaction abort record that is sent if no records follow skipped batches, to move the client past them. */
   marker: Part['lease']
 }
 
@@ -134,7 +134,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   /** The client's rack; '' if follower reads are disabled or the request names no rack. */
   readonly #rack: string
   readonly #parts: Part[]
-  /** The number of outstanding partition replies or file reads, plus one while they are being started. */
+  /** Counts outstanding partition replies or file reads. An extra 1 keeps it above 0 until all have been started. */
   #open = 1
   #phase: 'plan' | 'watch' | 'read' = 'plan'
   #timer: TimerId | undefined
@@ -143,8 +143,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
    */
   #moved: number[] = []
   /**
-   * The number of partitions with an error, a diverging epoch or a redirect, which call for an immediate response, and
-   * the number of bytes available in the others. Both are running totals, because they are checked after every reply.
+   * `#updatedParts` counts the partitions that need an immediate response: an error, a diverged log or a redirect.
+   * `#plannedBytes` sums the bytes available in the others. Both are running totals, as every reply checks them.
    */
   #updatedParts = 0
   #plannedBytes = 0
@@ -233,7 +233,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const bytesMax = Math.min(Math.max(0, part.target.bytesMax), this.#bytesMax)
     const { offset, leaderEpoch, lastFetchedEpoch } = part.target
     const replicaOk = this.#rack !== ''
-    // The reply may come before this call returns.
+    // `handleResponse` may run before this call returns, so the state that it needs is set above.
     const correlation = this.#context.gateway.request(
       this,
       i,
@@ -277,7 +277,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       return
     } else {
       this.#dropCopy(part)
-      // The partition is unreachable. Consumers handle only this error well: they look up the leader and retry.
+      // The partition is unreachable. Report "not leader", the only error on which consumers reliably refresh and
+      // retry.
       part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
     this.#count(part)
@@ -327,7 +328,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     }
     this.#phase = 'watch'
     this.#timer = this.#context.gateway.onTimer(this.#waitMs, this)
-    // A reply may end the watch phase during this loop, in which case the remaining partitions are skipped.
+    // Ask each partition to report new data. A reply can arrive synchronously and end the wait, so recheck the phase.
     for (let i = 0; i < this.#parts.length && this.#phase === 'watch'; i++) this.#watch(i)
   }
 
@@ -353,8 +354,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     } else if (this.#readableEnd(this.#parts[i]!) > this.#parts[i]!.beyond) {
       this.#watch(i)
     }
-    // Otherwise there is nothing new: the partition had too many waiting fetches and replied immediately. Asking again
-    // would spin until the timeout.
+    // If the partition replied without new data, it had too many waiting fetches to accept this one. Do not ask again,
+    // because it would keep replying at once, in a busy loop until the timeout.
   }
 
   /** Ends the wait after the timeout or a disconnect. A cancelled timer may still fire, so late calls are ignored. */
@@ -464,7 +465,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const part = this.#parts[i]!
     part.passed = lease.passed
     if (lease.bytes.length > 0) part.marker = lease
-    // Locating and reading records may both be synchronous, so a 0 ms timer lets the thread serve others in between.
+    // Continue after a 0 ms timer. Each step may be synchronous, so skipping many batches would block the thread.
     this.#planAgain(i, assignedBytes, 0)
   }
 

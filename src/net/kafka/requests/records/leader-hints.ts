@@ -19,7 +19,6 @@ export interface Leader {
   readonly leaderEpoch: number
 }
 
-/** The leader hints of one response. */
 export class LeaderHints {
   readonly #metadata: MetadataCache
   readonly #threads: ThreadAddresses | undefined

@@ -84,7 +84,7 @@ export function handleListOffsets (
   return true
 }
 
-/** Returns the end offset of a leader epoch, by which a consumer detects that the log was truncated. */
+/** Returns the offset at which a leader's term (epoch) ended. Consumers use it to detect a truncated log. */
 export function handleOffsetForLeaderEpoch (
   exchange: Exchange,
   { topics }: RequestOf<typeof offsetForLeaderEpoch>,
@@ -121,7 +121,7 @@ export function handleDescribeProducers (
       errorCode: ErrorCode.NONE,
       activeProducers: []
     }),
-    // Internal topics report no producers instead of an error: Kafka's tool scans all topics for hanging transactions.
+    // Kafka's tool for hanging transactions scans all topics, so internal ones return an empty list, not an error.
     ofEmpty: () => {},
     onReply: (reply, result, done) => {
       const { errorCode, producers } = reply as ProducersDescribed

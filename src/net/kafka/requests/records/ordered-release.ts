@@ -1,6 +1,6 @@
 /**
- * Handles OrderedRelease, whose steps undo the assignment of an ordered topic's hash slots to partitions. Each step is
- * passed to the controller, to a partition or to the group coordinators.
+ * Handles OrderedRelease, which frees an ordered topic's message groups to move to other partitions. The client asks
+ * for one step at a time, and each is passed to the controller, to a partition or to the group coordinators.
  */
 import { noActor, type SlotsReleased, type TopicImage } from '../../../../actors/controller/messages.ts'
 import type { GroupsListed } from '../../../../actors/groups/messages.ts'
@@ -48,8 +48,8 @@ function fence (
   context: RequestContext
 ): void {
   const target = openPartition(topic, partition)
-  // The partition will reject batches routed by an older generation of the slot table, so a generation above the
-  // topic's would shut out all ordered producers. The error is retriable, as this thread's metadata may just be behind.
+  // Refuse a slot table version (`generation`) that the topic has not reached. The partition would reject all lower
+  // versions, and so all ordered producers. The error is retriable, as this thread's metadata may just be behind.
   if (target === undefined || target.actor === noActor || generation > (topic.slotRelease?.generation ?? 0)) {
     return exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }

@@ -19,19 +19,19 @@ import { askSeveral } from '../ask-several.ts'
 import { handleProduce } from './produce.ts'
 
 const deadlineMs = 15_000
-/** The `generationMin` of a client that does not mark its batches with the generation of its slot table. */
+/** Stands for a client whose batches do not say which version (generation) of the routing table it used. */
 const noGeneration = -1
 
 /**
- * Whether this thread's slot-to-partition table may be sent to a client even if it is stale. That is safe if the
- * assignments cannot change, or if the client marks its batches with the table's generation, which partitions check.
+ * Whether this thread's slot-to-partition table, which may be stale, is safe to send to a client. It is if the table's
+ * entries cannot change, or if the client tags its batches with the table's version so that stale ones are rejected.
  */
 const canServe = (topic: TopicImage, generationMin: number): boolean =>
   generationMin < 0
     ? topic.slots === undefined || isPinned(topic)
     : (topic.slotRelease?.generation ?? 0) >= generationMin
 
-/** Returns the partition of each slot, or -1 where the controller must be asked for it. */
+/** Returns the partition of each slot (a hash bucket of message groups), or -1 if the controller must be asked. */
 function partitionsOf (topic: TopicImage, slots: readonly number[], generationMin = noGeneration): number[] {
   const table = canServe(topic, generationMin) ? settledSlots(topic) : undefined
   return slots.map(slot => slotPartition(table, slot))

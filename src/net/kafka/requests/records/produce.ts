@@ -59,7 +59,7 @@ export function handleProduce (exchange: Exchange, request: Request, context: Re
 
 /** As {@link handleProduce} with `acks=all`. Delay headers take effect whatever the topic's settings. */
 export const handleDelayedProduce = pendingProduceHandler(delayed)
-/** As {@link handleDelayedProduce}, but for half messages, which consumers see only once they are committed. */
+/** As {@link handleDelayedProduce}, but consumers see the messages only once their producer commits them. */
 export const handleHalfPrepare = pendingProduceHandler(prepared)
 
 function pendingProduceHandler (use: HeaderUse) {
@@ -95,9 +95,9 @@ function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
 
 /**
  * Returns the codec into which this handler recompresses the topic's batches, or undefined to pass them on unchanged.
- * Topics with delayed messages are not recompressed, because the partition would have to decompress each batch. For
- * `uncompressed`, the partition decompresses batches itself, because they would outgrow the size that admission control
- * has reserved for them.
+ * Topics with delayed messages are not recompressed, because the partition would have to decompress each batch. With
+ * `uncompressed`, decompressing is left to the partition, because here a batch would outgrow the memory that was
+ * reserved for its request.
  */
 function compressionOf (topic: TopicImage | undefined): string | undefined {
   const type = topic?.config['compression.type']
@@ -120,7 +120,7 @@ class ProduceRequest implements Requester {
   #topics: readonly TopicResult[] = none
   /** The partition results in `#topics` as a flat list, in request order. */
   #results: readonly Result[] = none
-  /** The number of outstanding replies, plus one while requests are being sent. */
+  /** The number of outstanding replies. It starts at 1, so that it cannot reach 0 before all requests are sent. */
   #open = 1
 
   constructor (exchange: Exchange, request: Request, context: RequestContext, use: HeaderUse) {
@@ -196,8 +196,8 @@ class ProduceRequest implements Requester {
         } else {
           this.#open++
           const finished = image!.slotRelease?.finished ?? 0
-          // The batch was routed by an outdated slot table, so remind the partition to reject such batches. A replica
-          // built after retention had removed the record that says so (the fence) must write that record again.
+          // If the producer used an outdated routing table for ordered messages, tell the partition again to reject
+          // such batches. It may not know: a replica created after retention deleted that instruction never saw it.
           if (finished > 0 && isRoutedBefore(records, finished)) {
             this.#context.gateway.call(
               target.actor,
@@ -262,7 +262,7 @@ class ProduceRequest implements Requester {
     )
   }
 
-  /** Returns the response with leader hints for the partitions that are led elsewhere. */
+  /** Returns the response, naming the current leader of each partition that another broker leads. */
   #withHints (): Response {
     const { metadata } = this.#context
     const hints = new LeaderHints(this.#context, this.#exchange.session.listener)

@@ -24,7 +24,7 @@ export const invalid = (errorMessage: string): Rejected => rejected(ErrorCode.IN
 export const securityOff = rejected(ErrorCode.SECURITY_DISABLED, 'security.mode is off')
 export const tooLarge = rejected(ErrorCode.POLICY_VIOLATION, 'split the request')
 
-/** How long a change and a read wait for the controller. The requests of these APIs carry no timeout. */
+/** The timeouts for changes and for reads at the controller. They are fixed, as these requests carry none. */
 const alterMs = 10_000
 const readMs = 3000
 /** Each metadata record names the principal that made the change. It is cut, as certificate subjects can be long. */

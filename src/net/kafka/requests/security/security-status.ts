@@ -65,7 +65,8 @@ export function handleExplainAccess (
     return fail(ErrorCode.INVALID_REQUEST, 'the request must name one operation')
   }
   if (request.isAttempt) {
-    // Called only to write a denial to the audit log: the web console reports it without sending the real request.
+    // The web console checks a permission here before acting, and never sends a request that would be denied. This call
+    // only serves to record such a denial in the audit log.
     rights.allows(caller, 'HTTP API', operation as Operation, resourceType as ResourceType, resourceName)
   }
   const subject = { ...caller, principal, host }

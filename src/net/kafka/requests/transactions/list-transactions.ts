@@ -14,7 +14,7 @@ type Response = ResponseOf<typeof listTransactions>
 const deadlineMs = 30_000
 /** Ids are matched against the pattern in slices. During this pause between them, the thread serves other requests. */
 const pauseMs = 1
-/** If matching all ids takes this many slices of work, the request fails with INVALID_REGULAR_EXPRESSION. */
+/** The request fails with INVALID_REGULAR_EXPRESSION if matching the ids is not done after this many time slices. */
 const slicesMax = 5000
 
 const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
@@ -35,8 +35,8 @@ export function handleListTransactions (
   const known = statesFilter.filter(state => states.includes(state))
   // A filter with only unknown states matches nothing.
   const isEmpty = known.length === 0 && unknownStates.length > 0
-  // If each thread has a port, tools take it for a broker and ask it too. Only the main port lists, to avoid
-  // duplicates.
+  // If each thread has its own port, admin tools see the threads as brokers and query them all. Return an empty list on
+  // those ports, so that no transaction is shown twice.
   const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
   const requests = targets.map(target => ({
     target,
@@ -54,7 +54,7 @@ export function handleListTransactions (
 
 const invalidPattern: Response = { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION, transactions: [] }
 
-/** Filters the response in slices, so that neither the pattern nor the number of ids can stall the thread. */
+/** Responds with the transactions whose ids match. It pauses regularly, so that matching cannot stall the thread. */
 function respondWithMatches (
   exchange: Exchange,
   { gateway }: RequestContext,

@@ -42,8 +42,8 @@ const deadlineMs = 30_000
 const waitMs = 2000
 const makeTopicMs = 5000
 /**
- * How long to wait to learn whether a client still uses the connection of a request that seems delayed. If it has
- * abandoned the connection, the close arrives right behind the request. The wait allows for one retransmission.
+ * A request that seems delayed may come from a connection that its client has abandoned, in which case the close
+ * arrives right behind it. This is how long to wait for that close, allowing for one TCP retransmission.
  */
 const closeFollowsMs = 250
 /** Connections that took over a transactional id from a newer connection, as happens in a pool of producers. */
@@ -60,8 +60,8 @@ const newErrors = {
 function errorFor (exchange: Exchange, errorCode: number): number {
   const { api, version } = exchange
   const { fenced, abortable } = newErrors[api.name as keyof typeof newErrors]
-  // Kafka tells older clients whose transaction timed out that they are fenced. Kafka Streams recovers from that, but
-  // not from INVALID_TXN_STATE.
+  // Older clients do not know TRANSACTION_ABORTABLE. If their transaction timed out, tell them, as Kafka does, that a
+  // newer producer has replaced (fenced) them. Kafka Streams recovers from that, but not from INVALID_TXN_STATE.
   const isFenced = errorCode === ErrorCode.PRODUCER_FENCED || endsStreams(exchange, errorCode) ||
     (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < abortable)
   if (!isFenced) return errorCode
@@ -88,7 +88,8 @@ function coordinatorOf (
   { gateway: { transactions } }: RequestContext
 ): { readonly target: ActorId } | { readonly errorCode: number } {
   if (transactionalId === '') return { errorCode: ErrorCode.INVALID_REQUEST }
-  // The cluster's feature level has no transactions. Only this error makes every client give up instead of retrying.
+  // If the cluster's feature level is too old for transactions, report an authorization failure. It is the only error
+  // that makes every client give up instead of retrying.
   if (!transactions.isKnown) return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
   const target = transactions.actorOf(transactionalId)
   return target === noActor ? { errorCode: ErrorCode.NOT_COORDINATOR } : { target }
@@ -100,7 +101,7 @@ function askCoordinator<R extends ProducerReady | TransactionJoined | Transactio
   body: ActorRequest & { readonly transactionalId: string },
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response,
-  /** Called instead of closing the connection and responding, if the coordinator suspects a delayed request. */
+  /** Handles a request that the coordinator suspects is stale. By default, the connection is closed. */
   onLate?: () => void
 ): void {
   const found = coordinatorOf(body.transactionalId, context)
@@ -121,7 +122,7 @@ function unlessAbandoned (exchange: Exchange, { gateway }: RequestContext, proce
   const timer = gateway.onTimer(closeFollowsMs, {
     timeUp: () => {
       exchange.work = undefined
-      // A cancelled timer may still fire.
+      // A disconnect cancels this timer, but it may fire anyway, so check that the client is still connected.
       if (!exchange.session.connection.closed) proceed()
     }
   })
@@ -145,7 +146,7 @@ export function handleInitProducerId (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof initProducerId>
-  // INVALID_PRODUCER_ID_MAPPING means that another producer id has the transactional id, so this producer is fenced.
+  // This error means that another producer has taken over the transactional id, which clients know as "fenced".
   const mapErrorCode = (errorCode: number): number =>
     errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING ? ErrorCode.PRODUCER_FENCED : errorCode
   const failed = (errorCode: number): Response => ({
@@ -170,9 +171,9 @@ export function handleInitProducerId (
       })
     )
   } else {
-    // The coordinator rejects requests from a connection that is older than the producer's newest; 0 skips that check.
-    // A request with a producer id skips it, because its epoch already shows whether it is stale. It may also come from
-    // an operator, whose connection must not supersede the producer's. Some clients send producer id 0 to mean none.
+    // To catch delayed requests, the coordinator rejects those from any connection older than the producer's newest.
+    // Pass 0 to skip this check if the request has a producer id: its epoch already shows whether it is stale, and it
+    // may come from an operator, who must not lock out the producer's connection. Some clients send id 0 to mean none.
     const connection = producerId > 0 ? 0 : exchange.session.openedAt
     const fields = { ...requester(exchange, { ...request, transactionalId }), connection, timeoutMs }
     const ask = (isConnectionLive: boolean): void =>
@@ -183,7 +184,8 @@ export function handleInitProducerId (
         failed,
         ({ errorCode, producerId, epoch }: ProducerReady): Response => {
           if (errorCode !== ErrorCode.NONE) return failed(errorCode)
-          // From now on this connection skips the `closeFollowsMs` wait, as Flink initializes an id at each checkpoint.
+          // The client has proved that it still uses this older connection. Remember that to skip the `closeFollowsMs`
+          // wait next time, because Flink sends such a request at each checkpoint.
           if (isConnectionLive) pooled.add(exchange.session)
           return { errorCode, producerId, producerEpoch: epoch }
         },

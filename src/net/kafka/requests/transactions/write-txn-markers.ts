@@ -1,7 +1,7 @@
 /**
- * Aborts hanging transactions, for `kafka-transactions.sh abort`. Only clients use WriteTxnMarkers; RingMQ's
- * coordinators send their markers in internal messages. The partition's leader checks that no coordinator still knows
- * the transaction.
+ * Handles WriteTxnMarkers, with which `kafka-transactions.sh abort` aborts hanging transactions. Only clients send it,
+ * because RingMQ's coordinators end transactions through internal messages. Before aborting, the partition's leader
+ * checks that no coordinator still knows the transaction.
  */
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { TransactionAborted } from '../../../../actors/partition/messages.ts'
