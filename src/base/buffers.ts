@@ -1,4 +1,4 @@
-/** Converts between texts, byte arrays and Buffers. */
+/** Converts between strings, byte arrays and Buffers. */
 
 /** Returns a Buffer over the same memory, without a copy. */
 export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)

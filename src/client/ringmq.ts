@@ -47,10 +47,7 @@ export class RingMQ {
   readonly #orderedProducers = new Map<string, OrderedProducer>()
   #jobs: ClientQueue | undefined
   #opened: Promise<OpenClient> | undefined
-  /**
-   * Resolves when the calls that waited for the implementation to load count as in flight, so `close` can wait for
-   * them.
-   */
+  /** Resolves once the calls made while the client's code was loading have started, so `close` can wait for them. */
   #admitted: Promise<unknown> | undefined
   readonly #runs: Runs = new Runs('client', undefined, {
     drain: async () => {

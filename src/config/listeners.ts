@@ -252,7 +252,7 @@ function policyOf (
   const demand = mode === 'on' ? 'required' : 'expected'
   const tls = entry.tls !== '' ? entry.tls : mode !== 'off' ? demand : securityDir === '' ? 'off' : 'optional'
   const login = mode === 'off' || entry.principal !== '' || auth.includes('none') ? 'none' : demand
-  // PLAIN and OAUTHBEARER send the credential itself, so a listener that opts out of TLS offers them only on request.
+  // PLAIN and OAUTHBEARER send the secret itself, so if TLS is set to off or optional, the default is SCRAM only.
   const usual = entry.tls === 'off' || entry.tls === 'optional'
     ? scramMechanisms
     : saslMechanisms.filter(mechanism => mechanism !== 'OAUTHBEARER' || oauthIssuer !== '')

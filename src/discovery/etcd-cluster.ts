@@ -97,7 +97,6 @@ export class EtcdCluster {
     await this.#etcd.revoke(lease)
   }
 
-  /** Aborts the calls in flight. */
   close (): void {
     this.#etcd.close()
   }

@@ -41,13 +41,13 @@ export interface SlotRelease {
 export interface TopicSlots {
   /** The table that maps message group slots to partitions. Undefined until the topic's first slot is assigned. */
   readonly slots?: SlotTable | undefined
-  /** The state for freeing slots. Undefined if only clients unaware of table generations have used the topic. */
+  /** The state for moving slots to other partitions. Undefined until a client that supports this uses the topic. */
   readonly slotRelease?: SlotRelease | undefined
 }
 
 export const isPinned = ({ slots, slotRelease }: TopicSlots): boolean => slotRelease?.isPinned ?? slots !== undefined
 
-/** Returns the slot assignments that stay valid for this table generation, without those that are being freed. */
+/** Returns the slot-to-partition table without the assignments that an operator is currently clearing. */
 export const settledSlots = ({ slots, slotRelease }: TopicSlots): SlotTable | undefined => slotRelease?.kept ?? slots
 
 /** A reusable buffer for encoding one group name. Allocating a buffer per name would cost more than the hashing. */

@@ -105,7 +105,7 @@ interface Calls {
 }
 
 /**
- * Binds the system calls. All their pointers lead into one ArrayBuffer, which never moves and `peeked` keeps alive:
+ * Binds the system calls. Their pointers all refer to one fixed ArrayBuffer, kept alive by the `peeked` view:
  *
  * ```
  *  0 peeked bytes | 64 iovec: base, length | 80 sendfile's position | 88 bytes to send ahead

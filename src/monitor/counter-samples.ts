@@ -53,7 +53,8 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('broker.delivered', rate(metrics.pendingDelivered))
   sample.set('broker.overdue', gauge(metrics.pendingOverdueSeconds))
   sample.set('broker.transactions', gauge(metrics.transactionsOpen))
-  // Mark these as measured even if they get no value, as without deliveries. An unknown value keeps an alert firing.
+  // These two may have no value, for example if nothing was delivered. Mark them as measured anyway, because an alert
+  // on a series that was not measured keeps firing.
   sample.measured('broker.lateP99', 'certificateLeft')
   const late = percentile(metrics.pendingLateSeconds, 0.99)
   if (!Number.isNaN(late)) sample.set('broker.lateP99', late)

@@ -54,7 +54,6 @@ interface Tracked {
 
 export interface Identity {
   readonly clusterId: string
-  /** The name of this broker. */
   readonly broker: string
 }
 

@@ -200,7 +200,7 @@ export class History {
 const placeOf = ({ start, length, intervals }: Tier, slot: number): number =>
   start + Math.floor(slot / intervals) % length
 
-/** Returns the entry of the topic, group or tube `key`; all entries for null, and for broker and thread series. */
+/** Filters a series by topic, group or tube name. A null `key`, or a broker or thread series, gives all entries. */
 export function selectKey<T> (
   byKey: ReadonlyMap<string, T>,
   name: SeriesName,

@@ -533,7 +533,7 @@ export class Connection implements CutterOwner {
     for (const lender of lenders) lender.release()
   }
 
-  /** Returns the written buffers to their owners once the kernel has all bytes. An empty write's callback says when. */
+  /** Returns borrowed buffers to their owners once all writes so far are done, which an empty write detects. */
   #releaseWhenWritten (): void {
     if (this.#lenders.length === 0) return
     const lenders = this.#lenders

@@ -140,7 +140,7 @@ export class FileSocket implements NodeSocket {
     for (const method of this.#closing.splice(0)) inner[method]()
   }
 
-  /** If a file range follows the buffer, sends the buffer directly, to save a packet. Returns whether all was sent. */
+  /** If file data comes next, sends the buffer so that both can share a packet. Returns whether all was sent. */
   #sendAhead (bytes: Uint8Array): boolean {
     const write = this.#queue[this.#next]!
     const range = this.#queue[this.#next + 1]?.bytes

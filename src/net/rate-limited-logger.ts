@@ -5,7 +5,7 @@
 import type { Logger } from '../base/logging/logger.ts'
 
 const periodMs = 10_000
-/** The most kinds of warning that are tracked. It bounds the memory if a peer creates many, as with false names. */
+/** Limits how many kinds of warning are tracked, so that a peer cannot exhaust memory by making up names. */
 const kindsMax = 256
 
 interface Kind {

@@ -70,7 +70,7 @@ function write (writer: EntryWriter, type: number, run: readonly Entry[], codec:
   for (const [index, entry] of run.entries()) {
     const { id, body } = entry
     if (pack === undefined) writer.body(body)
-    // Always overwrite the `pack` column: a relocated message may still have its position in an older compressed pack.
+    // `pack` locates a body within a compressed group. Always set it, since a copied message may have an old value.
     const column = pack === undefined ? 0 : packColumn({ codec, count: run.length, index }, body.length)
     const columns = { ...entry, optional: { ...entry.optional, pack: column } }
     const bytes = pack === undefined ? body.length : pack.length / run.length

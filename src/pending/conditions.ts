@@ -138,7 +138,7 @@ export function carriedSignalOf ({ optional }: Rows, row: number): Signal | unde
   return action === SignalAction.none ? undefined : { action, target: optional.text(row, 'target') }
 }
 
-/** Returns the action (cancel, release or replace) and its target for a row in the state `signal`. */
+/** Reads a stored request to cancel, release or replace a message: the action, and its target's idempotency key. */
 export function signalOf (rows: Rows, row: number): Signal {
   const { idempotencyKey } = rows.rare(row)
   return idempotencyKey === '' ? carriedSignalOf(rows, row)! : { action: SignalAction.replace, target: idempotencyKey }

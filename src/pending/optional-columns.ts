@@ -46,7 +46,7 @@ const numberTags = {
   keepFailedMs: 32,
   /** 1 if a tube's rate limit is enforced over a sliding window. */
   isStrict: 33,
-  /** How much of a reserved job's TTR has passed, see actors/jobs/queue/inherited-reservations.ts. */
+  /** How much of its time to run a reserved job has used; see actors/jobs/queue/inherited-reservations.ts. */
   usedTtrMs: 39
 } as const
 

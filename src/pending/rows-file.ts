@@ -101,7 +101,7 @@ export class RowsWriter {
   readonly #pieces: Uint8Array[] = []
   #rare: Rare[] = []
   #optional: number[] = []
-  /** The file stores each distinct text once, under this number. `#texts` has those that are new in this step. */
+  /** Maps each string to its index in the file's string table. `#texts` has the strings new in this `step` call. */
   readonly #textNumbers = new Map<string, number>()
   #texts: string[] = []
   /** Maps each tube's name to the number by which the file's rows refer to it. */
@@ -150,7 +150,7 @@ export class RowsWriter {
     const restStart = outcomesStart + upTo8(outcomeBytes * count)
     const bytes = new Uint8Array(restStart + rest.length)
     new Float64Array(bytes.buffer, 0, headNumbers).set([this.#start, this.#count, this.#count, count])
-    // Copy only the filled part of each column. It was sized for all row numbers, and most are free after a burst.
+    // Copy only the filled part of each array. They have room for all rows, most of which are unused after a burst.
     const { arrays } = this.#columns
     for (const [i, to] of new Columns(bytes.buffer, headNumbers * 8, this.#count, holdsJobs).arrays.entries()) {
       to.set(arrays[i]!.subarray(0, to.length))

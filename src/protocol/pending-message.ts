@@ -44,7 +44,7 @@ export const pendingMessage = {
   /** The idempotency key of the message that this one cancels or releases when it is delivered. */
   cancels: string().or('').tagged(2),
   releases: string().or('').tagged(3),
-  /** Whether a signal to cancel or release this message cannot be resolved until a transaction ends. */
+  /** Whether a request to cancel or release this message cannot take effect until an open transaction ends. */
   awaitsTransaction: bool().or(false).tagged(4)
 }
 
@@ -60,7 +60,7 @@ export const messagesResponse = {
   })
 }
 
-/** The request of the APIs that store batches of pending messages. */
+/** The request fields shared by the APIs that store messages for later delivery. */
 export const batchesStored = {
   timeoutMs: int32(),
   topics: array({

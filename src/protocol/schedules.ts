@@ -78,7 +78,7 @@ export const schedulesResponse = {
   }).or([]),
   /** Whether more schedules follow on another page. */
   hasMore: bool().or(false),
-  /** Whether an earlier attempt of the call has made the change. The schedule may have been deleted since. */
+  /** Whether this is a retry of a call that already took effect. The schedule may have been deleted since. */
   isRepeated: bool().tagged(0),
   /** Warns of a name clash: another tube, readable by the client, that has a schedule with the new one's name. */
   otherTube: string().tagged(1)

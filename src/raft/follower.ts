@@ -16,10 +16,7 @@ const none = -1 as Offset
 
 export class Follower {
   readonly #raft: Member
-  /**
-   * The exclusive end of the range that matches the leader's log; {@link none} until a message of the current leader
-   * matches.
-   */
+  /** Below this offset the log is known to match the current leader's. It is {@link none} until the first match. */
   #verified = none
   #acknowledged = none
   /** The leader's high watermark. */

@@ -538,8 +538,8 @@ export class Raft implements Member {
   }
 
   #heartbeat (message: Heartbeat): void {
-    // The follower keeps its election timer running if its leader is reported as down. That report comes only once, so
-    // if it overtook this heartbeat, nothing would restart the timer.
+    // An idle leader uses `quiesce` to stop its followers' election timers. Ignore that if the leader has since been
+    // reported down: the report comes only once, so nothing would restart the timer.
     const heartbeat = message.quiesce && this.isDown(message.from) ? { ...message, quiesce: false } : message
     if (!this.#follower.heartbeat(heartbeat)) this.wake()
     else this.sleep()

@@ -1,6 +1,6 @@
 /** The types of control records. They are stored on disk, so a number must never be reused. */
 export const ControlType = {
-  /** Kafka's transaction markers. */
+  /** Kafka's records that end a transaction. */
   abort: 0,
   commit: 1,
   /** Kafka's record for the start of a leader's term. */

@@ -71,8 +71,8 @@ const parts = new RecordParts()
 const keptAttributes = 0x18
 
 /**
- * Builds an uncompressed batch of the kept records, with the header of the client's batch. The result covers the same
- * offsets as the client's batch.
+ * Copies selected records of a client's batch into a new, uncompressed batch. The new batch takes over the original's
+ * header and covers the same offsets.
  *
  * @param payload  the batch's records, uncompressed
  * @param kept     the start and end in `payload` of each kept record; there must be at least one

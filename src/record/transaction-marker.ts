@@ -38,7 +38,7 @@ export interface Marker {
   readonly producerId: number
   /** The epoch (version) of the producer id. After this record, batches with an earlier epoch are rejected. */
   readonly epoch: number
-  /** The number of the transaction among those of its transactional id. */
+  /** The transaction's sequence number, which is counted separately for each transactional id. */
   readonly number: number
   readonly isCommit: boolean
   readonly coordinatorTerm: number

@@ -1,6 +1,6 @@
 /**
- * The marker files ("notes") that record a log's amnesia. A note says that the log has lost (`surely`) or may have lost
- * (`maybe`) acknowledged entries and has not caught up yet, or that it must be discarded (`diverged`).
+ * Manages the files ("notes") that flag a log as incomplete. A note says that the log has lost (`surely`) or may have
+ * lost (`maybe`) acknowledged entries and has not caught up yet, or that it must be discarded (`diverged`).
  *
  * Notes are empty files next to the log's folder, so that they survive its removal. The folder of a discarded, damaged
  * log is kept there too until the new log has caught up, because it may hold the last copy of some entries.

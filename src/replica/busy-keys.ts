@@ -6,8 +6,7 @@
  *   request ──▶ isBusy? ── no ──▶ its step ──▶ decide ── committed ──▶ next ──▶ take … until the key is busy again
  *                  └─ yes ─▶ wait
  * ```
- * A key can also be paused for work that writes no entry of its own. Steps that do not conflict may be in flight
- * together.
+ * A key can also be locked ("paused") without a log entry. Changes that do not conflict may be in flight together.
  */
 import { assert } from '../base/assert.ts'
 import type { Outbox } from '../runtime/actor.ts'

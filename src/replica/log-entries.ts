@@ -130,8 +130,8 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   }
 
   /**
-   * Drops the uncommitted batches after `end`. Applied entries stay applied: other replicas may hold what this log has
-   * lost, and will send it again.
+   * Drops the uncommitted batches after `end`. Entries that were already applied are not undone, even if this log has
+   * lost them, because other replicas may still have them and will send them again.
    */
   truncate (end: Offset): void {
     const isGone = ({ endOffset }: UncommittedBatch<Entry>): boolean => endOffset > end || endOffset <= this.#appliedEnd
@@ -139,9 +139,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     if (keep >= 0) this.#uncommitted.splice(keep)
   }
 
-  /**
-   * Removes and returns the callbacks of all uncommitted batches, so that another leader's commit cannot complete them.
-   */
+  /** Removes and returns the callbacks that await a commit, so that a later leader's commit cannot trigger them. */
   takeDecided (): Decided[] {
     const decided: Decided[] = []
     // The batches before `#head` are applied, so their callbacks have already been called.

@@ -31,7 +31,7 @@ export interface AuditLogOptions {
   /** The fields that name the broker and the thread in each line. */
   readonly source: Readonly<Record<string, string | number>>
   readonly wallMs: () => number
-  /** These write a line for a change or another event. Neither blocks; lost lines go to {@link AuditLog.lose}. */
+  /** These log administrative changes and other events without blocking. Report drops to {@link AuditLog.lose}. */
   readonly writeChange: (line: string) => void
   readonly writeOther: (line: string) => void
   readonly countLost: (count: number) => void

@@ -85,7 +85,7 @@ export interface FileContents {
   readonly adminVerifiers?: readonly string[] | undefined
   /** The cause and the remedy for each changed file that is invalid, and therefore not in use. */
   readonly problems?: readonly string[] | undefined
-  /** What needs repair, and what deserves a look, in the TLS files that are in use. */
+  /** The errors and warnings for the operator about the TLS files that are in use. */
   readonly tlsReview?: { readonly faults: readonly string[], readonly warnings: readonly string[] } | undefined
   readonly tlsLockouts?: TlsLockouts | undefined
   /** The identity provider's JSON Web Key Set, as JSON text. */

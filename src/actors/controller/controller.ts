@@ -362,7 +362,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (!this.#isClustered) this.#active.finalizeAlone(out)
   }
 
-  /** Stops being the active controller. `#host` has already notified the requests that were waiting for a commit. */
+  /** Stops being the active controller. Requests that were waiting for a commit have been notified by now. */
   #deactivate (out: Outbox): void {
     const active = this.#active!
     this.#options.note({ term: active.term }, 'this is no longer the active controller')

@@ -9,7 +9,6 @@ import type { ActiveRequest, Respond, PlainReply } from './replies.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { CreateExpired } from './messages.ts'
 
-/** The maximum number of waiting create requests. */
 const creationsMax = 10_000
 
 interface Creation {

@@ -5,9 +5,9 @@
  * A broker that was paused or cut off for a whole session timeout also sends join requests. It may have been removed
  * meanwhile, and the others do not contact a removed broker.
  *
- * A broker on a replaced data folder reclaims its node id if an operator starts it instead of the replacement. If it
- * merely wakes from a pause, or has long been rejected because the replacement runs, it *yields*: it does not reclaim
- * the id, because the replacement may only be restarting.
+ * An operator may start a broker from its old data folder in place of the broker that replaced it, and it then takes
+ * its node id back. It *yields* (leaves the id alone) if it merely wakes from a pause, or has long been rejected
+ * because the replacement runs. In those cases the replacement may only be restarting.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'

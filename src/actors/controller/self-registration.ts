@@ -13,7 +13,6 @@ export class SelfRegistration {
   /** The committed metadata. */
   readonly #state: MetadataState
   #lastWarning: string | null = null
-  /** Whether this broker is shutting down. */
   leaving = false
 
   constructor (options: ControllerOptions, state: MetadataState) {

@@ -82,10 +82,7 @@ export interface GroupCoordinatorOptions {
  */
 interface LiveGroup {
   readonly group: Group
-  /**
-   * Whether the group is not in the table of committed state yet. Until it is, `Budget.live` counts it toward the group
-   * limit.
-   */
+  /** Whether nothing about the group is committed yet, so that `Budget.live` must count it toward the group limit. */
   isUnsaved: boolean
   /** The bytes that the group currently counts against the memory limit, on top of the size of its committed state. */
   countedBytes: number

@@ -235,9 +235,8 @@ export class Group {
       return this.#rebalance(out, now)
     }
     this.#save(true, now)
-    // No rebalance is needed. A client that cannot be told to skip the assignment (JoinGroup before version 9) gets the
-    // old leader id. Otherwise it could see itself as the leader, and compute an assignment that the group would
-    // ignore.
+    // No rebalance is needed, so the restarted member must not compute a new assignment, even if it leads the group.
+    // Before JoinGroup version 9 it cannot be told so, and gets the old leader id so that it acts as a follower.
     const isLeader = this.members.leader === memberId
     out.tell(
       request.replyTo,
@@ -319,8 +318,8 @@ export class Group {
   }
 
   /**
-   * Handles the join deadline. It extends the initial delay if a new member has arrived, and otherwise completes the
-   * rebalance without the late members.
+   * Called when the time for members to join is up. A group that was empty waits a little longer if new members are
+   * still arriving. Otherwise the rebalance completes without the late members.
    */
   #endJoining (out: ReplySink, now: number): void {
     assert(this.state === 'PreparingRebalance', 'only a rebalance has a join deadline')

@@ -171,7 +171,7 @@ export class StagedOffsets implements OpenTransactions {
     }
   }
 
-  /** Discards the staged offsets of partitions that now have a newer, non-transactional commit. */
+  /** When offsets are committed outside a transaction, discards those of open transactions for these partitions. */
   outdate ({ id, topics }: OffsetsSaved): void {
     if (!this.#groups.has(id)) return
     for (const [topic, offsets] of topics) {

@@ -60,8 +60,8 @@ export interface TransactionOffsetsOptions {
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /**
-   * The monotonic time when the last log entry of an earlier coordinator arrived here. A request on a connection opened
-   * before then may be a delayed one, whose retry that coordinator has already served.
+   * The monotonic time when the previous coordinator's last log entry arrived here. A request on an older connection
+   * may be stale: its client may have retried it long ago, and been served by that coordinator.
    */
   readonly inheritedAtMs: number
   /** The maximum number of commits that wait for transaction coordinators. */

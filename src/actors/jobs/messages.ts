@@ -358,7 +358,7 @@ export const jobRequests = {
      * counts as completed. Without this flag, deleting an unreserved job of a flow cancels it.
      */
     isLate: optional(isBoolean),
-    /** Set for beanstalkd clients, which cannot send `isLate`. It is assumed if the last reservation was lost. */
+    /** Set for beanstalkd clients, which lack `isLate`. It implies `isLate` if the last reservation was revoked. */
     mayBeLate: optional(isBoolean),
     retry,
     caller

@@ -209,8 +209,8 @@ export class Maintenance {
   }
 
   /**
-   * Sets the offset below which the log may remove segments, which is that of the saved snapshot. If the disk is too
-   * full for a snapshot, segments may go without one, unless they hold the Raft configuration or the log has had jobs.
+   * Allows the log to remove the segments that the saved snapshot covers. If the disk is too full to save a snapshot,
+   * later segments may be removed too, unless they hold the Raft configuration or the log has ever held jobs.
    */
   #noteSaved (): void {
     const { log } = this.#replica
@@ -259,7 +259,7 @@ export class Maintenance {
     return this.#recent.from
   }
 
-  /** Applies retention by time and size, and expires derived state. Returns false if a segment waits for a snapshot. */
+  /** Expires old segments and producer state. Returns false if a segment must stay until a snapshot covers it. */
   #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
     const { state, check } = this.#options
     const wallMs = this.#options.wallMs(now)

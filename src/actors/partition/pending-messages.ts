@@ -95,7 +95,7 @@ export interface HalfList extends Request {
 export interface HalfListed extends Reply {
   readonly kind: 'half-listed'
   readonly errorCode: number
-  /** `prepared` and `inDoubt` count the half messages of the whole partition, not only the listed ones. */
+  /** These two count all of the partition's messages that await a commit or rollback, not only the listed ones. */
   readonly prepared: number
   readonly inDoubt: number
   readonly messages: readonly PendingMessage[]

@@ -19,7 +19,7 @@ import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages
 const aheadMs = 600_000
 /** The timing wheel item that triggers a scan for messages that are due soon. All other items are row numbers. */
 const scanItem = 2 ** 32 - 1
-/** The timing wheel is cleared and refilled when its stale entries outnumber the live rows by more than this. */
+/** The timing wheel is rebuilt when its obsolete entries outnumber the pending messages by more than this. */
 const staleMax = 65_536
 /** The timeout of the request that is kept open at the timing wheel to detect its crash. It is then sent again. */
 const watchMs = 600_000

@@ -188,7 +188,8 @@ export class Intake {
       const record = idempotencyKeyRecords[i]!
       const isInBatch = (firstSignals?.get(key) ?? Infinity) < record
       if (!isInBatch && !this.#signals.names(key)) continue
-      // Trust the store only if it has caught up, or it may count the producer's previous transaction as still open.
+      // Check whether the cancel or release comes from this batch or this producer's open transaction. Ask the store
+      // only if it has caught up with the log, or it may take the producer's previous transaction for the open one.
       const isOwn = isInBatch || (store !== undefined && store.end >= this.#replica.highWatermark &&
         this.#signals.isNamedBy(key, producerIdOf(records, 0)))
       return isOwn
@@ -218,13 +219,13 @@ export class Intake {
     )
   }
 
-  /** Releases the buffer of earlier batches. */
+  /** Frees the buffer in which log entries are encoded. */
   shrink (): void {
     this.#entries.clear()
     this.#entries.shrink()
   }
 
-  /** Forgets the unapplied batches after losing leadership or a truncation. Those still in the log are replayed. */
+  /** Forgets the batches in flight when leadership is lost or the log truncated. Replay applies any that survive. */
   stop (): void {
     this.#inFlight = []
     this.#rows = 0

@@ -214,7 +214,7 @@ export class PendingMessages extends Pending {
     const nowMs = this.dateMs(now)
     const jump = this.#settings.clockJump?.(now)
     const time = { nowMs, dueAfter: (delayMs: number) => dueAfter(delayMs, nowMs, jump) }
-    // Resolve cancel and release signals first, so that the requests they unblock are written in this same pass.
+    // Carry out cancellations and releases first, so that requests that waited for them can be served right below.
     if (this.#signals.isDue) this.#signals.resolve(time.dueAfter, nowMs, out)
     this.#queries.respond(this.store ?? noStore, () => this.#totals(), time, out)
     this.#deliver(out, now)

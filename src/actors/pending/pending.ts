@@ -72,7 +72,7 @@ export abstract class Pending implements RowsWatcher {
    * then may it write entries that change pending messages or jobs.
    */
   protected isReady = false
-  /** Whether a truncation has reset the store, which invalidates all state about its rows. */
+  /** Whether a log truncation has reset the store, so that all references to its messages or jobs are invalid. */
   #isReset = false
   /** Whether the row table is being shrunk, and more rows may have to be renumbered. */
   #isCompacting = false

@@ -7,8 +7,8 @@
  *                       -> cancel, change   one entry per row, one batch per turn -> applied: respond
  *                       -> commit           deliver at once -> applied: respond
  * ```
- * A request about a message first waits for the cancel or release signals that target it and were committed earlier. If
- * an open transaction delays those, a query says so, and a change gets the retriable CONCURRENT_TRANSACTIONS.
+ * A request about a message waits until earlier committed records that cancel or release it have taken effect. If an
+ * open transaction delays those, a query says so, and a change gets the retriable CONCURRENT_TRANSACTIONS.
  */
 import {
   rejection,

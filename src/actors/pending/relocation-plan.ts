@@ -1,6 +1,6 @@
 /**
- * Chooses the old segments whose pending messages are copied (relocated) to the log's end, so that the files can go.
- * Files are deleted oldest first, so it picks the oldest N whose dead bytes exceed their live bytes by the most.
+ * Chooses old segments to free by copying (relocating) their pending messages to the log's end. Files are deleted
+ * oldest first, so it picks the oldest N for which the space gained exceeds the bytes copied by the most.
  *
  * ```
  *  kept files  [ m . . . . . ] [ . . m . . . ] [ m m m . m m ]           m: pending; the rest is dead
@@ -13,8 +13,8 @@ import type { PendingLog } from './ports.ts'
 import type { DiskSpace } from './disk-space.ts'
 
 /**
- * Old segments are worth emptying only if their dead bytes exceed their pending bytes by a margin, the *slack*. The
- * slack is the smaller of this many bytes and the size of `segmentsMax` full segments.
+ * Copying pending messages out of old segments pays off only if the space gained exceeds the bytes copied by a margin,
+ * the *slack*. The slack is `bytesMax` or the size of `segmentsMax` full segments, whichever is less.
  */
 export const slackLimits = { bytesMax: 32 << 20, segmentsMax: 4 } // lower in simulations
 /**

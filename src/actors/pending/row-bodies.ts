@@ -32,7 +32,7 @@ export function retryLater (rows: readonly number[], { term }: PendingReplica, o
   out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term })
 }
 
-/** Reports unreadable bodies. A repeat counts as new damage only if the due time or attempt count has changed. */
+/** Reports unreadable bodies as log damage. A message counts as new damage once per due time and attempt. */
 export function reportUnread (rows: readonly number[], table: Rows, replica: PendingReplica, out: Outbox): void {
   for (const row of rows.slice(0, reportedRowsMax)) {
     const offset = table.jobs === undefined && isDelayed(table.state(row)) ? table.id(row) : table.segment(row)

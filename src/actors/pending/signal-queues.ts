@@ -29,7 +29,7 @@ export class SignalQueue {
     return this.actions.keys().next().value ?? Infinity
   }
 
-  /** Whether these signals keep their target message, which is in `state`, from being delivered or expiring. */
+  /** Whether the target message, in `state`, must await these requests before it is delivered or expires. */
   blocks (state: number): boolean {
     return state === RowState.held ? this.actions.size > 0 : state === RowState.waiting && this.endings > 0
   }
@@ -62,7 +62,7 @@ export class SignalQueues {
     this.#byId.set(id, queue)
   }
 
-  /** Removes a signal, if there is one with this id. Its queue stays until {@link drop}. */
+  /** Removes the cancellation, release or replacement with this id, if any. Its queue stays until {@link drop}. */
   remove (id: number): void {
     const queue = this.#byId.get(id)
     if (queue === undefined) return

@@ -27,7 +27,7 @@ import { SignalStep, type StepParts } from './signal-step.ts'
 export const signalLimits = { turnMax: 4096 }
 
 export interface SignalMetrics {
-  /** Counts a processed cancel, release or replacement, and whether a pending message had its idempotency key. */
+  /** Counts a processed cancellation, release or replacement. `hasTarget` says whether it found its message. */
   signalled(action: SignalAction, hasTarget: boolean): void
 }
 
@@ -147,7 +147,7 @@ export class Signals {
   }
 
   /**
-   * Carries out all signals that are not blocked, and appends the result in one batch. Call it if {@link isDue}.
+   * Writes all cancellations, releases and replacements that need not wait as one batch. Call it if {@link isDue}.
    * @param dueAfter  returns the time at which a delay that begins now ends
    */
   resolve (dueAfter: StepParts['dueAfter'], timestampMs: number, out: Outbox): void {

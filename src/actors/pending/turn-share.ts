@@ -88,7 +88,7 @@ export class TurnShare {
   }
 
   /**
-   * Charges the delivery of one message to this turn's budget.
+   * Charges the delivery of one message to the budget of this event loop turn.
    * @param isAdjacent  whether it was stored right after the previous message, so that one read fetches both
    */
   spend (bytes: number, isAdjacent: boolean): void {

@@ -40,8 +40,8 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   readonly #numbers = new Map<ActorId, number>()
   readonly #freeNumbers: number[] = []
   /**
-   * The numbers of the owners that have cancelled all their items. Their entries stay in the wheel until the next
-   * sweep, so the numbers cannot be reused yet.
+   * The indexes in `#owners` of actors that have cancelled all their items. The wheel's entries still refer to these
+   * indexes until the next cleanup, so they cannot be reused yet.
    */
   #departed: number[] = []
   /** The indexes in `#owners` of the actors whose cancelled items are now being removed from the wheel. */

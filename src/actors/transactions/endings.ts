@@ -22,7 +22,7 @@ import type { TransactionRow } from './transaction-table.ts'
 export interface EndingLimits {
   readonly requestsMax: number
   readonly participantRequestsMax: number
-  /** The maximum number of requests in flight to all participants whose last request failed. */
+  /** The maximum number of retries in flight, counted over all partitions whose last request failed. */
   readonly retriesMax: number
   /** The maximum number of commit or abort records (markers) that one request asks a partition to write. */
   readonly markersMax: number
@@ -70,9 +70,9 @@ interface MarkerRequest {
 
 export class Endings {
   readonly #options: EndingsOptions
-  /** The participants that lack markers, by topic id and partition. */
+  /** The partitions that still need a commit or abort record, by topic id and partition index. */
   readonly #participants = new Map<TopicId, NumberMap<Participant>>()
-  /** For each transactional id, the number of participants that still lack their marker. */
+  /** For each transactional id, the number of partitions that still need its commit or abort record. */
   readonly #left = new Map<string, number>()
   /** The participants that are ready for a request, in round-robin order. */
   readonly #ready = new Set<Participant>()

@@ -11,8 +11,8 @@
  * | … with an epoch bump, by timeout, or as its producer initializes | epoch + 1 | epoch + 1 | the present one |
  * | … as a new instance initializes | epoch + 1 | epoch + 1, given to no client | none |
  *
- * A marker may carry its producer's epoch plus one, so clients never get the highest possible epoch. A producer that
- * runs out of epochs needs a new producer id.
+ * The epoch is a 16-bit version number of the producer id. A commit or abort record (marker) may need the producer's
+ * epoch plus one, so clients never get the highest. A producer that runs out of epochs needs a new producer id.
  */
 import type { EndCause, Identity } from './transaction-entry.ts'
 

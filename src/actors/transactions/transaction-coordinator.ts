@@ -374,8 +374,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Assigns a producer id and epoch. An open transaction is aborted first, and the request waits until all participants
-   * of the last transaction have their marker.
+   * Gives a starting producer its id and epoch (version number). An open transaction is aborted first, and the request
+   * waits until every partition of the last transaction has stored its commit or abort record.
    */
   #initialize (
     held: HeldRequest,

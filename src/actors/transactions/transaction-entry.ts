@@ -55,7 +55,7 @@ export type EndCause =
   /** A producer initialized the transactional id (InitProducerId) while the transaction was open. */
   'replaced'
 
-/** Records the final outcome of a transaction. All participants then get a marker. */
+/** Records the decision to commit or abort a transaction, which is then written to each of its partitions. */
 export interface TransactionEnding {
   readonly kind: 'ending'
   readonly id: string
@@ -63,8 +63,8 @@ export interface TransactionEnding {
   readonly isCommit: boolean
   readonly cause: EndCause
   /**
-   * The producer epoch that the markers carry. Their producer id is the one that owned the transactional id before this
-   * entry.
+   * The producer epoch (version number) for the commit or abort records, after which partitions reject lower epochs.
+   * Those records carry the producer id from before this entry, not that of `next`.
    */
   readonly markerEpoch: number
   /**

@@ -44,7 +44,6 @@ export interface LogOutput {
   close(): Promise<void>
 }
 
-/** Drops every line. */
 export const silentLogger: Logger = pino({ level: 'silent' })
 
 /** The broker's logging settings. An empty `logDir` or `loggingFile` means that the setting is not set. */

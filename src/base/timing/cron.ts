@@ -33,7 +33,7 @@ const nicknames: ReadonlyMap<string, string> = new Map([
   ['@hourly', '0 * * * *']
 ])
 
-/** The names of the cron fields that cannot be `?`, from last to first. The gaps are the weekday and the day. */
+/** The cron fields from last to first. Weekday and day are undefined here, because only they may contain `?`. */
 const definiteFields = [undefined, 'month', undefined, 'hour', 'minute', 'second']
 
 /** Matches full names of weekdays and months, which must be cut to the three letters that cron understands. */

@@ -40,7 +40,7 @@ export const countedTicksMax = 1000
 /** The due time of a schedule that never runs again: the end of the year 9999. */
 const neverMs = Date.UTC(9999, 11, 31)
 
-/** Whether the next run was computed by a clock that was hours ahead, so that the schedule would stall until then. */
+/** Whether the clock was hours too fast when the next run was computed, so that the run would come far too late. */
 export const isAhead = ({ sinceMs }: Pick<Position, 'sinceMs'>, nowMs: number): boolean => sinceMs > nowMs + aheadMsMax
 
 /** Whether a schedule needs handling: it is due, or its due time was computed while the clock was far ahead. */
@@ -71,7 +71,7 @@ export class Timetable {
     return this.after(Math.max(nowMs, previous?.position.sinceMs ?? 0), 0)
   }
 
-  /** Decides which run of a due schedule starts now, and computes the next due time, which may be past as well. */
+  /** Decides which run of a due schedule starts now, and computes the next due time, which may have passed too. */
   step (position: Position, nowMs: number): Step {
     if (isAhead(position, nowMs)) {
       return { tickMs: undefined, droppedTicks: 0, next: this.after(nowMs, position.utcOffsetMs) }
@@ -89,9 +89,9 @@ export class Timetable {
   }
 
   /**
-   * Returns how much later the stored due time would be by this process's time zone rules. If a process with other
-   * rules has stored 09:00 as 16:00Z and this one has it at 17:00Z, the search for the next run must start after
-   * 17:00Z, or 09:00 would run twice. The method is public only so that the simulator can disable it.
+   * Corrects for processes that have different time zone data. If another process stored 09:00 as 16:00Z and this one
+   * has it at 17:00Z, the search for the next run must start an hour later, or 09:00 would run twice. Returns that
+   * difference, or 0. The method is public only so that the simulator can disable it.
    */
   zoneLagMs ({ dueMs, utcOffsetMs }: Position): number {
     const { cron } = this.timing

@@ -42,7 +42,7 @@ export interface BalancerOptions {
   readonly threads: number
   readonly board: LoadBoard
   now(): number
-  /** @param moves  the new thread of each partition, by name */
+  /** @param moves  the partitions that this overloaded thread gives away: each one's new thread, by name */
   onShed(utilization: number, moves: Record<string, number>): void
 }
 
@@ -53,7 +53,7 @@ interface Resident {
   mayLeave: boolean
   /** The thread of the partition's clients, if the partition has asked to move there since the last load sample. */
   wanted: number | undefined
-  /** For how many load samples in a row the partition has asked to move while both threads had little load. */
+  /** The consecutive load samples in which the partition asked to move, and its thread and the target were quiet. */
   calmSamples: number
 }
 

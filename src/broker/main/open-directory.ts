@@ -25,7 +25,7 @@ export interface OpenDirectoryOptions {
 
 const recordText = 'This broker has run with security.mode on. A start with a lower mode needs --lower-security.\n'
 
-/** @throws Error  as {@link DataDirectory.open}, or if the mode is lower than before and that is not confirmed */
+/** @throws Error  as {@link DataDirectory.open}, or if `security.mode` was lowered without confirmation */
 export async function openDirectory (options: OpenDirectoryOptions): Promise<DataDirectory> {
   const { config: { dataDir, securityMode }, poolSize, threads, logger } = options
   const isPrivate = securityMode !== 'off'

@@ -64,7 +64,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     ...wanted,
     ...Object.fromEntries(Object.entries(fitted).filter(([name]) => !isGiven(name as SettingName)))
   }
-  // Each thread's heap may grow to the whole limit, because one thread, such as the job queue's, may hold most state.
+  // The memory limit is not divided among the threads, because one, such as the job queue's, may hold most state.
   const heapBytes = limit === 'hard' ? Math.min(usualHeapBytes, memoryBytes) : usualHeapBytes
   return {
     config,

@@ -258,7 +258,7 @@ export class PartitionFactory {
     // in that log still name it. Mark the log as incomplete, so that it does not vote or lead because of those lists.
     const notes = logs.notes(topicId, partition)
     if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await notes.write('surely')
-    // If the log of a partition with one replica is lost, there is no other copy, so the partition restarts empty.
+    // A lost log is fetched again only if there are other replicas. A partition with one replica restarts empty.
     const hasOthers = [...spec.initial, ...spec.voters].some(voter => voter !== context.init.membership.member)
     if (hasOthers && await notes.read() !== 'surely' && await logs.isLost(topicId, partition, fresh)) {
       logger.error(

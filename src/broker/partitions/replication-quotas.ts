@@ -19,7 +19,7 @@ export class ReplicationQuotas {
   readonly #metadata: () => MetadataCache | undefined
   /** Caches the parsed lists of throttled replicas. A change of settings replaces the key, so none gets stale. */
   readonly #lists = new WeakMap<TopicImage, Readonly<Record<Side, ReadonlySet<string>>>>()
-  /** Caches how many brokers share each follower's throttled rate. Valid for the metadata of {@link #revision}. */
+  /** Caches how many brokers send to each throttled follower and so share its rate, as of {@link #revision}. */
   readonly #senders = new Map<NodeId, number>()
   #revision: object | undefined
 

@@ -28,7 +28,7 @@ export class Scans {
   readonly #scrubbed: Scrubbed[] = []
   readonly #endRounds: () => void
   #stepping: Promise<void> | undefined
-  /** Grows each interval by this thread's share of the broker's log bytes. At 1, the thread may check another range. */
+  /** A token bucket that paces checks for damage. Each interval adds this thread's share of the broker's log bytes. */
   #earned = 0
 
   /**

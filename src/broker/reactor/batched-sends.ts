@@ -5,7 +5,7 @@ import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { SendRing, sendRingProblem } from '../../linux/send-ring.ts'
 import { WriteBatch } from '../../net/write-batch.ts'
 
-/** Returns why each response needs a system call of its own; undefined if the broker uses io_uring. */
+/** Returns the reason why responses cannot be sent together through io_uring, or undefined if they can. */
 export function batchedSendsProblem ({ io }: Pick<BrokerConfig, 'io'>): string | undefined {
   return io === 'portable' ? 'io is portable' : sendRingProblem()
 }

@@ -4,7 +4,7 @@
  */
 
 const bytesPerSecondMin = 4 * 1024 * 1024
-/** Batch scheduling needs at least this mean batch size, because clients with small batches care about latency. */
+/** If record batches average less than this, the thread keeps normal scheduling, as such clients want low latency. */
 const meanBatchBytesMin = 8 * 1024
 
 /** Returns a function that turns the kernel's batch scheduling of this thread on or off; undefined if unavailable. */

@@ -88,7 +88,7 @@ export interface ReactorPorts {
   readonly openBatchPolicy?: typeof openBatchPolicy | undefined
   /** Returns the fraction of the time since the last call in which this thread was busy. */
   utilization(): number
-  /** Returns the mean number of further cores that the process could have used since the last call. */
+  /** Returns how many of the cores available to this process were idle, on average, since the last call. */
   idleCores(): number
 }
 

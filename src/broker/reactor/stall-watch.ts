@@ -10,7 +10,7 @@ import type { Replica } from '../../replica/replica.ts'
  * measuring time, so that a process that was suspended raises no false alarm.
  */
 export const stalledChecksMin = 15
-/** A leader that is not serving yet may be loading millions of jobs, so it gets a second more per this many bytes. */
+/** A new leader may be loading millions of jobs, so it is allowed one extra second per this many bytes of log. */
 export const loadBytesPerCheck = 32 << 20
 
 export interface Service {

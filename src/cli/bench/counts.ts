@@ -34,7 +34,6 @@ export class ThreadCounts {
     return this.#all[0] !== 0
   }
 
-  /** Records a completed request. */
   add (messages: number, bytes: number, tookMs: number): void {
     const row = this.#row
     row[0]! += messages

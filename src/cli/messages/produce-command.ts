@@ -135,7 +135,7 @@ function describeStored (
   const { acks, acknowledged, unknownOutcomes } = writer
   const done = acks === 0 ? 'sent' : 'stored'
   if (acknowledged + unknownOutcomes === 0) return `no message is ${done}`
-  // The stored messages are surely the first lines only with one partition and a writer that stops at a failure.
+  // With several partitions, or a writer that continues after a failure, the stored lines may have gaps.
   const isInOrder = writer instanceof TopicWriter && writer.partitionsUsed === 1
   const areFirst = isLines && acknowledged > 0 && (isInOrder || acknowledged === offered)
   return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${

@@ -24,7 +24,7 @@ export type TlsCredentials = Partial<Record<'ca' | 'cert' | 'key' | 'servername'
   readonly checksHost: boolean
 }
 
-/** Describes the profile for error messages. If `isBound` is false, they use Kafka's property names. */
+/** Describes the profile for error messages. `isBound` is false if they should use Kafka's names for settings. */
 interface Origin {
   readonly label: string
   readonly isBound: boolean

@@ -205,9 +205,9 @@ export class Admin {
   }
 
   /**
-   * Frees the slots that tie a topic's ordered message groups to partitions, so that added partitions get their share
-   * of the groups. Producers may keep running. All consumer groups must have read everything, and no delayed message
-   * may be waiting.
+   * Clears the table that ties a topic's slots (hash buckets of ordered message groups) to partitions, so that added
+   * partitions get their share of the groups. Producers may keep running. All consumer groups must have read
+   * everything, and no delayed message may be waiting.
    *
    * @throws RingMQError  POLICY_VIOLATION with the reason, if a message group could get out of order
    * @example const { freed } = await admin.releaseSlots('orders', { deleteMessages: true })

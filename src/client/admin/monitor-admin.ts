@@ -27,7 +27,7 @@ const brokerMsMax = 8000
 export interface UnavailableSource {
   /** The code of the error, such as `BROKER_NOT_AVAILABLE`. */
   readonly code: string
-  /** Names the broker and the cause. */
+  /** A message that names the broker and says why its data is missing. */
   readonly detail: string
 }
 /** @prefer UnavailableSource */

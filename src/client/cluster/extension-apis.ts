@@ -47,7 +47,7 @@ export async function requestExtension<A extends AnyApi> (
   }
 }
 
-/** Whether the broker that closed a connection may have the feature. An unreachable broker is assumed to have it. */
+/** Reconnects to ask whether the broker supports the feature. An unreachable broker is assumed to support it. */
 async function mayKnow (closed: Connection, { level }: OwnFeature): Promise<boolean> {
   const connection = closed.redial({ silenceMs: versionsMsMax })
   try {

@@ -48,7 +48,7 @@ export interface ConsumerLoopOptions extends GroupMemberOptions, FailurePolicyOp
   /** Whether offsets are committed automatically. If false, the program commits them. */
   readonly commits: boolean
   readonly control: PartitionControl
-  /** Awaited before the first message of a generation. An error that it throws counts as a handler failure. */
+  /** Awaited after each rebalance, before the first message. An error that it throws counts as a handler failure. */
   readonly onAssigned?: ((assignment: Assignment) => void | Promise<void>) | undefined
   /**
    * Awaited before the member rejoins or leaves. If the group has evicted it, others may already own its partitions.

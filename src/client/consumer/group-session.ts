@@ -1,4 +1,4 @@
-/** Sends a member's heartbeats for one generation, and signals when the generation ends or the member is evicted. */
+/** Sends a group member's heartbeats, and reports when the next rebalance begins or the member is evicted. */
 import { systemClock } from '../../base/clock.ts'
 import { heartbeat } from '../../protocol/apis/heartbeat.ts'
 import { isShutOut } from '../errors/access-error.ts'
@@ -8,7 +8,7 @@ import { Coordinator } from '../cluster/coordinator.ts'
 import { RingMQError } from '../errors/error.ts'
 import { sleep } from '../timers.ts'
 
-/** The topics that the group leader has assigned. The leader rejoins when one is recreated or grows. */
+/** The topics that the group's leader watches, to start a rebalance when one is recreated or gains partitions. */
 export interface Watched {
   readonly names: readonly string[]
   /** The metadata of those topics in `names` that existed when the partitions were assigned. */

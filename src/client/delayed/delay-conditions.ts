@@ -23,7 +23,7 @@ export interface DelayConditions {
   readonly hold?: Duration | undefined
   /** The idempotency key of a message to cancel when this one is delivered. The key also selects the partition. */
   readonly cancel?: string | undefined
-  /** The idempotency key of a held message to release when this one is delivered. It also selects the partition. */
+  /** The idempotency key of a message on `hold` to release when this one is delivered. It selects the partition. */
   readonly release?: string | undefined
   /** When several messages of a partition are due, the lowest number is delivered first. The default is 1024. */
   readonly priority?: number | undefined

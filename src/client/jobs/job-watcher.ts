@@ -38,7 +38,7 @@ interface Watch {
 export class JobWatcher {
   readonly #cluster: Cluster
   readonly #requests: JobRequests
-  /** This pool is not shared with `reserve` calls, as the watcher may return a connection with a poll in flight. */
+  /** The watcher has its own pool, as it may put a connection back with a poll still open, delaying a `reserve`. */
   readonly #connections: JobWaits
   readonly #waiters = new Map<number, Set<Waiter>>()
   #watch: Watch | undefined

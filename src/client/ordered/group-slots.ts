@@ -47,7 +47,7 @@ export interface TopicSlots {
   toRequest: number[]
   /** The mapping's version when the oldest entry was cached. For an empty cache, it is the lowest one to accept. */
   generation: number
-  /** The cache is `stale` from when a batch is rejected for outdated slots until no send is in flight. */
+  /** `stale` means that a broker rejected the cached routing. New lookups then wait until no send is in flight. */
   cache: 'empty' | 'filled' | 'stale'
   /** The number of send calls whose messages are routed to partitions, but have not succeeded or failed yet. */
   inFlight: number

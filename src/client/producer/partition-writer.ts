@@ -295,7 +295,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
         const sharedBytesMax = this.#sharedBytesMax
         return requests.add(connection, { topic, topicId, index, records, sharedBytesMax, resolve, reject })
       }
-      // A failure is handled only when no batch is in flight, so every retry must end by the oldest batch's deadline.
+      // Timeouts are reported only once no batch is in flight. Limit each retry to the oldest batch's deadline, so that
+      // it cannot delay the report of that batch's timeout.
       const { deadlineMs = Infinity } = this.#batches[0]!
       const retry = requests.request(connection, { topic, topicId, index, records, sharedBytesMax: 0 })
       beforeDeadline(retry, deadlineMs, new ConnectionError(connection.address, 'TIMEOUT')).then(resolve, reject)

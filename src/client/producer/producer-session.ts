@@ -37,7 +37,7 @@ export class ProducerSession {
     return await lookup
   }
 
-  /** Makes later writers use a new producer id. Call it when discarding a writer, as its sequence is then lost. */
+  /** Makes later writers use a new producer id. Call it when a writer is discarded with its sequence numbers. */
   forgetIdentity (): void {
     this.#identity = undefined
   }

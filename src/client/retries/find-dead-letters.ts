@@ -42,8 +42,8 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
 }
 
 /**
- * Chooses among topics whose `ringmq.retry.of` names the same topic and group. Older brokers let anybody set it, so
- * topics named after that topic and group win, as the consumers write there. The default suffix comes first.
+ * Chooses among dead-letter topics that claim the same source topic and group; older brokers let anybody claim that.
+ * Topics named after the source and group win, because consumers write there. The default suffix comes first.
  */
 function preferOwn (rivals: RetryNames[]): RetryNames[] {
   const own = rivals.filter(names => isDerivedName(names.deadLetters, names))

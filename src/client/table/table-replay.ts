@@ -26,7 +26,7 @@ export interface TopicExtent {
 }
 
 interface Cleanup {
-  /** The topic's `delete.retention.ms`. */
+  /** How long the topic keeps the records that mark a key as deleted: its `delete.retention.ms`. */
   readonly tombstoneMs: number
   /** Whether the topic's `cleanup.policy` is `compact,delete`, so that retention also removes old messages. */
   readonly hasRetention: boolean

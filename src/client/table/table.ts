@@ -291,7 +291,7 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
       try {
         previous = this.#valueOf(before)
       } catch {
-        // The old value's deserialization error was reported when it arrived, and must not suppress this change.
+        // Report the change without the old value. Its deserialization error was reported when that value arrived.
       }
       const result = onChange({ key: this.#keyOf(key, (entry ?? before)!), value: this.#valueOf(entry), previous })
       // The table cannot await the listener, which may itself await a write that the table has to read back.

@@ -139,8 +139,8 @@ export class TransactionRunner {
     try {
       await this.#session.commit(identity)
     } catch (error) {
-      // If the producer was fenced after a commit attempt with an unknown outcome, the transaction has ended, but that
-      // attempt may have committed it. Reading back one of its messages shows whether it did.
+      // One commit attempt had an unknown outcome, and the broker then rejected this producer as outdated. So the
+      // transaction has ended. To learn whether it was committed, try to read one of its messages.
       if (!isUnknown(error) || !isEpochError(error.cause)) throw error
       const isCommitted = await transaction.isCommitted().catch(() => undefined)
       if (isCommitted !== true) throw isCommitted === undefined ? error : error.cause

@@ -173,8 +173,9 @@ export class TransactionSession {
         producerId,
         producerEpoch
       })
-      // A broker whose feature level is too low for transactions responds with an authorization error. Check the level:
-      // if a real denial were taken for missing support, a retrying consumer would continue without transactions.
+      // A cluster that has not enabled transactions yet responds with an authorization error. Use its feature level to
+      // tell that from a real denial, after which a retrying consumer must not fall back to working without
+      // transactions.
       const isBelowLevel = supportedFeatures.some(({ name }) => name === levelFeature) &&
         !finalizedFeatures.some(({ name, maxVersionLevel }) =>
           name === levelFeature && maxVersionLevel >= transactionsTopic.level

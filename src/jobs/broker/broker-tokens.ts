@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 const tokensMax = 1000
 
 export interface BrokerToken {
-  /** 53 bits of a hash, which makes collisions negligible. */
+  /** The number sent to brokers in place of the token string: 53 bits of its hash, so collisions are negligible. */
   readonly number: number
   /** The jobs finished with this token. The client must reject a second finish, as brokers take it for a retry. */
   readonly ended: Set<number>

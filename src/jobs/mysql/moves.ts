@@ -14,8 +14,8 @@ export const heldBy = (token: string | undefined): Sql =>
     : [`state = 'reserved' AND token = ? AND sort_key > ${now}`, [Buffer.from(token)]]
 
 /**
- * Deletes rows by primary key without locking other rows. The statement tests a second column, because otherwise the
- * server would scan the whole index of a small table despite the hint, and deadlock with unrelated transactions.
+ * Deletes rows by primary key without locking others. MySQL may scan a small table's whole index despite the hint, and
+ * deadlock with unrelated transactions. An always-true condition on a second column prevents that scan.
  *
  * @param other  any other column, whose numbers are never negative
  */

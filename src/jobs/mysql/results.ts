@@ -95,7 +95,7 @@ export class MySQLResults {
     })
   }
 
-  /** Lets results expire that their flow no longer needs. Returns how many had been exempt from expiry until now. */
+  /** Sets an expiry time on results that were kept for their flow until now. Returns how many it changed. */
   async #release (session: Session, ids: readonly number[]): Promise<number> {
     if (ids.length === 0) return 0
     const sql = `UPDATE ${this.#tables.results} FORCE INDEX (PRIMARY)

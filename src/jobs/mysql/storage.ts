@@ -71,7 +71,7 @@ const statusCallsMax = 1000
 
 /**
  * Stores jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. It has
- * all features except keys and limits.
+ * all features except fairness keys and rate or concurrency limits.
  */
 export class MySQLStorage implements JobStorage {
   readonly isShared = true

@@ -117,8 +117,8 @@ export class MySQLSweeps {
     const tables = this.#tables
     const isOrphan = tables.has('kind') ? "kind <=> 'orphan'" : 'FALSE'
     const key = tables.hasControl ? 'debounce_key' : 'NULL'
-    // Cancelled flow jobs and debounced jobs are handled apart: their flow or debounce id must be locked before any
-    // job.
+    // For a job whose parent was cancelled, or a reserved debounced job, the flow or debounce id must be locked before
+    // any job row. This transaction locks job rows first, so such jobs are handled after it.
     const needsLock = `(${isOrphan} OR (state = 'reserved' AND ${key} IS NOT NULL))`
     const leftOut = await this.#database.transact(async session => {
       const ids = idsOf(

@@ -165,7 +165,7 @@ export class MySQLTables {
     if (jobs.some(needsUniqueId)) await this.add('unique_id')
   }
 
-  /** Returns assignments for the start of a `SET` clause, or '' while the table lacks their column. */
+  /** Returns `assignments` and a comma for use in a `SET` clause, or '' if the table does not have `column` yet. */
   set (column: AddedColumn, assignments: string): string {
     return this.has(column) ? `${assignments},` : ''
   }

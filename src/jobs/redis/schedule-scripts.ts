@@ -84,8 +84,9 @@ export const keyIsTaken = 2
 
 export const scheduleScripts = {
   /**
-   * Reads a topic's schedules: `all`, those `due` from an offset, or one by id (`one` or `body`). Returns the current
-   * time, and for each schedule its record, 1 if its last run is pending, and with `body` its job's body.
+   * Reads a topic's schedules. ARGV[1] selects `all`, those that are `due` (skipping ARGV[2] of them), or the `one`
+   * whose id is ARGV[2]; `body` is like `one` but also reads the job's body. Returns the current time and, for each
+   * schedule, [its record, 1 if its last job is still pending, the body].
    */
   readSchedules: script(
     'no-writes',

@@ -372,7 +372,7 @@ export class RedisStorage implements JobStorage {
 
 const topicsOf = (jobs: readonly NewJob[]): string[] => [...new Set(jobs.map(({ topic }) => topic))]
 
-/** Returns a put's error. If a cluster stored some of its topics, the code must not imply that nothing was stored. */
+/** Chooses the error for a failed put. If some topics' jobs were stored, it is UNAVAILABLE (outcome uncertain). */
 function failedPut (errors: readonly RingMQError[], storedTopics: readonly string[]): RingMQError {
   const cause = errors.find(({ code }) => code === 'UNAVAILABLE') ?? errors[0]!
   if (storedTopics.length === 0) return cause

@@ -106,13 +106,13 @@ function successorOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node): No
   return jobs.debounced(job).find(({ state }) => state === 'blocked')
 }
 
-/** Whether the outcome is a cancellation, which is all that can happen to a job that waits for other jobs. */
+/** Whether the outcome cancels the job. No other outcome is allowed while a job waits for other jobs. */
 export const appliesToBlocked = (outcome: Outcome): boolean => outcome.to === 'deleted' && outcome.isLate !== true
 
 interface Circumstances {
   /** Whether the job is reserved, so that the outcome comes from its worker or from the expiry of its TTR. */
   readonly isHeld: boolean
-  /** Whether the job's parent was cancelled. It does not affect a deletion. */
+  /** Whether the job's parent was cancelled, so that releasing or burying the job cancels it too. */
   readonly isOrphan: boolean
   readonly parentRunsAnyway: boolean
 }

@@ -21,7 +21,7 @@ export class SuccessorWatch {
     this.#timer ??= setTimeout(async () => await this.#check(), pauseMs).unref()
   }
 
-  /** Repairs each watched topic. A permanent error, as from a closed storage, ends the watch on that topic. */
+  /** Unblocks debounced jobs in each watched topic. A topic is no longer watched after a permanent error. */
   async #check (): Promise<void> {
     for (const topic of [...this.#topics]) {
       this.#topics.delete(topic)

@@ -32,8 +32,8 @@ export class ChildResults {
   }
 
   /**
-   * Returns the children's statuses. A result that could not be stored is no error if the handler checks
-   * `isResultDropped`, so getters record which properties it reads, and {@link check} decides afterwards.
+   * Returns the children's statuses. If a child's result could not be stored, getters record whether the handler reads
+   * `result` without checking `isResultDropped`. In that case {@link check} throws afterwards.
    */
   async statuses (): Promise<TaskChildStatus[]> {
     return (await this.#read()).map(child => {

@@ -1,7 +1,7 @@
 /**
- * Counts how often handlers have released each job themselves. The storage refunds those attempts, because they are not
- * failures. But a handler may use `job.attempts` to decide how long to wait and when to give up, so its task adds them
- * again.
+ * Counts how often handlers have released each job themselves. The storage leaves those attempts out of its count,
+ * because they are not failures. But a handler may use `job.attempts` to decide how long to wait and when to give up,
+ * so they are added back to the number that it sees.
  */
 const jobsMax = 100_000
 

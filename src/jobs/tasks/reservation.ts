@@ -180,7 +180,10 @@ export class Reservation implements StatusWatcher {
     this.#queue.held.endHandler(this.job)
   }
 
-  /** A cancelled job without `keep` shows as `unknown`. Until the TTR ends, no other worker can have removed it. */
+  /**
+   * Whether the status means that the job was cancelled. Cancelling removes a job without `keep`, so `unknown` counts
+   * too, but only while the reservation lasts. After that, another worker may have completed the job.
+   */
   #showsCancellation ({ state }: StoredStatus): boolean {
     return state === 'cancelled' || (state === 'unknown' && systemClock.monotonicMs() < this.#certainUntilMs)
   }
@@ -253,7 +256,8 @@ export class Reservation implements StatusWatcher {
     const progress = this.#progress
     this.#isTouchNear = true
     try {
-      // If the handler has finished its job itself, only the local deadline is renewed, so it can run to its timeout.
+      // If the handler has already finished the job itself, the storage has no reservation to extend. The local
+      // deadline is still renewed, so that the handler can keep running until its timeout.
       if (!this.#isFinished) await this.#queue.touch(this.job, this.#isProgressRejected ? undefined : progress?.bytes)
       if (this.#isOver) return
       this.#isTouchNear = false

@@ -349,8 +349,8 @@ export class LogCompaction {
       if (running.stop[0] === 1) return { state: 'stopped' }
       const { end, left: { purgeFrom, tombstones } } = running
       const { cleanEnd } = this.cleaned
-      // A round that ended below `cleanEnd` has not seen the tombstones after its end, so it assumes that some remain
-      // there.
+      // If this round stopped short of where earlier ones got (`cleanEnd`), it has not seen the records in between.
+      // Assume that they still include tombstones to purge.
       await this.#files.saveCleaned(
         end >= cleanEnd ? { cleanEnd: end, purgeFrom, tombstones } : { purgeFrom: Math.min(purgeFrom, end) }
       )

@@ -48,7 +48,7 @@ export type RoundOutcome =
     readonly unreadable: Offset | undefined
     readonly tookMs: number
   } |
-  /** The owner stopped the round, or the log was reset. */
+  /** Compaction was stopped by the log's owner, or because the log was reset. */
   { readonly state: 'stopped' } |
   /**
    * The disk has no space for the compacted copy of a segment. For a while, further attempts end at once with this

@@ -37,9 +37,9 @@ export const rangeBytesMin = 64 * 1024
  */
 const averageBatchBytesMin = 8 * 1024
 const smallBatchesMax = 4
-/** After jumping to an index entry near the read's end, at most this many batches are added, even if more fit. */
+/** To find its end, a read jumps to a nearby index entry and then scans at most this many more batches. */
 const endBatchesMax = 8
-/** Probing one byte in this many shows whether a range is cached, as the kernel caches and evicts in large chunks. */
+/** The distance between probes that test if a range is in the page cache. The kernel caches in large chunks. */
 const sampleBytes = 256 * 1024
 /** If `sendfile` stalls, bytes are copied instead: up to 64 KiB for an uncached file, or 1 KiB for a full socket. */
 const pieceBytesMax = 64 * 1024

@@ -55,7 +55,6 @@ export interface Piece {
 
 export interface SegmentReaderOptions {
   readonly disk: Disk
-  /** The number of files to keep open. */
   readonly filesMax?: number
   /**
    * The memory for read buffers: `performance.read_cache_size`. When it is exhausted, reads get smaller but never

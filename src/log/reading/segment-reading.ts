@@ -43,8 +43,8 @@ export interface OpenFile extends Paced {
   readonly fileId: number
   readonly file: DiskFile
   /**
-   * The index of a closed segment, loaded on demand, with the version and size from the plan that loaded it. A plan
-   * with other values means that the file was truncated and rewritten since.
+   * The index of a closed segment, loaded on demand, and the segment's version and size at that time. If a later read
+   * expects other values, the file has been truncated and rewritten since.
    */
   index: OffsetIndex | undefined
   indexVersion: number

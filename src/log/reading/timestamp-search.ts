@@ -193,7 +193,7 @@ async function loadMaxTimestamp (disk: Disk, plan: TimestampPlan, view: SegmentV
   return times.count > 0 ? times.lastTimestamp : await maxTimestampIn(disk, plan, view, Infinity)
 }
 
-/** Returns the largest timestamp under `below` among the batches within the plan's offsets. */
+/** Returns the segment's largest batch timestamp that is less than `below`, within the searched offset range. */
 async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentView, below: number): Promise<number> {
   let max = -1
   await walkBatches(disk, segmentPath(plan.directory, view.base, 'log'), 0, view.size, (bytes, at) => {

@@ -15,9 +15,9 @@
  * 128 visible start f64 | 136 visible end of the high watermark f64 | 144 sequence f64
  * 152 start of the longest hidden run f64 | 160 its end f64, 0: none | 168 crc32c of 128..168 u32
  * ```
- * The log below `durable` was synced. The log below `written` was handed to the operating system, so recovery reports
- * a loss if it ends earlier. Version 0.2 added the fields from 116 on, and 0.3 those from 128 on. Earlier versions
- * overwrite only the beginning of a slot, so the last fields count only if they have the slot's sequence.
+ * The log below `durable` was synced. The log below `written` was handed to the operating system, so recovery reports a
+ * loss if it ends earlier. Version 0.2 added the fields from byte 116 on, and 0.3 those from 128 on. Earlier versions
+ * leave stale data there, so the fields from 128 on are valid only if both sequence fields match.
  */
 import { join } from 'node:path'
 import { crc32c } from '../../base/encoding/crc32c.ts'

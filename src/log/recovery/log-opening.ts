@@ -68,8 +68,8 @@ export async function openFiles (options: LogOptions, replay?: LogReplay): Promi
 }
 
 /**
- * Recovers a log that has just closed with unsynced batches. Its next opening would do the same, but a reboot may empty
- * the page cache before then.
+ * Runs recovery at once on a log that has just closed with unsynced batches, to get them onto the disk. They may exist
+ * only in the page cache, so a reboot before the log is next opened could lose them.
  *
  * @throws if some of the unsynced batches are not on disk afterwards
  */

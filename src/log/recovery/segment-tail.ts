@@ -29,7 +29,7 @@ export async function renewTail (disk: Disk, directory: string, base: Offset, sy
   // If the file is shorter than its synced size, leave it alone: recovery will report it as damaged.
   if ((await disk.stat(path))!.size < syncedBytes) return
   await copyFile(disk, path, { start, unsyncedFrom: syncedBytes })
-  // Index files are written without a sync, so they may be unreadable too. Remove those for recovery to rebuild.
+  // The disk failure may also have hit the unsynced index files. Remove unreadable ones; recovery rebuilds them.
   for (const index of [segmentPath(directory, base, 'index'), segmentPath(directory, base, 'timeindex')]) {
     if (await readWhole(disk, index).then(() => false, isFailedRead)) await disk.remove(index)
   }
@@ -48,7 +48,7 @@ export async function restoreTail (
 ): Promise<void> {
   const [base, start] = tailPattern.exec(name)!.slice(1).map(Number) as [Offset, number]
   const [path, tailPath] = [segmentPath(directory, base, 'log'), join(directory, name)]
-  // The copy is obsolete if the log has grown since, which happens if an older broker version ran and ignored it.
+  // An older broker version may have ignored the `.tail` file and appended to the log. The file is then obsolete.
   const isObsolete = durable !== undefined &&
     (durable.segmentBase > base || (durable.segmentBase === base && durable.segmentSize >= start + blockBytes))
   if (!isObsolete) {

@@ -2,10 +2,9 @@
  * Decides which segments exceed the time or size limit. Retention removes whole segments, oldest first, and never the
  * newest.
  *
- * A segment's age is that of its newest record. Producers set that timestamp, so it is compared with the file's
- * modification time. A timestamp in the future does not keep a segment. If the timestamp has expired but the file was
- * written more recently, the records themselves are read, because earlier versions stored batch headers without
- * checking them.
+ * A segment's age is that of its newest record. Producers set the timestamps, so if one lies in the future, the file's
+ * modification time is used instead. If the timestamp has expired but the file was written more recently, the records
+ * themselves are read, because earlier versions stored batch headers without checking them.
  */
 import type { Offset } from '../../base/ids.ts'
 import type { EffectSink } from '../../base/effect.ts'

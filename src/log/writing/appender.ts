@@ -396,7 +396,8 @@ export class Appender implements BlockHolder {
     for (let at = 0;;) {
       const piece = Math.min(batch.length - at, block.bytes.length - block.used)
       const source = batch.subarray(at, at + piece)
-      // Defer the copy of whole blocks, except the first: the offset and term are written into the batch header there.
+      // While the caller's buffer stays valid, full blocks just point into it, which defers the copy. The first block
+      // is always copied, because the offset and term must be written into the batch header.
       if (isLent && at > 0 && piece === block.bytes.length) block.uncopied = source
       else copyBytes(source, block.bytes, block.used)
       block.used += piece

@@ -163,7 +163,6 @@ export class GroupWriter {
     }
   }
 
-  /** Resets the preallocation size for a new segment. */
   rolled (): void {
     this.#preallocateBytes = preallocateBytesMin
   }

@@ -31,7 +31,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   #hasEnded = false
   /** Whether further input from the client is ignored. */
   #ignoresInput: boolean
-  /** Whether the client has sent a reserve or peek under a quota. All later responses count against its read quota. */
+  /** Whether responses are charged to the client's read quota. That begins with its first reserve or peek. */
   #reads = false
 
   /**

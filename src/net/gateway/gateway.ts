@@ -51,8 +51,8 @@ const resubscribeMs = 5
 const subscribeDeadlineMs = 5000
 const sweepMs = 5000
 /**
- * The most bytes of batches that this thread may have in flight to all partitions together. It is low enough to fit in
- * the buffer of a link to another thread, and in the buffer for requests to partitions that are moving.
+ * The limit on batch bytes that this thread has in flight to all partitions together. This much must fit in the send
+ * queue to another thread, and in the buffer that holds requests while a partition changes threads.
  */
 export const bytesInFlightMax = 16 * 1024 * 1024
 /** One client request can cause many internal ones, so it is accepted only while there is room for this many more. */
@@ -99,7 +99,7 @@ export interface Flushable {
   flush(): void
 }
 
-/** A session whose next request may have to wait, for flow-control credit or until fewer requests are in flight. */
+/** A session whose next request may have to wait until fewer bytes or requests are in flight. */
 export interface Waiter {
   readonly connection: Pick<Connection, 'resume'>
   /** True from when the gateway makes the session wait until it resumes the connection. */
@@ -401,7 +401,7 @@ export class Gateway implements Actor {
     return true
   }
 
-  /** Gives back the flow-control credit of a request that has ended or was never sent. */
+  /** Stops counting a request's bytes toward the in-flight limits, because it has ended or was never sent. */
   release (target: ActorId, bytes: number): void {
     this.#bytesInFlight -= bytes
     this.#credits.give(target, bytes)

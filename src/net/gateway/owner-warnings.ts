@@ -2,7 +2,7 @@
 import { claimWarning } from './claims.ts'
 import type { Gateway } from './gateway.ts'
 
-/** The most warnings that a thread lists about schedules, or a broker about topics' claims on failed messages. */
+/** The most warnings that a thread lists about schedules, or a broker about retry and dead-letter topics. */
 const warningsMax = 200
 
 /** Returns the first warnings, plus a line that counts the rest. `noun` is for that line, such as "claims". */

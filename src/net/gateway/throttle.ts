@@ -40,7 +40,7 @@ export class Throttle {
   #limits: ReadonlyMap<QuotaName, Limit> = new Map()
   /** The monotonic time at which the throttle ends, or 0 if there is none. */
   #untilMs = 0
-  /** The monotonic time from which a worker may next ask for jobs; 0 if not computed yet. See {@link chargeRead}. */
+  /** When the quota next lets a worker ask for jobs (monotonic); 0 if not computed yet. See {@link chargeRead}. */
   #readAtMs = 0
   #cancelTimer: (() => void) | undefined
   /** The exhausted quota that the connection waits for. */

@@ -128,7 +128,8 @@ export class ClientConnections {
     if (rejectionOf(handle, count, this.#options) === undefined) return undefined
     // Make room by closing a client that has not logged in. With a count of 0, only file descriptors are checked.
     if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
-    // Ignore other threads' clients that have not logged in: we cannot close them, and they must not lock ours out.
+    // This thread cannot close other threads' clients that have not logged in. Leave them out of the count, so that
+    // they cannot lock out new clients here.
     return rejectionOf(handle, count - elsewhere(metrics.pendingLogins), this.#options)
   }
 

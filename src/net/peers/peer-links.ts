@@ -249,7 +249,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     }
   }
 
-  /** Counts a frame that did not fit into the send queue. `#linkTo` has already counted a frame without a link. */
+  /** Counts a frame as dropped for a full send queue. If there is no link, `#linkTo` has already counted it. */
   #dropFor (link: Outgoing | undefined): void {
     if (link !== undefined) this.#drop(Drop.unsent)
   }

@@ -66,7 +66,7 @@ export class Peers implements OutgoingHost {
 
   /**
    * @param changed  called on thread 0 whenever a peer goes up or down
-   * @param lost     called when a peer is down or its bulk connection ends, so that frames sent to it may be lost
+   * @param lost     called when a peer is down or its data connection ends, so that frames sent to it may be lost
    */
   constructor (
     options: PeerLinksOptions,

@@ -37,7 +37,7 @@ export class ClientTrust {
     if (chain.length > chainLengthMax) return 'CERT_CHAIN_TOO_LONG'
     try {
       if (chain.some(certificate => isRevoked(certificate, this.#lists))) return 'CERT_REVOKED'
-      // Reject any path to a revoked CA: it may be the only path that OpenSSL has verified, and Node does not tell.
+      // A chain may lead to several CAs, and Node does not say which one OpenSSL used. Reject it if any is revoked.
       if (expiryOf(chain, this.#barred) !== undefined) return 'CERT_REVOKED'
       const expiresAtMs = expiryOf(chain, this.anchors)
       if (expiresAtMs === undefined) return 'CERT_UNTRUSTED'

@@ -260,7 +260,7 @@ export const jobTubes = defineApi({
       pauses: int64(),
       pauseMs: int64(),
       pauseLeftMs: int64(),
-      /** The jobs that wait for their children, those with a buried descendant, and those kept for their results. */
+      /** Job counts: `blocked` await children, `failed` have a buried descendant, and `done` are kept for results. */
       blocked: int64().tagged(0),
       failed: int64().tagged(1),
       done: int64().tagged(2),

@@ -2,7 +2,7 @@
  * The two rings between this thread and another, and the overflow queue of the outgoing ring.
  *
  * A frame's tag holds its codec and recipient: `code << 24 | actor id`. A payload that fits neither into a quarter of
- * the ring nor into the spill area is sent in consecutive pieces, which the receiver reassembles in one buffer. While
+ * the ring nor into the extra shared memory (spill area) is sent in fragments, which the receiver reassembles. While
  * the outgoing ring is full, frames wait in a bounded queue. The thread never blocks on the peer, and keeps draining
  * the incoming ring.
  */
@@ -275,7 +275,8 @@ export class Link {
       return true
     }
     if (bytes.length <= this.#pieceBytesMax) return false
-    // Fragments fit into the ring itself, so sending goes on even if a hung peer ties up the shared overflow memory.
+    // Send the frame in fragments that fit into the ring itself. This works even if a hung thread ties up the shared
+    // memory for large payloads.
     do {
       const pieceBytes = this.#nextPieceBytes(frame)
       let offset = writer.reserve(pieceBytes)

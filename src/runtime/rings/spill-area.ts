@@ -9,7 +9,7 @@
 
 const pageBytes = 64 * 1024
 
-/** Consecutive pages that hold payloads of one ring. */
+/** A range of shared memory pages that is allocated to one ring buffer, for payloads that do not fit into it. */
 export interface Extent {
   readonly start: number
   readonly end: number

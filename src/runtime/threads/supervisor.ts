@@ -505,8 +505,8 @@ export class Supervisor implements SupervisorControl {
     this.placement.set(id, from, ActorState.moving)
     const left = this.#call(from, leaveMs, control => control.leave(id))
     const marked = this.#slots.map(async ({ index, thread }) => {
-      // Every other thread tells the old one that it has stopped sending to the actor. That includes a thread that is
-      // still starting, as it may be connected already. Failures are ignored, since no one waits for a dead thread.
+      // Each thread tells the actor's old thread that it has stopped sending to the actor. Even a thread that is still
+      // starting must, as it may be connected already. Failures are ignored, since no one waits for a dead thread.
       if (thread !== undefined && index !== from) {
         await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
       }

@@ -28,7 +28,7 @@ export class Flows {
   /** The parent-child links. Failing children come first, so that a buried descendant is found without a search. */
   readonly #trees = new RowTrees()
   readonly #effects = new PagedNumbers()
-  /** These three count each parent's children that are unfinished, that make it fail, and that cancel it. */
+  /** For each parent job, these count its unfinished children, those that make it fail, and those that cancel it. */
   readonly #unfinished = new PagedNumbers()
   readonly #failing = new PagedNumbers()
   readonly #cancelling = new PagedNumbers()
@@ -147,7 +147,8 @@ export class Flows {
     if (parentId === 0) return
     const parent = rows.find(parentId)
     if (parent !== -1) return this.#trees.attach(row, parent)
-    // The parent is not stored. A done job may have outlived it. Otherwise the parent comes later in the same batch.
+    // The parent was not found. If this job is done, its parent may already have been removed. Otherwise the parent
+    // comes later in the same batch, so remember the job until then.
     if (rows.state(row) === RowState.done) return
     const siblings = this.#early.get(parentId)
     if (siblings === undefined) this.#early.set(parentId, [row])
@@ -166,7 +167,7 @@ export class Flows {
     return spreads && (state === RowState.buried || this.#failing.get(row) > 0) ? Effect.failing : Effect.unfinished
   }
 
-  /** Sets how a job affects its parent, and updates its ancestors. The limit on flow depth bounds the recursion. */
+  /** Sets whether a job blocks, fails or cancels its parent, and recurses upwards. Flows have a depth limit. */
   #setEffect (row: number, effect: number): void {
     const before = this.#effects.get(row)
     const parent = this.#trees.parent(row)

@@ -31,7 +31,6 @@ const Status = { none: 0, needed: 1, expiring: 2 } as const
 /** How a job ends. */
 export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDropped'> {
   readonly outcome: JobOutcome
-  /** The last error to store with the job. */
   readonly lastError?: string | undefined
 }
 

@@ -2,9 +2,9 @@
  * Reports job results that cannot be read, so that leadership passes from replica to replica in search of an intact
  * copy (see replica/unreadable-data.ts). A result can be read many times, so a search must sometimes be repeated:
  *
- * - No copy is intact. Leadership returns at once from each replica, and the search ends.
- * - Another leader stays for a while before leadership returns. It may have served the result, so a new search begins.
- * - Leadership returns at once from an intact replica, for another reason. The next periodic search finds it again.
+ * - If no copy is intact, each replica gives up leadership at once, and the search ends.
+ * - If another replica leads for a while, it may have served the result, so the next failure here starts a new search.
+ * - If an intact replica loses leadership at once for another reason, the next periodic search finds it again.
  */
 import type { Offset } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'

@@ -49,7 +49,7 @@ export class Waiters {
   readonly #options: WaitersOptions
   readonly #byToken = new NumberMap<Wait>()
   readonly #byJob = new NumberMap<Wait[]>()
-  /** The waits that can be answered now, because they have an open request and ended jobs to report. */
+  /** The waiting clients that can be answered now: each has a long poll open, and some of its jobs have ended. */
   readonly #fresh = new Set<Wait>()
   #idCount = 0
   #lastAlarm = 0

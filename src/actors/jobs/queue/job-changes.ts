@@ -122,8 +122,8 @@ export class JobChanges {
   }
 
   /**
-   * Writes a change with the job's new last error, if it has one. With `onChildFailure: 'run'`, a child job fails for
-   * good instead of being buried, because retrying it later could block a parent that is already running.
+   * Writes a job's state change and any new error message. With `onChildFailure: 'run'`, a child job fails for good
+   * instead of being buried, because retrying it later could block a parent that is already running.
    * @param token the reservation token that the request carries, or 0
    */
   #change (
@@ -196,7 +196,7 @@ export class JobChanges {
     return this.#options.featureLevel() >= jobCrashesLevel
   }
 
-  /** Refunds the current attempt. Returns the number of refunded attempts. */
+  /** Takes the current attempt off the job's attempt count. Returns 1, or 0 if the feature level is too low. */
   #postpone (row: number, change: Change): number {
     if (!this.#countsCrashes) return 0
     change.attempts = this.#options.tables.rows.jobs!.attempts(row) - 1

@@ -86,7 +86,7 @@ export class JobEntries {
     this.#busy.wait(row, taken)
   }
 
-  /** Removes a row without recording how it ended. The history of outcomes is bounded, and is needed for jobs. */
+  /** Removes a bookkeeping row. No outcome is recorded, to leave the limited history of outcomes to real jobs. */
   discard (row: number): void {
     this.#ends.finish(this.#rows().id(row), PendingStatus.unknown, 0)
     this.#busy.add(row)

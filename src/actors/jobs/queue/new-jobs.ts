@@ -105,7 +105,7 @@ export class NewJobs {
       : this.#limitError(jobs, newTubes)
     const newKeys = this.#newKeysOf(jobs)
     const excess = this.#excessOf(jobs, newKeys)
-    // A request whose jobs all exist already stores none, so it is not rejected.
+    // If all jobs are duplicates of existing ones, nothing needs to be stored, so these errors do not apply.
     if (
       (problem !== ErrorCode.NONE || excess !== undefined) &&
       jobs.some(job => job.parent === undefined && !this.#exists(job))
@@ -175,7 +175,7 @@ export class NewJobs {
   /** Cancels a debounced job that arrived after a newer one. It is stored only if `keepMs` asks to keep its status. */
   #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
     const { entries, bodies } = this.#options
-    // Pass the id through the body cache anyway, because a gap in the ids would make the cache start a new buffer.
+    // The body cache starts a new buffer at each gap in the job ids. Add and remove this id to avoid a gap.
     bodies.keep(id, noBody)
     bodies.forget(id)
     if (keepMs === undefined) return
@@ -203,7 +203,7 @@ export class NewJobs {
     return ownId !== '' && this.#options.tables.rows.jobs!.findByKey(tube, ownId) !== -1
   }
 
-  /** Whether the limits allow one more job with an idempotency key, if it adds no tube and no fairness key. */
+  /** Whether a schedule may put one more job. It assumes that the job's tube and fairness key already exist. */
   get hasCapacity (): boolean {
     return this.#limitError([anyRun], 0) === ErrorCode.NONE
   }

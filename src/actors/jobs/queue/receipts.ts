@@ -30,7 +30,7 @@ const noBody = new Uint8Array(0)
 
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
 
-/** The result that is stored for a successful request with a `job-done` response, so that a retry gets the same. */
+/** The success response that is saved for a request without a result, so that a retry is answered the same way. */
 export const wasDone = { isDone: true } as const
 
 export type ReceiptsOptions = JobParts<

@@ -41,7 +41,7 @@ export class Reservations {
     return this.#byRow.get(row)
   }
 
-  /** Returns the reservations of one claim. */
+  /** Returns the reservations with this token, which all come from one worker's request for jobs. */
   with (token: number): readonly Reservation[] {
     return this.#byToken.get(token) ?? none
   }

@@ -34,7 +34,7 @@ export interface Claim {
   pickedAt: number
   /** How many job changes must commit first: its own reservations, or a change it awaits before searching again. */
   open: number
-  /** Whether the claim has stopped waiting for more jobs. */
+  /** Whether the worker's request has stopped waiting for more jobs. */
   isEnded: boolean
   /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
   isAbandoned: boolean

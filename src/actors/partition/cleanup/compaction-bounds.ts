@@ -70,7 +70,8 @@ export class CompactionBounds {
   nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number): number {
     const { cleanTo } = this.#state.compactions.last
     const segments = this.#replica.log.readableSegments
-    // During an open transaction, stop before the last stable batch: it must stay, but would be removed if aborted.
+    // The last batch before an open transaction must be kept (see `#lastStable`). Compaction would remove it if it
+    // belongs to an aborted transaction, so stop before it.
     const limit = Math.min(this.limit(), this.#stableEnd < this.#replica.highWatermark ? this.#lastStable : Infinity)
     let [end, bytes, dirtyBytes, oldestMs] = [cleanTo, 0, 0, Infinity]
     for (const [index, segment] of segments.entries()) {

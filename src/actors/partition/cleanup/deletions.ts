@@ -3,8 +3,8 @@
  * that it reaches all replicas. Each replica moves its own start when that batch is committed. The reply waits until
  * the leader's start has moved durably.
  *
- * The new start is the offset right after the last deleted message. So a consumer positioned there stays in range, and
- * repeating the request does not cause another deletion just to remove the control batch.
+ * The new start is the offset right after the last deleted message, even if control batches follow it. A consumer at
+ * that offset thus stays in range, and a repeated request finds nothing more to delete.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'

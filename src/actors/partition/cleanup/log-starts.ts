@@ -21,7 +21,7 @@ export interface Agreement extends HiddenRun {
 /** The value for partitions that need no {@link Agreement}, because no older version has ever replicated them. */
 export const agreedFromStart: Agreement = { at: -1, start: 0, end: 0 }
 
-/** The committed log start, then (batch offset, new start) for each uncommitted one, then any {@link Agreement}. */
+/** The committed log start, an (offset, new start) pair per uncommitted change, and an optional {@link Agreement}. */
 export type LogStartsSnapshot = readonly [committed: number, ...rest: Array<number | Agreement>]
 
 export class LogStarts {

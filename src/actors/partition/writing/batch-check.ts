@@ -132,8 +132,8 @@ export class BatchCheck {
     const codec = codecOf(batch, 0)
     if (codec > Codec.zstd || hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
     const count = recordCountOf(batch, 0)
-    // Even with the best compression, each record adds about one byte, so a batch with more records than bytes is
-    // always decompressed and checked.
+    // To save CPU, a plausible batch may be accepted without decompressing it. One that claims more records than it has
+    // bytes is always checked, because even the best compression needs about a byte per record.
     if (
       count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) &&
       this.#hasRecentTimestamps(batch, limits, now)

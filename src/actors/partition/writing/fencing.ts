@@ -1,6 +1,6 @@
 /**
- * Serves {@link FenceSlots}, which shuts out ordered producers that use an outdated key-to-partition map. The leader
- * keeps no waiting requests: it responds with a retriable error until the fence entry is committed.
+ * Serves {@link FenceSlots} by writing a log entry that shuts out ordered producers with an outdated key-to-partition
+ * map. The request does not wait for that entry's commit, but gets a retriable error until then.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { RowState } from '../../../pending/rows.ts'

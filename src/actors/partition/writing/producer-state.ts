@@ -1,7 +1,7 @@
 /**
- * A partition's state for each idempotent producer. The last batches let a retried batch be stored only once, and the
- * last marker identifies late batches and markers of earlier transactions. The state is derived from the log alone, so
- * the leader, the followers and a restarted leader agree on it.
+ * What a partition remembers of each idempotent producer: its last batches, so that a retry is not stored twice, and
+ * its last commit or abort record (marker), to recognize late writes of earlier transactions. The state is derived from
+ * the log alone, so the leader, the followers and a restarted leader agree on it.
  */
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
 import type { DescribedProducer } from '../messages.ts'
@@ -50,7 +50,7 @@ interface Batch {
   readonly lastSequence: number
   readonly baseOffset: number
   readonly lastOffset: number
-  /** The log-append timestamp, for the response to a retry. */
+  /** The time that the broker stamped on the batch, kept so that a retry gets the same response. */
   readonly appendTimeMs?: number | undefined
 }
 

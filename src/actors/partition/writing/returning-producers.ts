@@ -19,7 +19,7 @@ const waitingMax = 10_000
 
 export class ReturningProducers {
   readonly #idEnd: number
-  /** The lowest sequence that each producer has sent. */
+  /** By producer id, the lowest sequence number among the rejected batches. Only that batch's retry is accepted. */
   readonly #lowest = new Map<number, number>()
 
   /** @param idEnd  producers with this id or a higher one started after the last deletion of a topic */

@@ -4,8 +4,8 @@
  *
  * - A new leader may not know the ACLs yet. Its runs wait, and it reports no suspension.
  * - A right may be revoked while a body is read, so the rights are checked again just before the write.
- * - The owner's producers and other schedules may keep its quota in debt forever. A run is therefore charged when it
- *   falls due, and waits only for the debt that was there before it.
+ * - The owner's producers and other schedules may keep it over its quota forever. A run is therefore charged when it
+ *   falls due, and waits only as long as the owner was throttled at that moment.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Owner } from '../../../domain/owner.ts'
@@ -115,7 +115,7 @@ export class Owners {
     if (rights === undefined || ownership === undefined) return 0
     const debtMs = Math.ceil(rights.charge(ownership.owner, 0))
     const paid = this.#paymentOf(schedule, row)
-    // The run was already charged. It waits until its assigned time, or less if the quota has been raised since.
+    // The run was already charged. It waits out the delay computed then, or less if the quota was raised since.
     if (paid !== undefined) return Math.min(debtMs, paid.turnMs - dateMs)
     const bytes = this.#bytesOf(schedule, row)
     rights.charge(ownership.owner, bytes)

@@ -214,7 +214,8 @@ export class SaslLogin implements SessionLogin {
       if (connection.closed) return
       if (step.kind === 'unavailable') return connection.destroy(unavailableReason)
       const shortage = step.kind === 'accepted' ? this.#accept(step) : undefined
-      // KafkaJS connects again only if it learns that its login was valid before the connection closes.
+      // The login is valid, but there are too many connections. Most clients are just disconnected. KafkaJS would take
+      // that for a wrong password and give up, so it gets the successful response first.
       if (shortage !== undefined && (this.#parts.isSurplus === true || retriesCutLogin(this.#session))) {
         return connection.destroy(shortage)
       }
@@ -224,7 +225,8 @@ export class SaslLogin implements SessionLogin {
       this.#conversation = step.kind === 'challenge' ? step.next : undefined
       this.#isBare &&= step.kind === 'challenge'
       this.#isChecking = false
-      // Resume from inside the gateway actor, not in this promise, so that the runtime supervises the waiting requests.
+      // Resuming runs the requests that waited for the login. Do that inside the gateway actor, not in this promise, so
+      // that the actor runtime handles any exception.
       this.#parts.gateway.flushAtTurnEnd({ flush: () => connection.resume() })
     }).catch((error: Error) => connection.destroy(`the login could not be completed: ${error.name}`))
     return true

@@ -6,7 +6,7 @@ import { ByAddress } from '../../by-address.ts'
 
 export interface StrangerLimits {
   readonly countMax: number
-  /** The time from the accept, or from the end of the TLS handshake, to the end of the login. */
+  /** The time limit for logging in, counted from when the connection is accepted or its TLS handshake ends. */
   readonly loginMsMax: number
 }
 

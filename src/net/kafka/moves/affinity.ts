@@ -34,7 +34,7 @@ export const isWork = (api: AnyApi): boolean => workApis.has(api)
 const windowRequests = 32
 /** A connection that takes longer to send `windowRequests` requests, like an idle consumer's, is not worth moving. */
 const windowMsMax = 10_000
-/** One thread must lead all others together by this share of the requests. 0.8 means that it gets 90% of them. */
+/** To attract a connection, a thread's share of its requests must exceed the rest by this much: 90% to 10%. */
 const leadMin = 0.8
 /** The wait after a connection's first attempt to move before it may try again. It doubles with each attempt. */
 const firstStayMs = 1000

@@ -42,7 +42,7 @@ export interface MoveOptions extends OtherThreads {
   readonly load: ThreadLoad
   readonly listeners: readonly ListenerConfig[]
   threadOf(actor: ActorId): number
-  /** Returns a port whose other end is passed to {@link ConnectionMoves.reserve} on that thread. */
+  /** Opens a message channel to `thread`, where {@link ConnectionMoves.reserve} receives the other end. */
   openPort(thread: number): MovePort
   /** Returns a message by which another thread finds the socket; undefined if it is closed. */
   nameSocket(fd: number): object | undefined

@@ -1,4 +1,4 @@
-/** The pattern of handlers off the hot path that send one request to each partition and combine the replies. */
+/** A helper for request handlers that ask each partition and combine the replies. It is not for hot paths. */
 import { noActor } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'

@@ -51,7 +51,7 @@ export function audited<Name extends ApiName> (
     const isTrial = (request as { validateOnly?: boolean }).validateOnly === true
     const changes = isTrial ? [] : oneForEachName(changesOf(request, context))
     if (changes.length > 0) {
-      // Otherwise a client could keep a change out of the audit log by disconnecting before the response.
+      // Finish the request even if the client disconnects, so that it cannot keep a change out of the audit log.
       exchange.outlivesClient = true
       exchange.amend((response: Response<Name>) => {
         const errors = new Map<string | null | undefined, number>()

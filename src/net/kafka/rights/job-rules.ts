@@ -18,7 +18,7 @@ interface NamedTube {
 
 const tube: Resource<NamedTube> = named(topic, subject => tubeResource(subject.tube))
 
-/** Requires a right on a tube. A request can have several tubes, so the error repeats the name the client sent. */
+/** Checks a permission on a tube. The error names the denied tube, because a request can refer to several. */
 function needsTube (operation: Operation): Need<NamedTube> {
   const need = needs(operation, tube)
   return (exchange, subject, context) => {

@@ -93,7 +93,6 @@ export function listing<Name extends ApiName, Key extends keyof Response<Name>> 
   }))
 }
 
-/** Applies one of two rules. */
 export function branch<Name extends ApiName> (
   isFirst: (request: Request<Name>, version: number) => boolean,
   first: Rule<Name>,

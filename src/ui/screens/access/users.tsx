@@ -1,4 +1,4 @@
-/** The users that log in with a password. */
+/** The console page that manages the users who log in with a password. */
 import type { VNode } from 'preact'
 import type { User } from '../../../console/api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'

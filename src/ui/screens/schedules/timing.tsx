@@ -24,7 +24,7 @@ export function Runs ({ ticks }: { ticks: Schedule['nextRuns'] }): VNode {
   </ol>
 }
 
-/** Reads the fields of {@link TimingFields}. */
+/** Converts the values of the {@link TimingFields} form into query parameters. */
 export function timingIn ({ cron, timeZone, every, offset, window, missed }: Values): QueryFor<'GET /timetable'> {
   return { cron, timeZone, every, offset, window, missed: missed as Schedule['missed'] }
 }

@@ -1,4 +1,4 @@
-/** The list of topics. */
+/** The console page that lists the topics. */
 import type { VNode } from 'preact'
 import type { TopicSummary } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'

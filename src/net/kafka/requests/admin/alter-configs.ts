@@ -163,7 +163,7 @@ function decidedHere (
   }
 }
 
-/** Like {@link decidedHere}, for a broker. `written` lists the settings that are changed rather than deleted. */
+/** Answers a change of broker settings, unless the controller must. `written` names those set, not deleted. */
 function decidedForBroker (written: readonly string[], featureLevel: number): Outcome | undefined {
   const fixed = written.find(name => !isRate(name))
   if (fixed !== undefined) {

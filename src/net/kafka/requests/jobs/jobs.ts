@@ -136,7 +136,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
     if (problem !== undefined) return reject(exchange, ErrorCode.MESSAGE_TOO_LARGE, problem)
   }
   const target = leaderOf(context)
-  // If the topic does not exist, neither does the job, so the topic is not created here.
+  // This request does not create a missing `__jobs` topic, because without the topic there is no job to finish.
   if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   const caller = callerOf(exchange, context)
   askSeveral(

@@ -29,7 +29,7 @@ const firstVersion: Readonly<Record<number, number>> = {
   [-6]: 11
 }
 
-/** The special timestamps whose offset is 0 in a partition that never had records. */
+/** The timestamp codes that ask for a partition's start or end. They yield 0 if it never had records. */
 const boundaries: readonly number[] = [offsetQuery.latest, offsetQuery.earliest, offsetQuery.earliestLocal]
 
 /** Returns the offset of a timestamp, of the start or of the end in each partition. */

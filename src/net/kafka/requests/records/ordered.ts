@@ -106,7 +106,8 @@ export function handleOrderedProduce (
       }))
     }, context)
   }
-  // The batches are valid only in this event loop turn, so the client must resend them once the slots are assigned.
+  // Some message groups have no partition yet, so ask the controller to assign them. The request's buffer is no longer
+  // valid when it replies, so the client gets a retriable error and resends its batches.
   askSeveral(
     exchange,
     context,
