@@ -382,6 +382,14 @@ t.test('by time after a cut: what is gone is not found', async t => {
   }
 })
 
+t.test('the largest timestamp is found below several uncommitted batches', async t => {
+  const disk = new FaultyDisk()
+  const host = await LogHost.open({ directory, disk, config: { segmentBytesMax: 100_000 } })
+  for (const time of [5, 6, 7]) host.append(batchOf(1, 90, time))
+  await host.flush()
+  t.match(await findTimestamp(disk, host.log.timestampPlan(Infinity, 1 as Offset)), { offset: 0, timestamp: 5 })
+})
+
 t.test('the scrub finds a damaged closed segment and nothing else', async t => {
   const { disk, host } = await filled(new BlockPool(2048, 1024))
   const scrubber = new Scrubber()

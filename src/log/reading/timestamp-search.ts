@@ -197,11 +197,12 @@ async function loadMaxTimestamp (disk: Disk, plan: TimestampPlan, view: SegmentV
 async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentView, below: number): Promise<number> {
   let max = -1
   await walkBatches(disk, segmentPath(plan.directory, view.base, 'log'), 0, view.size, (bytes, at) => {
+    if (baseOffsetOf(bytes, at) >= plan.endOffset) return false
     const timestamp = maxTimestampOf(bytes, at)
     if (timestamp > max && timestamp < below && nextOffsetOf(bytes, at) > plan.startOffset && !isControl(bytes, at)) {
       max = timestamp
     }
-    return baseOffsetOf(bytes, at) < plan.endOffset
+    return true
   })
   return max
 }
