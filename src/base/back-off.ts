@@ -10,7 +10,7 @@ export interface BackOff {
   readonly factor?: number
 }
 
-/** Jitter shortens a delay by up to this fraction, as in Kafka's clients. It never lengthens one, so `msMax` holds. */
+/** Like Kafka's clients, jitter cuts up to this fraction off a delay. It never adds time, so `msMax` still holds. */
 export const jitterFraction = 0.2
 
 /**

@@ -5,7 +5,7 @@
 const [major, minor] = process.versions.node.split('.').map(Number) as [number, number]
 const advice = `\`npm install node\` brings one (this is ${process.version})`
 
-/** Why clients and the job library cannot run here, or undefined if they can. Zstandard came with 22.15 and 23.8. */
+/** An error message if Node is too old for clients and the job library. Node added Zstandard in 22.15 and 23.8. */
 export const nodeProblem: string | undefined = major > 23 || (major >= 22 && minor >= (major === 22 ? 15 : 8))
   ? undefined
   : `RingMQ needs Node ${major === 23 ? '23.8' : '22.15'} or newer, and its broker 24.6 or newer; ${advice}`

@@ -36,7 +36,7 @@ export function nextStartMs (starts: RecentStarts, { rate, perMs }: Rate, nowMs:
   return blocking === undefined ? 0 : Math.max(0, Math.ceil(blocking[0] + perMs - nowMs))
 }
 
-/** Records that `count` jobs have started, and drops expired entries. `nowMs` must not be before the last entry. */
+/** Records that `count` jobs started, and forgets starts older than the window. `nowMs` must never go backwards. */
 export function recordStarts (starts: RecentStarts, { perMs }: Rate, nowMs: number, count: number): void {
   while (starts.length > 0 && starts[0]![0] + perMs <= nowMs) starts.shift()
   const last = starts.at(-1)

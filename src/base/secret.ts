@@ -1,4 +1,4 @@
-/** Wraps a password, key or token, so that a log line, an error or a dump of its holder cannot show it by accident. */
+/** Wraps a password, key or token, so that it cannot leak by accident into logs, error messages or object dumps. */
 
 const hidden = '[hidden]'
 

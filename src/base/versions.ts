@@ -26,7 +26,7 @@ export const featureRange = { min: 1, max: 14 } as const
  */
 export const dedupLevel = 7
 
-/** The feature level from which jobs can be postponed and have a crash count, which older versions cannot replay. */
+/** From this feature level on, jobs can be postponed and have a crash count. Older versions cannot replay either. */
 export const jobCrashesLevel = 8
 
 /**
@@ -59,7 +59,7 @@ export const consoleLevel = 12
 
 /**
  * From this feature level on, logs may hold schedules, delivery conditions, job results, flows, tube limits and
- * compressed delayed messages. Earlier versions would silently skip some of these entries, and misread others.
+ * compressed delayed messages. Earlier versions would silently skip some of this data, and misread the rest.
  */
 export const schedulesLevel = 13
 

@@ -22,7 +22,7 @@ export const listenerName = (listener: string, thread: number): string => `liste
 export const threadListenerName = (listener: string, thread: number): string => `thread-listener/${listener}/${thread}`
 export const partitionName = (topicId: string, partition: number): string => `partition/${topicId}/${partition}`
 
-/** Ids follow the order in which place-actors.ts places the actors. The network actors of the threads come first. */
+/** Ids follow the order in which place-actors.ts creates the actors, starting with one network actor per thread. */
 export const networkId = (thread: number): ActorId => thread as ActorId
 export const votesId = (threads: number): ActorId => threads as ActorId
 export const controllerId = (threads: number): ActorId => threads + 1 as ActorId

@@ -14,7 +14,7 @@ const wallMsMax = 8.64e15
  * incoming messages. Sessions, elections, timeouts and long polls always run in real time.
  */
 export interface BrokerClock {
-  /** The broker's date in milliseconds since 1970, as `Date.now()` counts. */
+  /** The broker's current time in milliseconds since 1970, like `Date.now()`. */
   readonly now: number
   /**
    * Advances the date of a broker with `clock: 'manual'`. Resolves when the broker has done the work that became due.

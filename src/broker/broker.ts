@@ -68,7 +68,7 @@ export interface BrokerHooks {
   readonly onStuck?: () => void
   /** Called while the broker stops, each time it makes progress: a timeout for the stop can start again. */
   readonly onStopProgress?: () => void
-  /** Called at the end of a stop that could not close every log, so that acknowledged records may not be on disk. */
+  /** Called after a shutdown that failed to close some log. Acknowledged records may then be missing from the disk. */
   readonly onUncleanStop?: () => void
   /** Called when the data folder was removed. Without this hook the broker closes. */
   readonly onFolderLost?: () => void
@@ -435,7 +435,7 @@ function reactorInit (
   }
 }
 
-/** Runs the whole broker on the calling thread. The imports are dynamic, as normally only worker threads need them. */
+/** Runs the whole broker on the calling thread. It imports lazily, because usually only workers need these modules. */
 async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime> {
   const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([
     import('../runtime/local-runtime.ts'),

@@ -70,7 +70,7 @@ const listenPollMs = 5
 const logWaitMs = 1000
 /** How often leaderless partitions are logged. It is well above the second that an ordinary election takes. */
 const leaderlessEveryS = 10
-/** The time that a shutdown allows for handing over all leaderships. They run concurrently and take a few ms each. */
+/** How long a stopping broker may take to hand its partitions to new leaders. Each takes a few ms, all in parallel. */
 const leaveMs = 3000
 /**
  * How long a stopping broker keeps connections open after handing over leadership, so clients can find the new leaders
@@ -79,7 +79,7 @@ const leaveMs = 3000
 const drainMs = 3000
 /** How long a stopping broker still serves new requests. The rest of `drainMs` is for outstanding responses. */
 const lingerMsMax = 2000
-/** In a shutdown, clients count as gone after this long without a request. Switching brokers takes few round trips. */
+/** A stopping broker assumes its clients have left after this long with no request. Leaving takes a few round trips. */
 const quietMs = 300
 const drainPollMs = 5
 const jobsReleaseMs = 250
@@ -448,7 +448,7 @@ class Reactor {
       }
       if (this.#unfit !== undefined) throw this.#unfit
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
-      // The more threads there are, the less often each polls, to leave CPU time to the one that loads the metadata.
+      // With more threads, each polls less often, to leave CPU time for the thread that loads the metadata.
       await this.#ports.sleep(Math.max(listenPollMs, 2 * this.#context.threads))
     }
     const serve = jobs !== undefined

@@ -46,7 +46,7 @@ export function addClientCommand<Flags extends object> (
     })
 }
 
-/** Makes the command accept the keys of a client's config file as flags. Those it does not use stay out of --help. */
+/** Adds flags for the keys of a client's config file. Flags that the command does not use are hidden from --help. */
 export function acceptClientFileFlags (command: Command): void {
   for (const name of ['topic', 'partition', 'message', 'offset', 'count', 'partitions', 'replicas']) {
     if (command.options.some(option => option.name() === name)) continue

@@ -20,7 +20,7 @@ export interface ClientFlags extends ProfileFlags {
   readonly broker?: string[]
   /** The configuration files that were named. Only the last one is used. */
   readonly config?: readonly string[]
-  /** Topic settings, as `name=value`. */
+  /** Topic settings, each in the form `name=value`. */
   readonly set?: readonly string[]
   readonly clientRack?: string
   readonly log?: string

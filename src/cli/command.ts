@@ -76,7 +76,7 @@ export class CliCommand extends Command {
 
 const termWidthMax = 28
 
-/** Help that puts a long flag on its own line. Commander would widen the flag column and stop wrapping the text. */
+/** Puts a long flag on its own line in the help. Otherwise Commander indents all descriptions and stops wrapping. */
 class NarrowHelp extends Help {
   override formatItem (term: string, termWidth: number, description: string, helper: Help): string {
     const width = Math.min(termWidth, termWidthMax)

@@ -52,7 +52,7 @@ export interface FailurePlace extends TargetFlags {
   /** The brokers of the profile `default`, if that profile was not used because the command names other brokers. */
   readonly defaultBrokers?: readonly string[] | undefined
   readonly brokers: readonly string[]
-  /** Whether the cluster is known to have several brokers, so that one failed connection may be a partial outage. */
+  /** Whether the cluster is known to have several brokers. If so, others may be up although one connection failed. */
   readonly isCluster?: boolean
   readonly topic: string
   readonly timeoutMs: number

@@ -7,7 +7,8 @@ export function noteRepeatedFlags (command: Command): void {
   for (const option of command.options.filter(({ required }) => required)) {
     const values = new Set<unknown>()
     command.on(`option:${option.name()}`, value => values.add(value)).hook('preAction', () => {
-      // A flag that may be repeated combines its values, so its final value is none of those given. Do not warn then.
+      // Do not warn about repeatable flags. Such a flag merges its values, so its final value equals none of the values
+      // that were typed.
       if (values.size < 2 || !values.has(command.getOptionValue(option.attributeName()))) return
       console.error(`ringmq: ${option.long} takes one value, so only the last one is used`)
     })

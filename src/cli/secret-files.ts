@@ -48,7 +48,7 @@ export function readAs<T> (path: string | 0, what: string, decode: (bytes: Buffe
   }
 }
 
-/** Reads a file of up to 4 MiB. It does not ask for the size first, as a pipe like `<(vault read …)` has none. */
+/** Reads a file of up to 4 MiB. It cannot check the size first, because a pipe like `<(vault read …)` has none. */
 function readBounded (path: string | 0): Buffer {
   const descriptor = path === 0 ? 0 : openSync(path, 'r')
   try {
@@ -93,7 +93,7 @@ export function createFiles (files: readonly NewFile[], remedy: string): void {
       writeFileSync(path, text, { flag: 'wx', mode: isPublic ? 0o644 : 0o600, flush: true })
       created.push(path)
     } catch (error) {
-      // Remove this file too if it was created but not written. If opening failed, it may be another process's file.
+      // If the write failed, we created this file, so remove it too. If the open failed, the file may not be ours.
       if ((error as NodeJS.ErrnoException).syscall === 'write') created.push(path)
       for (const path of created) rmSync(path)
       throw new CliError(`cannot write ${path}: ${(error as Error).message}`)

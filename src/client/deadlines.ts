@@ -15,7 +15,7 @@ import { publishRetry } from './tracing/diagnostics.ts'
 import { RingMQError } from './errors/error.ts'
 import { sleep, startTimer } from './timers.ts'
 
-/** The first retries come early, as a leader election takes under a second. The maximum matches Kafka's clients. */
+/** Retries start quickly, because a leader election takes under a second. The maximum matches Kafka's clients. */
 const retryBackOff: BackOff = { firstMs: 50, msMax: 1000 }
 /** A timer that fires at least this late shows that the event loop was blocked. */
 const lateMsMin = 100

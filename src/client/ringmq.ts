@@ -47,7 +47,10 @@ export class RingMQ {
   readonly #orderedProducers = new Map<string, OrderedProducer>()
   #jobs: ClientQueue | undefined
   #opened: Promise<OpenClient> | undefined
-  /** Resolves once the calls made while the client's code was loading have started, so `close` can wait for them. */
+  /**
+   * Calls can be made while the client's implementation is still loading. This promise resolves once all such calls
+   * have started, so that `close` can wait for them too.
+   */
   #admitted: Promise<unknown> | undefined
   readonly #runs: Runs = new Runs('client', undefined, {
     drain: async () => {

@@ -75,7 +75,7 @@ const ownHandlerMs = 500
  */
 const ownLoopMs = 10_000
 
-/** The calls, such as `consumer.run`, that the current code runs inside. They nest if a handler runs a transaction. */
+/** Tracks which calls, such as `consumer.run`, enclose the running code. A transaction in a handler adds a second. */
 const callers = new AsyncLocalStorage<readonly Run[]>()
 
 export class Runs {
@@ -201,7 +201,7 @@ async function endsWithin (work: Promise<void>, ms: number): Promise<boolean> {
   return ended.signal.aborted
 }
 
-/** Returns the timeout passed to `close`. `options` may be any value, as `close` can serve as an event listener. */
+/** Returns the timeout passed to `close`. `options` can be anything, because `close` may be an event listener. */
 function timeoutOf (options: CloseOptions | undefined): number {
   // Do not warn about 0, because `close` receives that exit code when it is used as a `beforeExit` listener.
   if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")

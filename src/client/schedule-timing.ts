@@ -13,11 +13,11 @@ export interface ScheduleTiming {
   readonly cron?: string | undefined
   /** The time zone of `cron`, such as `'Europe/Berlin'`; `'UTC'` by default, on every machine. */
   readonly timeZone?: string | undefined
-  /** The time between runs, at least a second. Runs fall on its multiples since 1970: `'1h'` means each full hour. */
+  /** The time between runs, at least a second. Intervals are counted from 1970, so `'1h'` runs on each full hour. */
   readonly every?: Duration | undefined
   /** Shifts the runs of `every`: `'10m'` with `'1h'` runs at ten past each hour. */
   readonly offset?: Duration | undefined
-  /** After an outage, missed runs that are overdue by less than this still happen, up to 1,000; `'1m'` by default. */
+  /** How late a run may be and still be made up after an outage; `'1m'` by default. At most 1,000 runs are made up. */
   readonly window?: Duration | undefined
   /** Whether missed runs older than `window` merge into one run (`'once'`, the default) or are dropped (`'skip'`). */
   readonly missed?: 'once' | 'skip' | undefined

@@ -26,7 +26,7 @@ export async function sleep (ms: number, signal?: AbortSignal): Promise<void> {
   })
 }
 
-/** Settles as `work` does, or resolves with undefined once the signal is aborted. The work keeps running unobserved. */
+/** Waits for `work`, but returns undefined if the signal is aborted first. Aborting does not stop the work. */
 export async function untilAborted<T> (work: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   const { promise: aborted, resolve } = Promise.withResolvers<undefined>()
   const end = (): void => resolve(undefined)

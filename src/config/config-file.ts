@@ -25,7 +25,7 @@ interface Entry {
   readonly value: unknown
   /** The value's source text, before YAML converted it to a number or another type; undefined for a list. */
   readonly written: string | undefined
-  /** The location, as `FILE:LINE`. */
+  /** Where the setting is written, in the form `FILE:LINE`. */
   readonly place: string
 }
 
@@ -84,7 +84,7 @@ export function isClientFile (file: ConfigFile): boolean {
   return ['broker_addrs', 'command', 'log_file', 'timeout'].some(key => key in tree)
 }
 
-/** Returns the value of a flag or variable that is written in YAML or JSON, or the text itself if it is malformed. */
+/** Parses the text of a flag or environment variable as YAML or JSON. Returns the text unchanged if parsing fails. */
 export function parseText (text: string): unknown {
   try {
     return yaml().parse(text, { logLevel: 'error' })
@@ -169,10 +169,10 @@ function reasonOf ({ code, message }: YAMLError): string {
 }
 
 /**
- * Yields the entries of a tree with dotted keys: `{raft: {rtt_millisecond: 50}}` and `{'raft.rtt_millisecond': 50}`
- * both give `raft.rtt_millisecond`. The descent stops at a known key, and an empty section is skipped.
+ * Flattens nested settings into dotted keys: `{raft: {rtt_millisecond: 50}}` and `{'raft.rtt_millisecond': 50}` both
+ * give `raft.rtt_millisecond`. The value of a known setting is not flattened further, and empty sections are skipped.
  *
- * @param node  the YAML node that `tree` was made from, which has the source positions
+ * @param node  the YAML syntax node for `tree`, used to find positions in the file
  */
 function* entriesOf (
   file: ParsedFile,

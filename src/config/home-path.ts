@@ -1,4 +1,4 @@
-/** Expands a leading `~` in paths. A shell does not do so in a configuration file, a variable or `--flag=~/path`. */
+/** Expands a leading `~` in paths. The shell leaves it unexpanded in config files, variables and `--flag=~/path`. */
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'

@@ -1,6 +1,6 @@
 /**
- * The broker's listeners: the fields of an entry of the setting `listeners`, and the policy that follows from an entry
- * and `security.mode`. The settings `bind_port` and `jobs_port` define two listeners without an entry.
+ * Defines the options of each item in the `listeners` setting, and combines them with `security.mode` into that
+ * listener's policy. `bind_port` and `jobs_port` define two listeners that need not appear in the list.
  */
 import { type HostPort, isLoopback, parseAddress, parseBindAddress } from '../base/address.ts'
 import { suggestion } from '../base/text/nearest.ts'
@@ -32,7 +32,7 @@ export type ListenerMechanism = typeof saslMechanisms[number]
 
 /** An entry of the setting `listeners`, with the keys of a configuration file. */
 export interface ListenerEntry {
-  /** The listener's name, the same on all brokers. The entry `default` configures the listener on `bind_port`. */
+  /** The listener's name, the same on all brokers. Use the name `default` to configure the listener on `bind_port`. */
   readonly name: string
   /** The protocol that clients speak on this listener. Default: `kafka`, which also serves HTTP. */
   readonly protocol?: 'kafka' | 'jobs' | 'http'
@@ -42,13 +42,19 @@ export interface ListenerEntry {
   readonly advertised?: string
   /** With `thread_addresses`, the first thread's port. By default, threads get no own ports on this listener. */
   readonly thread_port?: number
-  /** Whether to use TLS. Default: `required` if `security.mode` is `on`, else `optional` if `security.dir` is set. */
+  /**
+   * Whether to use TLS. If `security.mode` is `on`, the default is `required`. If it is `migrate`, plaintext is by
+   * default accepted but reported. Otherwise the default is `optional` if `security.dir` is set, and `off` if not.
+   */
   readonly tls?: 'required' | 'optional' | 'off'
   /** How clients may log in: any of the SASL mechanisms and `certificate`, or `none` for anonymous clients. */
   readonly auth?: string | readonly string[]
   /** The principal of all clients of this listener, which then do not log in. */
   readonly principal?: string
-  /** Which part of a client certificate names the user: `subject` (default), or `cn` (common name, a local user). */
+  /**
+   * Which part of a client certificate names the user. `subject`, the default, uses the certificate's subject. `cn`
+   * takes its common name to be the name of a local user.
+   */
   readonly certificate_name?: 'subject' | 'cn'
   /** Maps certificate subjects to user names. Default: `security.principal_mapping_rules`. */
   readonly principal_mapping_rules?: string
@@ -185,7 +191,7 @@ function readEntry (entry: ListenerEntry, index: number, problems: string[]): Fi
   return checkValues(fields, given, problems)
 }
 
-/** Returns a line for each field that contradicts another field, another entry or another setting. */
+/** Returns an error message for each listener option that conflicts with another option, listener or setting. */
 function contradictions (entry: Fields, entries: readonly Fields[], settings: ListenerSettings): string[] {
   const { name, protocol, bind, advertised, thread_port: threadPort, tls, auth, principal } = entry
   const isDefault = name === defaultListenerName

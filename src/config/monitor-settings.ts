@@ -4,10 +4,13 @@ import { suggestion } from '../base/text/nearest.ts'
 import { parseText } from './config-file.ts'
 import { duration, entries, integer, listOf, type Setting, setting, text, type Values } from './setting.ts'
 
-/** One entry of `alerts.webhooks`. The files named by the `_file` fields are read again for each request. */
+/** A webhook in `alerts.webhooks`. The files named by the `_file` fields are read again for each request. */
 export interface WebhookEntry {
   readonly name: string
-  /** The payload format; default `alertmanager`. `heartbeat` sends no alerts, only a ping each `alerts.heartbeat`. */
+  /**
+   * The payload format; `alertmanager` by default. A webhook with the format `heartbeat` gets no alerts, only a ping at
+   * the interval set by `alerts.heartbeat`.
+   */
   readonly format?: 'alertmanager' | 'slack' | 'heartbeat'
   readonly url?: string
   readonly url_file?: string
@@ -121,7 +124,7 @@ export type MonitorConfig = Values<typeof monitorSettings>
 
 const webhookKeys = ['name', 'format', 'url', 'url_file', 'secret', 'secret_file', 'ca_file']
 
-/** Returns a message for each invalid monitoring setting. Webhook values are not quoted, as a URL may be secret. */
+/** Returns an error for each invalid monitoring setting. Errors omit webhook values, because a URL may be secret. */
 export function monitorProblems ({ monitorIntervalMs, alertsDisabled, alertsWebhooks }: MonitorConfig): string[] {
   const problems = alertsDisabled.filter(name => !ruleNames.some(rule => rule === name)).map(name =>
     `alerts.disabled: ${JSON.stringify(name)} is no rule${suggestion(name, ruleNames)}`

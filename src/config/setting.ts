@@ -30,12 +30,12 @@ export interface Kind<T> {
 
 export interface Setting<T = unknown> extends Kind<T> {
   readonly key: string
-  /** The default, as a user would write it. */
+  /** The default value, in the form that a user would type. */
   readonly fallback: string | number | boolean
   readonly meaning: string
   /** An alternative key that files may use. */
   readonly alias?: string
-  /** A shorter name to use instead of `key` in the command-line flag, and optionally in the environment variable. */
+  /** A shorter name that replaces `key` in the command-line flag. The environment variable may use either name. */
   readonly short?: string
   /** Set if the value is validated but has no effect. */
   readonly unused?: Unused

@@ -46,7 +46,8 @@ export function subjectRules (text: string): SubjectRules {
 }
 
 function ruleOf (source: string, replacement: string, letters: string): Rule {
-  // Reject Java's nested and intersected character classes: RE2 would read them literally, and match other subjects.
+  // Java allows character classes such as `[a[b]]` and `[a-z&&b]`. Reject them, because the RE2 regex engine takes the
+  // inner `[` and `&&` for plain characters, so the rule would match different subjects than in Kafka.
   const hasNestedClass = /\[[^\]]*(\[|&&)/.test(source.replaceAll(/\\./g, '_'))
   const pattern = hasNestedClass ? undefined : Pattern.compile(source, patternLengthMax)
   if (pattern === undefined) {

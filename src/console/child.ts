@@ -1,4 +1,4 @@
-/** Runs the web console's child process, which serves connections from the broker and exits when the broker does. */
+/** The web console's child process. It serves the connections that the broker hands over, and exits with the broker. */
 import type { Socket } from 'node:net'
 import { getPriority, setPriority } from 'node:os'
 import type { ConsoleNews, ConsoleStart } from '../security/delegation.ts'

@@ -24,7 +24,7 @@ export class ClientCache {
   readonly #entries = new Map<string, Entry>()
   /** The keys of the cached clients that no request is using, longest idle first. */
   readonly #idle = new Set<string>()
-  /** The local socket for reaching brokers. It comes from the latest request, as broker threads can be replaced. */
+  /** The local socket for reaching brokers. Every request updates it, because broker threads can be replaced. */
   #dialAt: LocalSocket | undefined
 
   /** Returns the caller's clients, which stay open at least until `signal` is aborted. */

@@ -50,7 +50,7 @@ function limited<Socket extends net.Socket> (socket: Socket): Socket {
   return socket.on('error', () => {}).setTimeout(openingMsMax, late)
 }
 
-/** Sends a frame, and returns the response without its length prefix. The broker sends no more until asked again. */
+/** Sends a frame and returns the response without its length prefix. No other data can follow the response. */
 async function exchange (socket: net.Socket, frame: Uint8Array): Promise<Buffer> {
   socket.write(frame)
   return await new Promise((resolve, reject) => {

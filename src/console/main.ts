@@ -1,4 +1,4 @@
-/** The entry point of the console's process, which a broker starts for the first request for `/ui` or `/api`. */
+/** The entry point of the web console's process. A broker starts it when `/ui` or `/api` is first requested. */
 import module from 'node:module'
 
 // The compile cache covers only modules that are loaded after this call, hence the dynamic imports below.

@@ -111,7 +111,7 @@ export class ConsoleServer {
   }
 }
 
-/** Whether a request may be a long poll or a stream. A group read always counts, as its `wait` is in the body. */
+/** Whether a request may long-poll or stream. Reading for a group always may, because its `wait` is in the body. */
 function mayWait (request: http.IncomingMessage): boolean {
   const url = URL.parse(request.url!, 'http://localhost')
   return url !== null &&

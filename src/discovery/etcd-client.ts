@@ -70,7 +70,7 @@ export class EtcdClient implements EtcdPort {
   readonly #endpoints: readonly string[]
   readonly #timeoutMs: number
   readonly #access: EtcdAccess
-  /** The auth token for each endpoint. They are separate, as etcd's "simple" tokens die when a member restarts. */
+  /** Each endpoint has its own auth token, because an etcd server forgets its "simple" tokens when it restarts. */
   readonly #tokens = new Map<string, Secret>()
   readonly #closing = new AbortController()
   #next = 0

@@ -107,7 +107,7 @@ export class EtcdRegistration {
     }
   }
 
-  /** Restores the cluster's record if etcd has lost it. Otherwise the next new broker would found another cluster. */
+  /** Restores the cluster's record if etcd has lost it. Otherwise the next new broker would start a second cluster. */
   async #checkCluster (): Promise<void> {
     const { cluster, self, founder, logger } = this.#options
     const { clusterId } = await cluster.found(founder)

@@ -65,7 +65,7 @@ export interface FindOptions {
   /** Aborts the wait when the operator stops the broker. */
   readonly signal: AbortSignal
   readonly random: RandomSource
-  /** The address advertised to clients. It is sent in the join request, as are the supported feature levels. */
+  /** The address advertised to clients. The join request carries this address and `features`. */
   readonly client: HostPort
   readonly features: FeatureRange
   readonly sleep?: Sleep

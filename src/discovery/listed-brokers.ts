@@ -47,7 +47,7 @@ export class ListedBrokers {
   readonly #others: readonly string[]
   /** How often this broker has told a probing broker that it is fresh, meaning that it belongs to no cluster. */
   #freshResponses = 0
-  /** The response of the member from which this broker learned of a cluster. */
+  /** The probe response that told this broker about an existing cluster. */
   #found: Discovered | undefined
   /** A description of the conflict, if the last round of probes found members of two different clusters. */
   #conflict: string | undefined

@@ -22,7 +22,7 @@ export interface Membership {
   readonly metadataInitialVoters: readonly Founder[]
   /** The last known addresses of the other members, used until the metadata provides them. */
   readonly peers: readonly PeerAddress[]
-  /** Whether the broker has only just become a member, so that it has no data in the cluster's logs or on its disk. */
+  /** Whether the broker has only just joined. If so, it has no data yet in the cluster's logs or on its own disk. */
   readonly fresh: boolean
 }
 
@@ -112,8 +112,8 @@ export function discoveredOf (
 }
 
 /**
- * Lists the other members by ascending id. If a member appears twice, the later entry wins. A broker gets a new member
- * id with each new data folder, so this broker's entries are filtered out by node id.
+ * Lists the other members by ascending id. If a member is listed twice, the later address wins. This broker is left out
+ * by its node id, because it may appear under several member ids: it gets a new one with each new data folder.
  */
 function others (peers: readonly PeerAddress[], self: NodeId): PeerAddress[] {
   const byMember = new Map(peers.map(({ member, nodeId, host, port }) => [member, { member, nodeId, host, port }]))

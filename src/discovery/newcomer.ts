@@ -77,7 +77,7 @@ export async function askToJoin (
   return reasons.join('; ')
 }
 
-/** Returns the reason why a call failed, without the address prefix, because log lines add the address themselves. */
+/** Returns why a call failed. Strips the leading address from the error, because the log message already names it. */
 export function reasonOf (error: unknown, { host, port }: HostPort): string {
   const { message } = error as Error
   const prefix = `${formatAddress({ host, port })}: `

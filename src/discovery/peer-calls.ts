@@ -22,7 +22,7 @@ export interface Discovered extends HostPort {
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */
 export interface JoinRequest extends BrokerRegistration {
-  /** Set if this broker must not take its node id back from a broker that has replaced it. Since feature level 14. */
+  /** If set, and another broker has replaced this one, the replacement keeps the node id. Since feature level 14. */
   readonly yields?: boolean
 }
 

@@ -1,6 +1,6 @@
 /**
- * Computes a "boot id" that changes whenever a folder's unsynced data in the page cache may have been lost: after a
- * reboot, after the file system is mounted again, or after the folder is replaced, as by restoring a snapshot.
+ * Computes a "boot id" that changes whenever a folder's unsynced data in the page cache may have been lost. That
+ * happens on a reboot, on a remount of the file system, or when the folder is replaced, for example from a snapshot.
  */
 import { readWhole } from './checked-file.ts'
 import type { Disk } from './disk.ts'

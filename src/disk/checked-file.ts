@@ -13,7 +13,7 @@ import { dirname } from 'node:path'
 const magic = 0x524d5166
 const headerBytes = 16
 
-/** `DiskFile.read` as a promise, for use off the hot path. It adds the file's path to errors, as Node omits it. */
+/** A promise version of `DiskFile.read`, not for hot paths. Node's errors lack the file's path, so this adds it. */
 export function readAt (file: DiskFile, into: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     file.read(

@@ -203,10 +203,7 @@ export class DataDirectory {
     return wanted === reserveBytes
   }
 
-  /**
-   * Returns whether the opened folder is still at its path, with its content. It may have been removed, or hidden by a
-   * mount.
-   */
+  /** Checks that the data folder and its contents have not been removed, replaced or hidden by a mount. */
   async isThere (): Promise<boolean> {
     const [folder, ...parts] = await Promise.all(
       [this.path, join(this.metaFolder, 'identity'), join(this.path, 'topics')].map(path => this.#disk.stat(path))

@@ -39,7 +39,7 @@ export class Descriptors {
     return new Descriptors(Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity))
   }
 
-  /** Returns an error text if this file descriptor is among the last `kept` below the limit, which must stay free. */
+  /** Returns an error message if this file descriptor is in the reserve: the last `kept` numbers below the limit. */
   shortageAt (descriptor: number, kept = this.kept): string | undefined {
     return descriptor < this.max - kept
       ? undefined

@@ -13,7 +13,7 @@ import { assert } from '../base/assert.ts'
 import { Descriptors } from './descriptors.ts'
 import { IoQuota, type IoJob } from './io-quota.ts'
 
-/** A completion callback. `bytes` is the number read or written. Errors carry Node's `code`; see {@link isDiskFull}. */
+/** A completion callback with the count of bytes read or written. Errors have Node's `code`; see {@link isDiskFull}. */
 export type DiskDone = (error: Error | undefined, bytes: number) => void
 
 export interface FileStat {
@@ -39,7 +39,7 @@ export interface DiskFile {
    * bytes must not change until completion, but the array itself may. After an error some bytes may have been written.
    */
   write(parts: readonly Uint8Array[], position: number, sync: boolean, done: DiskDone): void
-  /** Reads `into.length` bytes, or fewer at the end of the file. `into` must not be used until the read completes. */
+  /** Fills the buffer, or less at the end of the file. The caller must not use the buffer until the read completes. */
   read(into: Uint8Array, position: number, done: DiskDone): void
   /** Like `read`, but on this thread, for small reads that are known to hit the page cache. @throws on failure */
   readNow(into: Uint8Array, position: number): number
@@ -61,7 +61,7 @@ export interface OpenOptions {
 }
 
 export interface Disk {
-  /** Opens a file. If it is missing, mode 'read' throws ENOENT, while 'write', which also allows reads, creates it. */
+  /** Opens a file. Mode 'read' throws ENOENT if the file is missing. Mode 'write' creates it, and also allows reads. */
   open(path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile>
   /** Creates a folder and any missing parents. Only the creation of the parents is synced to disk. */
   makeFolder(path: string): Promise<void>
@@ -323,7 +323,7 @@ class RealFile implements DiskFile, IoJob {
     this.start()
   }
 
-  /** Fails the write, or retries it without direct I/O if the file system rejected that or its alignment (EINVAL). */
+  /** Handles a failed write. If direct I/O was unsupported or misaligned (EINVAL), retries with normal I/O. */
   #fail (error: NodeJS.ErrnoException): void {
     if (!this.#isDirect || error.code !== 'EINVAL') return this.#finish(error)
     const fd = this.#syncFd
@@ -441,7 +441,7 @@ export class RealDisk implements Disk {
     }
     await this.makeFolder(dirname(path))
     await this.#makeOneFolder(path)
-    // Make the new parent durable. Ignore EACCES, as a folder without read permission cannot be opened for a sync.
+    // Make the new parent folder durable. Ignore EACCES, because syncing a folder needs permission to read it.
     await this.syncFolder(dirname(dirname(path))).catch(error => {
       if (errorCode(error) !== 'EACCES') throw error
     })

@@ -34,11 +34,11 @@ interface Waiting {
 
 const headBytes = 8
 const fixedBytes = 8
-/** A size limit far above any real entry. It bounds the checksum work when scanning damaged bytes for an entry. */
+/** Far larger than any real saved vote. Limits the checksum work when searching damaged data for the next vote. */
 const entryBytesMax = 1024
 const compactBytesMin = 4096
 
-/** Encodes a Raft group's term and vote twice in a row, so that the vote survives damage to one copy. */
+/** Encodes two copies of a Raft group's term and vote, so that the vote survives damage to one copy. */
 function encodeEntry (group: string, state: HardState): Uint8Array {
   const name = new TextEncoder().encode(group)
   const bytes = new Uint8Array(headBytes + fixedBytes + name.length)
@@ -51,7 +51,7 @@ function encodeEntry (group: string, state: HardState): Uint8Array {
   return Buffer.concat([bytes, bytes])
 }
 
-/** Reads all valid entries into `states`. Returns where the last one ends, and how many bytes were skipped. */
+/** Reads all intact terms and votes into `states`. Returns where the last ends, and how many bytes were skipped. */
 function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): { size: number, damagedBytes: number } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   let [at, size, damagedBytes] = [0, 0, 0]
@@ -73,7 +73,7 @@ function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): { si
   return { size, damagedBytes }
 }
 
-/** Whether the file's invalid tail looks like the start of an entry whose write was cut off by a full disk. */
+/** Whether the invalid bytes at the end of the file look like a write that was cut off by a full disk. */
 function isCutShort (tail: Uint8Array): boolean {
   if (tail.length < headBytes + fixedBytes) return true
   const length = new DataView(tail.buffer, tail.byteOffset).getUint32(0)
@@ -92,7 +92,7 @@ export async function readVotedGroups (disk: Disk, folder: string): Promise<Read
 }
 
 export class HardStateStore {
-  /** The number of invalid bytes that {@link open} skipped, not counting those after the last valid entry. */
+  /** How many damaged bytes {@link open} skipped. Invalid bytes at the very end of the file are not counted. */
   damagedBytes = 0
   /** Whether {@link open} found the file's end garbled, not just cut short. Only power loss or damage does that. */
   #hadGarbledTail = false
@@ -149,7 +149,10 @@ export class HardStateStore {
     return this.#states.get(group)
   }
 
-  /** Whether damage may have destroyed saved votes. After a power loss, a garbled tail is just an unfinished save. */
+  /**
+   * Whether damage may have destroyed saved votes. After a power loss, garbage at the end of the file does not count as
+   * damage, because it is just a save that never finished.
+   */
   mayLackStates (afterPowerLoss: boolean): boolean {
     return this.damagedBytes > 0 || (this.#hadGarbledTail && !afterPowerLoss)
   }

@@ -42,7 +42,7 @@ export type Permission = typeof Permission[keyof typeof Permission]
 
 /** The name of the one resource of type `Cluster`. */
 export const clusterResource = 'kafka-cluster'
-/** In an ACL, this matches every resource when used as a literal resource name, and every host when used as host. */
+/** As an ACL's literal resource name, `*` matches every resource. As an ACL's host, it matches every host. */
 export const wildcard = '*'
 export const anyPrincipal = 'User:*'
 

@@ -60,7 +60,7 @@ export interface Silence {
   readonly rule: string
   /** The name of a broker, topic, group or tube, or empty for all. */
   readonly subject: string
-  /** Why the alerts were silenced, as a note for other operators. */
+  /** A note that tells other operators why the alerts were silenced. */
   readonly comment: string
   /** The principal that created the silence. */
   readonly author: string

@@ -1,4 +1,4 @@
-/** Validates the options of new jobs, and the flows (trees of dependent jobs) they form, before anything is stored. */
+/** Validates new jobs before anything is stored: their options, and any flow (tree of dependent jobs) among them. */
 import { jobBounds } from './job-bounds.ts'
 
 export interface JobOptions {

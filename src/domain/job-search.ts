@@ -1,9 +1,9 @@
-/** Decides whether a job matches a text search. Brokers and all storage backends share it, to find the same jobs. */
+/** Matches jobs against a search text. Brokers and all storage backends use this code, so their results agree. */
 import { bufferOf } from '../base/buffers.ts'
 
 export const searchBounds = {
   textBytesMax: 1024,
-  /** A search runs in steps, each of which ends after examining this many jobs or `stepBytesMax` of their bodies. */
+  /** A search runs in steps. A step ends after examining this many jobs, or `stepBytesMax` bytes of job bodies. */
   stepJobsMax: 1000,
   stepBytesMax: 4 * 2 ** 20
 } as const

@@ -32,7 +32,7 @@ export interface SlotRelease {
   readonly generation: number
   /** The value of `generation` for which the freeing of the slots was last completed. */
   readonly finished: number
-  /** Whether freeing slots is unsafe, because an old client has read their partitions and may cache them for ever. */
+  /** Whether slots must stay put, because an old client has read the slot-to-partition map and may cache it forever. */
   readonly isPinned: boolean
   /** During a release, the slots that producers have looked up since it began. These keep their partitions. */
   readonly kept?: SlotTable | undefined

@@ -1,7 +1,10 @@
-/** The client on whose behalf a broker acts later, as for a schedule. It is stored as JSON, so never rename a field. */
+/**
+ * Identifies a client so that a broker can act on its behalf later, for example to run its schedule. This object is
+ * stored as JSON, so never rename a field.
+ */
 export interface Owner {
   readonly principal: string
-  /** The address from which the client sent its request. It is kept because ACLs may be limited to hosts. */
+  /** The client's address at the time of its request. It is kept because an ACL may apply only to certain hosts. */
   readonly host: string
   readonly listener: string
   /** The Kafka client id, which is kept because quotas may apply to it. */

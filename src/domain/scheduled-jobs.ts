@@ -12,7 +12,7 @@ import { jobBounds } from './job-bounds.ts'
 export interface ScheduledJobs<Job> {
   /** The jobs that each run of the schedule creates, with children before their parents and the root last. */
   readonly jobs: readonly Job[]
-  /** Whether a parent job fails or runs anyway when a child fails. Undefined for a single job outside a job tree. */
+  /** Whether a parent job fails or runs anyway when a child fails. Undefined if the schedule creates no job tree. */
   readonly onChildFailure?: 'fail' | 'run' | undefined
 }
 

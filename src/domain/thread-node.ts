@@ -9,8 +9,8 @@ export const threadNodeId = (broker: number, thread: number): number => (thread 
 export const brokerIdOf = (nodeId: number): number => nodeId % idsPerThread
 
 /**
- * Returns the id of the broker that leads a partition. `leader` is taken for a thread's node id if it is not in
- * `replicas`, which lists only brokers. A range check would not work, as Apache Kafka's broker ids can be as high.
+ * Returns the id of the broker that leads a partition. `replicas` lists only brokers, so a leader that is not listed
+ * must be a thread. A high id alone does not prove that, because Apache Kafka's broker ids can be just as high.
  */
 export const leadingBroker = (
   { leader, replicas }: { readonly leader: number, readonly replicas: readonly number[] }

@@ -120,7 +120,8 @@ export class JobQueue {
   /** @prefer close */
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
-    // A repeated call without a timeout, as from `await using`, must not shorten the first call's timeout.
+    // If the queue is already stopping, the default timeout must not cut the first call's timeout short. A second call
+    // can come from `await using`, for example.
     const defaultMs = this.#core.isStopped ? Infinity : defaultStopMs
     await untilStopped(this.#core, this.#core.stop(checkedDuration('timeout', options.timeout, 0) ?? defaultMs))
   }

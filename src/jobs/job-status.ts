@@ -1,4 +1,4 @@
-/** The status of a job, as programs see it. Results and progress are bytes for a queue, and values for a task. */
+/** The public types for a job's status. A queue returns results and progress as bytes; a task returns parsed values. */
 import { isUtf8 } from 'node:buffer'
 import type { Duration } from '../client/arguments.ts'
 import type { Json } from './tasks/json.ts'
@@ -31,7 +31,7 @@ export type TaskStatus<Result = unknown, Progress = unknown> =
   JobStatus<Json<Result>, Json<Progress>> &
   ({ readonly state: 'done', readonly result: Json<Result> } | { readonly state: Exclude<StatusState, 'done'> })
 
-/** The status of a child job in a flow, as the parent's handler receives it. */
+/** The status of a child job in a flow. The parent job's handler receives it. */
 export type TaskChildStatus<Result = unknown> = TaskStatus<Result> & Pick<ChildStatus, 'id' | 'topic'>
 
 /** Options of `queue.waitFor` and `task.waitFor`. */

@@ -17,7 +17,7 @@ export interface RunningHandler {
   /** The handler's task and queue. Closing either of them waits for this handler. */
   readonly owners: readonly object[]
   readonly job: Job
-  /** Called when the handler looks up or reserves a job. It may be waiting for that job, so it must not run alone. */
+  /** Called when the handler looks up or reserves a job. It may be waiting for that job, so other jobs must run too. */
   readonly awaits: (id?: number) => void
   isRunning: boolean
 }

@@ -11,7 +11,7 @@ import { loadFfi } from './ffi.ts'
 
 /** The most bytes of an enlarged socket send buffer, which is enough for the largest fetch response. */
 const wideBytesMax = 8 * 1024 * 1024
-/** The most sockets per thread with an enlarged send buffer, which pins kernel memory if the client stops reading. */
+/** The most enlarged send buffers per thread. Each one ties up kernel memory if its client stops reading. */
 export const wideSocketsMax = 4
 
 /** SOL_SOCKET with SO_SNDBUF and SO_BUF_LOCK, IPPROTO_TCP with TCP_CONGESTION, and SIOCOUTQ. */
@@ -24,7 +24,7 @@ interface Socket {
   readonly descriptor: number
 }
 
-/** Returns a setting below `/proc/sys/net`, or '' if it is hidden, as some are in a container. */
+/** Reads a kernel setting from `/proc/sys/net`. Returns '' if that fails: containers hide some of the settings. */
 function readSetting (name: string): string {
   try {
     return readFileSync(`/proc/sys/net/${name}`, 'latin1').trim()
@@ -56,7 +56,10 @@ export class BulkSockets {
     if (this.#isPaced) this.#calls?.set(socket, tcpLevel, congestionControl, Buffer.from('reno'))
   }
 
-  /** Enlarges the send buffer if `bytes` would not fit. If too many are enlarged, an idle one must be shrunk first. */
+  /**
+   * Enlarges the socket's send buffer if `bytes` would not fit. If `wideSocketsMax` sockets already have an enlarged
+   * buffer, it first shrinks the buffer of an idle socket, or does nothing if none is idle.
+   */
   widen (socket: Socket, bytes: number): void {
     if (Math.min(bytes, this.#wideBytes) <= this.#usualBytes || this.#wide.has(socket)) return
     if (this.#wide.size === wideSocketsMax) {

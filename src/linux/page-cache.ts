@@ -65,7 +65,7 @@ export class PageCache {
 
   /**
    * Sends a short prefix with `MSG_MORE`, so that it shares a packet with the data that the caller must send next.
-   * @returns how many bytes the socket took, as {@link send} does
+   * @returns how many bytes the socket accepted; see {@link send}
    */
   sendAhead (socket: number, bytes: Uint8Array): number {
     const calls = this.#bind()

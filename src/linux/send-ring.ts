@@ -55,7 +55,7 @@ function probe (): string | undefined {
   }
 }
 
-/** An io_uring for sends. Only the thread that creates it may use it, and a thread can create 16 in its lifetime. */
+/** An io_uring for sending. It works only on the thread that created it. A thread can only ever create 16 rings. */
 export class SendRing {
   readonly sendsMax = sendsMax
   /** The buffer into which callers copy the bytes that they want to send. */

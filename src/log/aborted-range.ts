@@ -15,7 +15,7 @@ export interface AbortedRange {
   readonly producerId: number
   /** The offset of the transaction's first batch, or of its abort record if it wrote no batch. */
   readonly first: number
-  /** The offset of the abort marker. All batches of this producer from `first` to here belong to the transaction. */
+  /** The offset of the abort record. All of this producer's batches from `first` up to that record are aborted. */
   readonly marker: number
 }
 

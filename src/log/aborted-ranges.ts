@@ -38,7 +38,8 @@ export class AbortedRanges {
     let at = numbers.length
     while (at > 0 && numbers[at - 2]! > first) at -= width
     if (numbers.length === pageNumbersMax) {
-      // The page is full. If the new range belongs at its end, as most do, start a new page instead of splitting it.
+      // The page is full. Most new ranges sort after all others in the page, so they can start a new page without
+      // splitting this one.
       if (at === numbers.length) {
         this.#pages.splice(index + 1, 0, { numbers: [producerId, first, marker], reach: marker })
         return
@@ -87,7 +88,7 @@ export class AbortedRanges {
     })
   }
 
-  /** Returns the ranges in order as one flat array: the producer id, first offset and abort record's offset of each. */
+  /** Returns the ranges in order, flattened to three numbers each: producer id, first offset, abort record offset. */
   toNumbers (): number[] {
     return this.#pages.flatMap(({ numbers }) => numbers)
   }

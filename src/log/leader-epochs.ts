@@ -1,7 +1,6 @@
 /**
- * Maps the offsets of a log to the terms (leader epochs) in which they were written, as a short ascending list of
- * (term, first offset). Raft also needs the term of the offset just before `logStartOffset`, so the entry that covers
- * it is kept.
+ * Tells which Raft term (leader epoch) wrote each offset of a log, using a short ascending list of (term, first offset)
+ * pairs. The list also covers the offset just before `logStartOffset`, because Raft needs that offset's term.
  *
  * The list is stored in `leader-epochs`, a checksummed file of (term u32 | start offset f64) entries, which is
  * rewritten when a term is added or removed.
@@ -75,9 +74,9 @@ export class LeaderEpochs {
   }
 
   /**
-   * Corrects the list with `terms`, which were read from the log's batches. Existing entries from `terms[0].start` on
-   * describe truncated data, and are replaced. Terms never decrease, so if an entry before that point has a higher
-   * term, the old list is wrong and is discarded entirely.
+   * Corrects the list with `terms`, which were read from the log's batches. Whatever the list says from
+   * `terms[0].start` on describes truncated data, and is replaced. Terms never decrease, so if the list has a higher
+   * term before that offset, the whole list is wrong and is discarded.
    */
   correct (terms: readonly LeaderEpoch[]): void {
     for (const { term, start } of terms) {
@@ -87,7 +86,7 @@ export class LeaderEpochs {
     }
   }
 
-  /** Resets the list for an empty log that begins at `start`. `term` is the term of the entry before `start`. */
+  /** Resets the list for an empty log that begins at `start`. Pass the term of offset `start - 1` in `term`. */
   restart (term: Term, start: Offset): void {
     this.#entries = start === 0 ? [] : [{ term, start: start - 1 as Offset }]
     this.version++

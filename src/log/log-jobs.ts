@@ -1,4 +1,4 @@
-/** Tracks a log's background jobs, at most one of each kind. Each posts a message to the log's actor when it ends. */
+/** Tracks a log's background jobs, at most one of each kind. A job that ends posts a message to the log's actor. */
 import type { EffectSink, Post } from '../base/effect.ts'
 import { exclusiveJobs, type JobName, type LogJobDone, longJobs } from './log-message.ts'
 
@@ -16,7 +16,7 @@ export class LogJobs {
     return this.#inFlight.has(job)
   }
 
-  /** Starts the job once the actor has handled its current message. `onError` is the result to report on failure. */
+  /** Starts the job after the actor's current message. If the job fails, the value `onError` becomes its result. */
   start (job: JobName, out: EffectSink, work: Work, onError?: unknown): void {
     this.#inFlight.set(job, Promise.resolve())
     out.effect({ run: post => this.run(job, post, work, onError) })

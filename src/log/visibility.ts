@@ -131,7 +131,10 @@ export class Visibility {
     return this.knownEnd(end)!
   }
 
-  /** Finds where client-visible data ends below `logStart`. If reads keep failing it guesses, to unblock retention. */
+  /**
+   * Finds where the last client-visible batch before `logStart` ends. If reading the segments fails repeatedly, it
+   * returns an estimate from the index instead, so that retention can go on deleting old segments.
+   */
   async findStart (logStart: Offset): Promise<Offset> {
     const start = await this.findEnd(logStart).catch((error: unknown) => {
       if (++this.#failedSearches < failedSearchesMax) throw error

@@ -79,7 +79,7 @@ export class Evaluator {
     return { firing, past: this.#past }
   }
 
-  /** Restores the alerts after a restart. Firing ones are sent again, as the last webhook call may have been lost. */
+  /** Restores the alerts after a restart. Firing alerts are sent again, in case the last webhook call was lost. */
   restore ({ firing, past }: SavedAlerts, nowMs: number): void {
     this.#past = past
     for (const { alert, wasSent } of firing) {

@@ -150,7 +150,10 @@ export class History {
     if (value > 0) series.activeSlot = this.#slot
   }
 
-  /** Adds new series. At the limit, each replaces one whose topic, group or tube is gone or was idle for an hour. */
+  /**
+   * Starts recording new series. If the limit on series is reached, a new series replaces one whose topic, group or
+   * tube is gone or has been idle for an hour. If there is none to replace, the new series is left out.
+   */
   #admit (fresh: ReadonlyArray<readonly [SeriesName, string, number]>): void {
     this.omitted = 0
     const slot = this.#slot
@@ -200,7 +203,7 @@ export class History {
 const placeOf = ({ start, length, intervals }: Tier, slot: number): number =>
   start + Math.floor(slot / intervals) % length
 
-/** Filters a series by topic, group or tube name. A null `key`, or a broker or thread series, gives all entries. */
+/** Picks one topic, group or tube by name. Returns all if `key` is null or the series is per broker or thread. */
 export function selectKey<T> (
   byKey: ReadonlyMap<string, T>,
   name: SeriesName,

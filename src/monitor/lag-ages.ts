@@ -37,7 +37,7 @@ export class PartitionEnds {
     return nowMs - (before.lastMs + share * (after.firstMs - before.lastMs))
   }
 
-  /** Drops the sample whose removal leaves the smallest time gap relative to its age, to keep estimates accurate. */
+  /** Drops the sample that matters least for accuracy: the one that leaves the smallest time gap for its age. */
   #thin (nowMs: number): void {
     const marks = this.#marks
     const costs = marks.slice(1, -1).map((_, index) =>

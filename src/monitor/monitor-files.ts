@@ -72,7 +72,7 @@ export class MonitorFiles {
       const start = 4 + content.readUInt32LE()
       const index: unknown = JSON.parse(content.toString('utf8', 4, start))
       if (!isIndex(index) || content.length !== start + index.series.length * seriesBytes) throw new Error('malformed')
-      // Discard a history that was saved with another sampling interval, as its values would map to the wrong times.
+      // If the sampling interval has changed, discard the saved history: its values would appear at the wrong times.
       if (index.intervalMs !== history.intervalMs) return
       // Copy the bytes to a new buffer, because a Float32Array must start at a multiple of four bytes.
       const values = new Float32Array(new Uint8Array(content.subarray(start)).buffer)

@@ -1,4 +1,4 @@
-/** Turns readings of committed offsets and partition ends into the lag and rates of groups, and the skew of topics. */
+/** Uses committed and end offsets to compute consumer groups' lag and rates, and how uneven each topic's load is. */
 import { PartitionEnds } from './lag-ages.ts'
 import type { Sample } from './sample.ts'
 
@@ -85,7 +85,7 @@ export class GroupWatch {
     return readings
   }
 
-  /** Records the end offsets of the partitions that consumer groups read, and forgets the topics that none reads. */
+  /** Records the end offset of each partition that a consumer group reads. Forgets topics that no group reads. */
   async #observe (
     groups: readonly GroupOffsets[],
     nowMs: number,

@@ -1,4 +1,4 @@
-/** Sends one signed request to a webhook. Errors never quote the URL, because it can be a secret, as with Slack. */
+/** Sends one signed request to a webhook. Errors never quote the URL, because it may be a secret (Slack's are). */
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'

@@ -21,7 +21,7 @@ export interface Rule {
   readonly remedy: string
   /** How long the condition must hold before the alert fires. */
   readonly forMs: number
-  /** How long a rule that counts events stays true after the last event. In PromQL it is the range of `increase`. */
+  /** For rules that count events: how long the condition holds after the last one (the range of PromQL `increase`). */
   readonly windowMs?: number
   readonly promql: string
   /** Returns the value of each subject that meets the condition, or undefined if the sample cannot tell. */
@@ -313,7 +313,10 @@ function above (signal: Signal, limit: number, also?: (sample: Sample, key: stri
   return sample => select(sample, signal, key => sample.get(signal, key) - limit, key => also?.(sample, key) ?? true)
 }
 
-/** Selects the topics, groups or other subjects whose `excessOf` is positive. An unknown excess gives the value NaN. */
+/**
+ * Returns the value of each topic, group or other subject that is over its limit (`excessOf` is positive) and passes
+ * the filter `also`. If it is unknown whether a subject is over the limit, its value is NaN.
+ */
 function select (
   sample: Sample,
   signal: Signal,

@@ -30,7 +30,7 @@ export type Signal = SeriesName | RuleInput
 /** Values by subject, such as a topic's name, or '' for the whole broker or cluster. NaN means unknown. */
 export type Values = ReadonlyMap<string, number>
 
-/** A broker's metrics at one moment. One that could not be measured is absent; one without values is an empty map. */
+/** A broker's metrics at one moment. Unmeasured metrics are absent. Measured ones without values have an empty map. */
 export class Sample {
   readonly signals = new Map<Signal, Map<string, number>>()
 

@@ -20,7 +20,7 @@ export function bodyOf ({ name, format }: WebhookEntry, alerts: readonly Alert[]
 
 const statusOf = ({ endsAtMs }: Alert): string => endsAtMs < 0 ? 'firing' : 'resolved'
 
-/** @param alerts must all belong to one rule, as when Alertmanager groups its notifications by `alertname` */
+/** @param alerts must all belong to one rule, to match Alertmanager's grouping of notifications by `alertname` */
 function forAlertmanager (receiver: string, alerts: readonly Alert[], { clusterName, publicUrl }: Sender): object {
   const entries = alerts.map(alert => {
     const { rule, severity, resource, subject, broker, summary, remedy, startsAtMs, endsAtMs, fingerprint } = alert
@@ -59,7 +59,7 @@ function common (all: ReadonlyArray<Readonly<Record<string, string>>>): object {
   return Object.fromEntries(Object.entries(all[0]!).filter(([key, value]) => all.every(one => one[key] === value)))
 }
 
-/** Builds the Slack message. It escapes the text, so that names chosen by clients add no mentions, links or lines. */
+/** Builds the Slack message. The text is escaped, so that clients cannot inject mentions, links or lines via names. */
 function forSlack (alerts: readonly Alert[], { clusterName, publicUrl }: Sender): object {
   const lines = alerts.map(alert => `[${statusOf(alert).toUpperCase()}] ${alert.summary.replace(/\p{Cc}/gu, ' ')}`)
   const [{ rule, severity, remedy }] = alerts as [Alert]

@@ -133,7 +133,7 @@ export class Connection implements CutterOwner {
   #bytesWritten = 0
   readonly #out: Array<Uint8Array | FileRange> = []
   #hasRanges = false
-  /** A thread sends its sockets' writes in numbered batches. This is the one with this socket's last write, or 0. */
+  /** The thread sends socket writes in batches. This is the number of the batch with this socket's last write, or 0. */
   #batchNumber = 0
   #lenders: Lender[] = []
   /** Above 0 while reading is paused because the unsent responses are too large or too old. Each cause adds 1. */
@@ -188,7 +188,7 @@ export class Connection implements CutterOwner {
     this.#socket.resume()
   }
 
-  /** Whether {@link write} can send data straight from a file. With TLS it cannot, as the bytes must be encrypted. */
+  /** Whether {@link write} can send data straight from a file. False with TLS, because the data must be encrypted. */
   get sendsFiles (): boolean {
     return this.#tcp !== undefined
   }
@@ -361,7 +361,7 @@ export class Connection implements CutterOwner {
 
   // ---- moves between threads
 
-  /** Whether the kernel has accepted all written bytes. Any that wait in the thread's write batch are sent first. */
+  /** Sends this socket's batched writes, if any, and then tells whether the kernel has accepted all written bytes. */
   get isFlushed (): boolean {
     this.#sendBatched()
     return this.#out.length === 0 && this.#socket.writableLength === 0
@@ -385,7 +385,10 @@ export class Connection implements CutterOwner {
     this.#socket.destroy()
   }
 
-  /** Handles the bytes that the connection's previous thread read. Call it synchronously after opening the socket. */
+  /**
+   * After a move between threads, handles the bytes that the old thread read but did not handle. Call this
+   * synchronously after opening the socket.
+   */
   continueWith (unread: Uint8Array): void {
     this.#speaksKafka = true
     if (this.#socket.destroyed) return
@@ -477,7 +480,7 @@ export class Connection implements CutterOwner {
     }
   }
 
-  /** Pauses reading if responses stay unsent for {@link unsentMsMax}. Release the result once they have been sent. */
+  /** Starts a timer that pauses reading after {@link unsentMsMax}. Release the result once the responses are sent. */
   #watchUnsent (): Lender {
     const watch: Lender = { release: this.#sockets.later(unsentMsMax, () => (watch.release = this.#beginDrain())) }
     return watch
@@ -490,7 +493,7 @@ export class Connection implements CutterOwner {
     return this.#batchNumber !== 0
   }
 
-  /** Sends the thread's write batch now if it has bytes of this connection, so that no later write overtakes them. */
+  /** If this connection has bytes in the thread's write batch, sends the batch now to keep the writes in order. */
   #sendBatched (): void {
     const { batch } = this.#sockets
     if (this.#batchNumber === batch?.number) batch.send()
@@ -563,7 +566,7 @@ function isTls (bytes: Uint8Array, at: number): boolean {
   return bytes[at] === 22 && bytes[at + 1] === 3
 }
 
-/** Returns whether the bytes begin an HTTP request. As a frame length, each of these prefixes is over a gigabyte. */
+/** Whether the bytes begin an HTTP request. A Kafka frame that began this way would be over a gigabyte long. */
 function isHttp (bytes: Uint8Array, at: number): boolean {
   const word = String.fromCharCode(bytes[at]!, bytes[at + 1]!, bytes[at + 2]!, bytes[at + 3]!)
   return ['GET ', 'HEAD', 'POST', 'PUT ', 'PATC', 'DELE', 'OPTI'].includes(word)

@@ -16,9 +16,9 @@ const nothing = new Uint8Array(0)
 /** Bytes in an open file. Positions count from the start of the range. */
 export interface FileRange {
   readonly length: number
-  /** Sends up to `bytes` bytes from position `at` to a socket descriptor without blocking. Returns the number sent. */
+  /** Sends part of the range to a socket's file descriptor without blocking. Returns how many bytes were sent. */
   sendTo(socket: number, at: number, bytes: number): number
-  /** Sends `bytes`, such as a header, so that they share a packet with the range's start. Returns the number sent. */
+  /** Sends bytes that precede the range, such as a header, so both can share a packet. Returns the count sent. */
   sendAhead(socket: number, bytes: Uint8Array): number
   /** Reads a chunk of at least one byte, from position `at`, into memory. `done` may be called before this returns. */
   read(at: number, done: (piece: { readonly bytes: Uint8Array, release(): void } | Error) => void): void
@@ -34,7 +34,7 @@ interface Write {
 export class FileSocket implements NodeSocket {
   readonly inner: net.Socket
   readonly #fail: (reason: string) => void
-  /** The queued writes. Those before index `#next` are done, as are the first `#sent` bytes of the one at `#next`. */
+  /** The write queue. `#next` is the index of the first unfinished write, and `#sent` counts its bytes sent so far. */
   readonly #queue: Write[] = []
   #next = 0
   #sent = 0
@@ -46,7 +46,7 @@ export class FileSocket implements NodeSocket {
   /** The calls of `end` and `destroySoon` that are deferred until the write queue is empty. */
   readonly #closing: Array<'end' | 'destroySoon'> = []
 
-  /** @param fail called if a file read fails. It must destroy the socket, as part of the response is already sent. */
+  /** @param fail called if a file read fails. The response is then partly sent, so `fail` must destroy the socket. */
   constructor (inner: net.Socket, fail: (reason: string) => void) {
     this.inner = inner
     this.#fail = fail
@@ -69,7 +69,10 @@ export class FileSocket implements NodeSocket {
     return this.inner.destroyed
   }
 
-  /** Writes a buffer or a file range. A range takes no callback: keep its file open until a later write calls back. */
+  /**
+   * Writes a buffer or a file range. Only a buffer can have a `written` callback, so keep a range's file open until the
+   * callback of a later write has run.
+   */
   write (bytes: Uint8Array | FileRange, written?: Written): boolean {
     if (this.#queue.length === 0 && !this.#corked && bytes instanceof Uint8Array) {
       return this.inner.write(bytes, written)
@@ -126,7 +129,7 @@ export class FileSocket implements NodeSocket {
     if (this.#corked || this.#isSending) return
     const { inner } = this
     this.#isSending = true
-    // Check `writable`: after a failed write, Node destroys the socket only later, and no further bytes may be sent.
+    // Nothing may be sent after a failed write. Node does not destroy the socket right away, so check `writable`.
     while (this.#next < this.#queue.length && !this.#waits && inner.writable) {
       const { bytes } = this.#queue[this.#next]!
       if (bytes instanceof Uint8Array) {

@@ -21,7 +21,7 @@ const lengthBytes = 4
  * take no memory from others. All pool buffers are larger, so a buffer's size shows whether it came from the pool.
  */
 const stubBytes = 512
-/** A frame's buffer is at most this multiple of the bytes received, so lying about the length wastes little memory. */
+/** A frame's buffer is at most this many times the bytes received so far, so a false length wastes little memory. */
 const advanceFactorMax = 32
 
 /**
@@ -33,7 +33,7 @@ export type FrameResult = 'taken' | 'later' | 'enough'
 export interface CutterOwner {
   /** Handles a whole frame, `bytes[start..end)` without its length. The bytes are valid until this returns. */
   frame(bytes: Uint8Array, start: number, end: number): FrameResult
-  /** Called when a frame has the invalid length `size`. `bytes` is valid only during this call, which is the last. */
+  /** Called when a frame declares an invalid length. `bytes` is valid only until this returns. No calls follow. */
   invalidLength(size: number, bytes: Uint8Array, start: number, end: number): void
   /** Called when there is no memory for a frame and too many connections already wait for memory. No calls follow. */
   starved(): void
@@ -70,7 +70,7 @@ export class FrameCutter implements FrameWaiter {
   #filled = 0
   /** The size of the whole frame, including its length; 0 while the length itself is incomplete. */
   #frameBytes = 0
-  /** Whether the receiver could not take a frame yet. It waits in `#assembly` at `#stalledAt`, with any later bytes. */
+  /** Whether the owner has postponed a frame. That frame and all later bytes are in `#assembly` from `#stalledAt`. */
   #stalled = false
   #stalledAt = 0
   /** Holds a partial frame until the buffer pool has memory for it. The socket is not read in the meantime. */

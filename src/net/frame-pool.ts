@@ -11,7 +11,10 @@
 import { assert } from '../base/assert.ts'
 
 const classBytesMin = 4 * 1024
-/** The limit for unused buffers. It fits those of 8 MiB requests, as discarding each would cause a full V8 GC. */
+/**
+ * The most bytes of idle buffers to keep for reuse. This is enough for 8 MiB requests. Discarding the buffers after
+ * each such request would cause a full garbage collection.
+ */
 const idleBytesMaxDefault = 16 * 1024 * 1024
 /**
  * How often other requests may get a buffer ahead of the one that has waited longest. After that it must be served
@@ -29,7 +32,7 @@ interface Wait {
   readonly keptBytes: number
 }
 
-/** Counts the request bytes that connections have already received while they wait for a buffer, in sub-pools too. */
+/** Counts the request bytes already received by connections that wait for a buffer, here or in a sub-pool. */
 interface Kept {
   readonly bytesMax: number
   bytes: number

@@ -1,4 +1,4 @@
-/** A thread's own listening socket. All threads listen on the same port; the kernel spreads connections over them. */
+/** One thread's listening socket. All threads share the port, and the kernel spreads connections across threads. */
 import net from 'node:net'
 import { formatAddress } from '../base/address.ts'
 import { takeHandle } from './raw-handle.ts'
@@ -8,7 +8,7 @@ export interface ListenOptions {
   readonly port: number
   /** False if the platform cannot share a port, in which case only one thread listens. */
   readonly reusePort: boolean
-  /** Receives the raw handle of an accepted socket, from which nothing has been read yet. */
+  /** Called with the raw handle of each accepted socket, before anything is read from it. */
   readonly accept: (handle: unknown, remote: string) => void
   /** Called when an accept fails, for example for lack of file descriptors. The listener keeps running. */
   readonly onError: (error: Error) => void

@@ -10,7 +10,7 @@ import { bodyBytesOf, clientOf, prefixBytes } from './proxy-header.ts'
 export interface ProxiedOptions {
   /** IP addresses, or networks such as `10.0.0.0/8`. */
   readonly proxies: readonly string[]
-  /** Receives the raw handle, from which exactly the header has been read. */
+  /** Called with the socket's raw handle. The PROXY header has been read, but none of the client's own bytes. */
   readonly accept: ListenOptions['accept']
   /** Called for a connection that is closed because its header is wrong or missing. */
   readonly onRejected: (remote: string, reason: string) => void
@@ -69,7 +69,8 @@ export class ProxiedConnections {
       if (filled < part.length) return true
       const bodyBytes = part === prefix ? bodyBytesOf(prefix) : 0
       if (bodyBytes === undefined) drop('it does not begin with a PROXY v2 header')
-      // Defer the handover: Node stops reading after this callback returns, which would stop the next owner's reads.
+      // Pass the socket on only after this callback has returned. Node stops reading at that point, which would
+      // otherwise cancel the reads that the next owner has started.
       else if (bodyBytes === 0) setImmediate(passOn)
       else [part, filled] = [Buffer.alloc(bodyBytes), 0]
       return part.length > filled

@@ -9,7 +9,7 @@ export interface RawHandle {
 
 type Holder = { _handle: RawHandle | null }
 
-/** Returns the socket's file descriptor, or -1 once it is destroyed. Never keep it, as the numbers are reused. */
+/** Returns the file descriptor, or -1 if the socket is destroyed. Never cache the result: descriptors are reused. */
 export const descriptorOf = (socket: net.Socket): number => (socket as unknown as Holder)._handle?.fd ?? -1
 
 /** Takes the handle out of a socket that has not begun to read, so that the socket will not close it. */

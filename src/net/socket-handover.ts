@@ -1,4 +1,4 @@
-/** Forwards a socket's reads so that another protocol can take over, as Node fixes the read callback at creation. */
+/** Lets another protocol take over a socket. Node cannot change a socket's read callback, so this forwards reads. */
 import { type Channel, type NodeSocket, PreparedHandle, type ReadInto } from './client-socket.ts'
 
 export class SocketHandover implements ReadInto {

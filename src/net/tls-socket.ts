@@ -36,11 +36,11 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
   /** Whether the peer has ended the stream, which is reported only after the bytes in `#held` are delivered. */
   #isEndHeld = false
 
-  /** The buffers to send, each followed by its callback if it has one. `#next` is the index of the first unsent one. */
+  /** The buffers to send, each followed by its callback, if any. Everything before index `#next` is done. */
   readonly #queue: Array<Uint8Array | Written> = []
   #next = 0
   #corked = false
-  /** Whether a write to `inner` is in flight. Others must wait, as Node would not pass them to OpenSSL at once. */
+  /** Whether a write to `inner` is in flight. Later writes wait here, because Node would not encrypt them at once. */
   #isSending = false
   /** The method of `inner` that is called once the queue is empty. */
   #closing: 'end' | 'destroySoon' | undefined
@@ -201,7 +201,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     this.#passCallbacks()
     if (this.#next < queue.length) this.#send(this.#takeSlice())
     this.#passCallbacks()
-    // Drop the sent entries once they are half of the queue. Shifting the queue after each write would be quadratic.
+    // Remove finished writes only once they fill half the queue. Doing so after each write would take quadratic time.
     if (2 * this.#next >= queue.length) {
       queue.copyWithin(0, this.#next).length -= this.#next
       this.#next = 0
@@ -268,8 +268,8 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
 let onreadFields: Partial<Record<string, symbol>> | undefined
 
 /**
- * Makes an existing socket read into the given buffers, as Node's option `onread` does. This relies on undocumented
- * internals; test/net/tls-socket.test.ts notices if it stops working.
+ * Makes an existing socket read into the given buffers, like Node's `onread` option. This relies on undocumented
+ * internals; test/net/tls-socket.test.ts fails if it stops working.
  * @returns false if the socket is unchanged, because Node's internals are not as expected
  */
 function readInto (socket: net.Socket, { buffer, callback }: ReadInto): boolean {

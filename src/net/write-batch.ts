@@ -10,7 +10,7 @@ import { descriptorOf } from './raw-handle.ts'
 export const batchedBytesMax = 8 * 1024
 export const batchMemoryBytes = 64 * 1024
 
-/** Sends to several non-blocking sockets at once, as `SendRing` of src/linux does. */
+/** Writes to several non-blocking sockets in one call. `SendRing` in src/linux implements this interface. */
 export interface Sender {
   readonly sendsMax: number
   readonly memory: Uint8Array
@@ -23,7 +23,7 @@ export interface Sender {
 }
 
 export interface WriteBatchParts {
-  /** Creates the sender, the first time that an event loop turn has responses for several connections. It may throw. */
+  /** Called the first time that several connections have responses to send in one event loop turn. May throw. */
   openSender(memoryBytes: number): Sender
   onSent(writes: number): void
   /** Called at most once, if the sender cannot be created or fails. Later writes go to their sockets directly. */
@@ -31,7 +31,7 @@ export interface WriteBatchParts {
 }
 
 export class WriteBatch {
-  /** Rises each time a batch is sent. `add` returns it, so a caller can tell later whether its write has been sent. */
+  /** The current batch's number, which `add` returns. Once it has increased, the added write has been sent. */
   number = 1
   readonly #parts: WriteBatchParts
   #sender: Sender | undefined

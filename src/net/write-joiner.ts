@@ -1,7 +1,7 @@
 /**
- * A buffer that joins a connection's short responses into one write, because a copy costs less than a vectored write.
- * The kernel nearly always accepts the bytes within the write, so all connections of a thread share one buffer. If it
- * does not, the socket keeps the buffer and the joiner allocates a new one.
+ * Copies a connection's short responses into one buffer for a single write, which is cheaper than a vectored write. The
+ * kernel nearly always takes all the bytes at once, so a thread's connections can share the buffer. When some bytes are
+ * left unsent, that socket keeps the buffer and a new one is allocated.
  */
 export class WriteJoiner {
   readonly bytesMax: number

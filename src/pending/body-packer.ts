@@ -1,4 +1,4 @@
-/** Rewrites a batch of `put` or `relocated` entries so that delayed messages are compressed in groups (packs). */
+/** Rewrites a log batch of delayed messages so that their bodies are compressed in groups, called packs. */
 import { type Codec, compress } from '../record/compression.ts'
 import { ControlType } from '../record/control-types.ts'
 import { type HiddenFrame, hiddenValueAt } from '../record/hidden-batch.ts'
@@ -6,11 +6,11 @@ import { type Columns, EntryCursor, EntryWriter } from './entries.ts'
 import { lengthBytes, packBodiesMax, packColumn, packContentBytesMax } from './packs.ts'
 import { RowState } from './rows.ts'
 
-/** Bodies that total fewer bytes than this stay uncompressed, as the codec's overhead would outweigh the gain. */
+/** The smallest group of bodies worth compressing. Below this size, the codec's overhead outweighs the gain. */
 const contentBytesMin = 256
-/** The extra bytes in a compressed message's log entry, which say where its body lies in the compressed data. */
+/** The overhead for each compressed message: a field that records where its body is in the compressed data. */
 const columnBytes = 13
-/** Bodies are stored compressed only if that saves this fraction of their size, as reading them then costs more. */
+/** Compressed bodies cost more to read, so compression is used only if it saves at least this fraction of the size. */
 const savingMin = 1 / 8
 
 interface Entry extends Columns {
@@ -48,7 +48,7 @@ export function packBodies (batch: Uint8Array, codec: Codec, frame: HiddenFrame)
   return writer.frame(cursor.flags, frame)
 }
 
-/** Compresses the entries' bodies together into one pack. Returns undefined if that saves too little. */
+/** Compresses the bodies of these messages together. Returns undefined if that saves too little space. */
 function packOf (run: readonly Entry[], contentBytes: number, codec: Codec): Uint8Array | undefined {
   const content = Buffer.allocUnsafe(contentBytes)
   let at = 0

@@ -1,5 +1,5 @@
 /**
- * Parses the headers of conditional delivery (see domain/conditions.ts) into the columns of the pending store.
+ * Parses the headers for conditional delivery (see domain/conditions.ts) into the fields stored with a message.
  *
  * | message | state | columns |
  * |---|---|---|
@@ -8,7 +8,7 @@
  * | replaces | `signal` | the idempotency key that it will take |
  * | is held | `held` | `due` is the expiry; `afterReleaseMs` |
  *
- * In a column, 0 means absent. The priority and the delay after a release are therefore stored plus one.
+ * A stored 0 means "not set", so 1 is added to the priority and to `afterReleaseMs` before they are stored.
  */
 import { AppendProblem } from '../domain/append-problem.ts'
 import { conditionHeaders, defaultMessagePriority, messagePriorityMax, SignalAction } from '../domain/conditions.ts'
@@ -69,7 +69,7 @@ export class Conditions {
     return isValid ? AppendProblem.none : AppendProblem.priorityMalformed
   }
 
-  /** Whether the message waits in the pending store for its due time or its release, instead of being visible now. */
+  /** Whether the message stays hidden from consumers until it is due or a client releases it. */
   isPending ({ dueMs }: ScheduleHeaders): boolean {
     return dueMs !== none || this.#holdMs !== none
   }
@@ -92,7 +92,7 @@ export class Conditions {
   }
 
   /**
-   * Returns the columns of a pending message.
+   * Returns the fields to store for a delayed or held message.
    * @param dueAfter  returns the time at which a delay that begins now ends
    */
   columns ({ dueMs, delayMs, idempotencyKey }: ScheduleHeaders, dueAfter: (delayMs: number) => number): Columns {
@@ -116,7 +116,7 @@ export class Conditions {
   }
 }
 
-/** Stores a request to cancel or release a message. Its empty body lets it be copied within the log like a message. */
+/** Stores a cancel or release request. It gets an empty body so that it can be moved in the log like any message. */
 export function putSignal (entries: EntryWriter, index: number, { action, target }: Signal, nowMs: number): void {
   entries.reserve(bodyHeadBytes)
   finishBody(entries.bytes, entries.end, entries.end + bodyHeadBytes, nowMs, 0, 0)
@@ -144,11 +144,11 @@ export function signalOf (rows: Rows, row: number): Signal {
   return idempotencyKey === '' ? carriedSignalOf(rows, row)! : { action: SignalAction.replace, target: idempotencyKey }
 }
 
-/** Returns the state of a message once it has replaced an older one: it waits for its due time, or to be released. */
+/** Returns the state that a message enters after it has replaced an older message with the same key. */
 export const replacingStateOf = ({ optional }: Rows, row: number): RowState =>
   optional.number(row, 'afterReleaseMs') === 0 ? RowState.waiting : RowState.held
 
-/** For a message that is held until it is released, returns the delay between its release and its delivery. */
+/** Returns how long a held message still waits for delivery after a client releases it. */
 export const afterReleaseMsOf = ({ optional }: Rows, row: number): number => optional.number(row, 'afterReleaseMs') - 1
 
 export function priorityOf (rows: Rows, row: number): number {

@@ -33,7 +33,7 @@ export interface BatchSignal extends Signal {
   readonly index: number
 }
 
-/** Whether a batch may contain delayed messages. It only searches for the delay headers' prefix, at several GB/s. */
+/** A quick check (several GB/s) for delayed messages. It only looks for a header prefix, so true means "maybe". */
 export const mayDelay = (payload: Uint8Array): boolean => Buffer.prototype.includes.call(payload, scheduleMark)
 
 export class DelayedBatch {
@@ -88,7 +88,7 @@ export class DelayedBatch {
     this.hasConditions = false
     this.rest = this.#edited = undefined
     this.#entries.clear()
-    // The records that are not delayed and so stay in the batch, as [start, end) pairs in the payload.
+    // The [start, end) byte ranges in `payload` of the records without a delay. These records stay in the batch.
     const kept: number[] = []
     let youngestMs = -1
     let at = 0
@@ -174,8 +174,8 @@ export class DelayedBatch {
   }
 
   /**
-   * Copies the headers that stay with the message to position `into` of the entries' bytes, and sets {@link #copiedEnd}
-   * to their end. Returns their number.
+   * Copies the headers that the message keeps into `#entries.bytes`, starting at position `into`. Sets
+   * {@link #copiedEnd} to the end of the copy, and returns the number of headers copied.
    */
   #copyHeaders (payload: Uint8Array, into: number, terms: Terms, nowMs: number): number {
     const { bytes } = this.#entries

@@ -31,9 +31,9 @@ import { frameHidden, hiddenValueStart, type HiddenFrame } from '../record/hidde
 import { NoteReader, NoteWriter } from './entry-notes.ts'
 import type { OptionalColumns } from './optional-columns.ts'
 
-/** Marks a batch whose entries take effect only together with the next batch, and only if that has the same term. */
+/** Marks a batch that is applied atomically with the next batch. It is ignored if their Raft terms differ. */
 export const joinedFlag = 1
-/** The flag of messages that were put in a transaction. They become pending only when its commit marker is applied. */
+/** Marks a batch that was written in a transaction. Its messages are scheduled only once the transaction commits. */
 export const transactionFlag = 2
 
 /** The bit flags that say which fields of a pending message or job a `change` entry updates. */
@@ -47,7 +47,7 @@ export interface Columns {
   readonly attempts: number
   readonly token: number
   readonly idempotencyKey: string
-  /** Rarely used columns. A `change` entry updates only those listed here; any other entry replaces all of them. */
+  /** Rarely used fields. A `change` log entry keeps the fields omitted here, while other entry types clear them. */
   readonly optional?: OptionalColumns | undefined
 }
 
@@ -64,7 +64,7 @@ export const crashesMax = 0xff
 
 const messagesVersion = 1
 const jobsVersion = 2
-/** Added to the format version if the batch has an extra section for optional columns and changes of entry type. */
+/** Added to the format version if the batch has a section for optional fields and mixed types; see entry-notes.ts. */
 const withNotes = 2
 const isOfJobs = (version: number | undefined): boolean =>
   version === jobsVersion || version === jobsVersion + withNotes
@@ -104,7 +104,7 @@ export class EntryWriter {
   #tube = ''
   #tubeBytes = new Uint8Array(0)
 
-  /** @param holdsJobs  whether all rows are jobs, whose entries have {@link JobColumns} */
+  /** @param holdsJobs  true to write jobs, which have the extra fields of {@link JobColumns}; false for messages */
   constructor (holdsJobs = false) {
     this.#holdsJobs = holdsJobs
     this.end = this.#bodiesStart
@@ -160,7 +160,7 @@ export class EntryWriter {
     this.#id(ControlType.deliver, id, 0)
   }
 
-  /** Adds an entry that sets the columns in `which` (bits of {@link Changed}) and any given optional columns. */
+  /** Adds an update of a message or job. Writes `columns.optional` and the fields in the {@link Changed} bit mask. */
   change (id: number, which: number, columns: Partial<JobColumns>): void {
     const { due = 0, state = 0, priority = 0, attempts = 0, token = 0, crashes = 0 } = columns
     this.#id(ControlType.change, id, columnBytesMax)
@@ -190,8 +190,8 @@ export class EntryWriter {
   }
 
   /**
-   * Returns the whole batch, valid until the next entry or body is written.
-   * @param highestJob  the highest job id assigned so far, or 0 if the batch puts no job
+   * Finishes the batch and returns its bytes. The next write to this writer overwrites them.
+   * @param highestJob  the highest job id assigned so far, or 0 if the batch adds no job
    */
   frame (flags: number, frame: HiddenFrame, highestJob = 0): Uint8Array {
     const entriesStart = this.end
@@ -283,8 +283,8 @@ export const isEntry = (type: number): boolean =>
   (type >= ControlType.put && type <= ControlType.relocated) || type === ControlType.step
 
 /**
- * Whether the entries take effect only together with the next batch.
- * @param valueAt  the position in `batch` of its record's value, which holds the entries
+ * Whether this batch must be applied atomically with the next batch in the log.
+ * @param valueAt  where the record value that holds the log entries begins in `batch`
  */
 export const isJoined = (batch: Uint8Array, valueAt: number): boolean => (batch[valueAt + 1]! & joinedFlag) !== 0
 
@@ -292,7 +292,7 @@ export const isJoined = (batch: Uint8Array, valueAt: number): boolean => (batch[
 export const isInTransaction = (batch: Uint8Array, valueAt: number): boolean =>
   (batch[valueAt + 1]! & transactionFlag) !== 0
 
-/** Returns a copy of a batch without its bodies. Its entries still yield the bodies' original positions. */
+/** Copies a batch without its message bodies. Body positions read from the copy still refer to the original. */
 export function withoutBodies (batch: Uint8Array, valueAt: number): Uint8Array {
   const headEnd = valueAt + headBytesOf(batch, valueAt)
   const entriesAt = valueAt + new DataView(batch.buffer, batch.byteOffset).getUint32(valueAt + 6)
@@ -312,12 +312,12 @@ export function highestJobOf (batch: Uint8Array, valueAt: number): number {
     : 0
 }
 
-/** Iterates over the entries of a batch, and exposes the current entry in its own fields. */
+/** Iterates over the log entries in a batch. Each call of `next` loads one entry into the cursor's fields. */
 export class EntryCursor implements JobColumns {
-  /** The type of the current entry. In a `step` batch, which mixes types, this is the entry's own type. */
+  /** The `ControlType` of the current log entry. It can vary within a batch only if the batch's type is `step`. */
   type: number = 0
   flags = 0
-  /** The id of the entry's row. A new message's id is the base offset given to {@link open} plus the entry's index. */
+  /** The id of the message or job. A new message gets the `baseOffset` passed to {@link open} plus its own index. */
   id = 0
   due = 0
   state = 0
@@ -333,7 +333,7 @@ export class EntryCursor implements JobColumns {
   /** Where the row's body begins in the bytes given to {@link open}. */
   bodyAt = 0
   bodyBytes = 0
-  /** For a `change` entry, the columns that it sets, as a mask of {@link Changed} bits. */
+  /** The fields that a `change` log entry updates, given as a mask of {@link Changed} bits. */
   which = 0
   /** The outcome of an `end` entry. */
   outcome = 0

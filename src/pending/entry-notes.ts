@@ -1,6 +1,6 @@
 /**
- * Encodes the *notes*, a section that precedes a batch's log entries in format versions 3 and 4. It holds their
- * optional fields and changes of entry type, so the entries themselves have the same bytes as in versions 1 and 2.
+ * Encodes the *notes*, a section that format versions 3 and 4 put before a batch's log entries. The notes hold optional
+ * fields and mark where the entry type changes. The entries thus keep the layout of versions 1 and 2.
  *
  * ```
  *  notes   length u32 | first entry's type u16 | note …    in the order of their entries
@@ -28,7 +28,7 @@ export class NoteWriter {
     this.#add(entry, typeTag, type)
   }
 
-  /** Writes an entry's optional columns. With `clears`, 0 and '' are written too, to erase the row's old values. */
+  /** Writes a log entry's optional fields. Skips 0 and '' unless `clears` is true, where they erase stored values. */
   columns (entry: number, columns: OptionalColumns, clears: boolean): void {
     for (const name in columns) {
       const value = columns[name as OptionalColumn]
@@ -37,7 +37,7 @@ export class NoteWriter {
     }
   }
 
-  /** Writes a header and the collected optional columns and entry types at `at`. They take {@link size} bytes. */
+  /** Copies the finished section, with its header, into `bytes` at position `at`. Writes {@link size} bytes. */
   copyTo (bytes: Uint8Array, at: number, firstType: number): void {
     const head = new DataView(bytes.buffer, bytes.byteOffset + at, headBytes)
     head.setUint32(0, this.#end)
@@ -65,7 +65,7 @@ export class NoteWriter {
   }
 }
 
-/** The fields of a log entry that are stored in a separate section of its batch (the notes), before the entries. */
+/** The fields of a log entry that {@link NoteReader} fills in. */
 export interface Noted {
   type: number
   optional: OptionalColumns | undefined
@@ -85,7 +85,7 @@ export class NoteReader {
     this.firstType = view.getUint16(at + 4)
   }
 
-  /** Reads the type and optional columns of the entry with index `entry`. Entries must be read in order. */
+  /** Reads the type and optional fields of the log entry with the given index. Entries must be read in order. */
   read (entry: number, into: Noted): void {
     const bytes = this.#bytes
     into.optional = undefined

@@ -1,6 +1,6 @@
 /**
- * Caches what the store of pending messages needs from newly appended batches. Once they are committed, the store can
- * apply them without reading the log again, which would include all bodies and all unrelated batches.
+ * Caches the parts of newly appended batches that the store of pending messages needs. When the batches are committed,
+ * the store applies them from here. Reading the log instead would also load all bodies and unrelated batches.
  *
  * ```
  *  log    put [bodies | entries]   data   data   deliver [entries]   data     data
@@ -40,7 +40,7 @@ export class FreshEntries {
     this.#bytesMax = bytesMax
   }
 
-  /** Returns how far to read the log from `offset`: up to `end`, or only up to the cache if that begins in between. */
+  /** Returns where a log read from `offset` should stop: at `end`, or earlier if it reaches the start of the cache. */
   readEnd (offset: number, end: Offset): Offset {
     return offset < this.#from ? Math.min(this.#from, end) as Offset : end
   }

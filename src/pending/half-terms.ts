@@ -1,13 +1,13 @@
 /**
- * The headers that make a record a half message, which is invisible until committed. They are removed on delivery.
+ * These headers mark a *half message*, which stays hidden until its producer commits it. Delivery strips the headers.
  *
  * | header | value |
  * |---|---|
  * | `ringmq-transaction` | `GROUP/TRANSACTION`: the producer group that knows the outcome, and its transaction id |
  * | `ringmq-check-after-ms` | the delay before the first check of an undecided message; decimal, at most a day |
  *
- * `GROUP/TRANSACTION` is the idempotency key of the message's row. A transaction can therefore be prepared only once
- * per partition, and listings show its name.
+ * `GROUP/TRANSACTION` also serves as the message's idempotency key. So a transaction can be prepared only once per
+ * partition, and listings of messages show the transaction's name.
  */
 import { AppendProblem } from '../domain/append-problem.ts'
 import type { Header } from './header.ts'

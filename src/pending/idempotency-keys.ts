@@ -1,6 +1,6 @@
 /**
- * The idempotency keys of jobs, and an index from key to row. Both are outside the JavaScript heap, which ten million
- * strings would exhaust.
+ * Stores the idempotency keys of jobs, and finds a job's row (its index in the job table) by key. The data lives
+ * outside the JavaScript heap, because ten million strings would exhaust the heap.
  *
  * ```
  *  record   row u32 | next row of the chain + 1, u32 | hash u32 | length u8 | UTF-8, padded to 16 bytes
@@ -24,9 +24,7 @@ interface Slab {
   memory: Buffer
   count: number
 }
-/**
- * A hash table with chaining. Each element of `chains` is the number of the chain's first row plus 1, or 0 if empty.
- */
+/** A hash table with chaining. `chains` holds the row number plus 1 of each bucket's first job, or 0 if empty. */
 interface Table {
   chains: Uint32Array
   count: number
@@ -52,7 +50,7 @@ export class IdempotencyKeys {
     return memory.toString('utf8', start + textAt, start + textAt + memory[start + lengthAt]!)
   }
 
-  /** Returns the row of the job that has the idempotency key `id` in the tube with this number, or -1. */
+  /** Looks up a job by its tube's number and its idempotency key (`id`). Returns the job's row number, or -1. */
   find (tube: number, id: string): number {
     const hash = hashOf(tube, id)
     const { chains } = this.#tableOf(hash)

@@ -1,12 +1,12 @@
 /**
- * The additional columns of rows that are jobs: 31 bytes for each job, and the name of each tube once. Idempotency keys
- * are stored separately.
+ * Stores the fields that jobs need in addition to the fields of messages. Each job takes 31 bytes, and each tube's name
+ * is stored once. Idempotency keys are stored separately.
  */
 import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
 import { IdempotencyKeys } from './idempotency-keys.ts'
 
-/** The job columns as typed arrays, in memory and in snapshots. They are indexed by row number, as in {@link Rows}. */
+/** One typed array for each job field, used in memory and in snapshots. A job has the same index as in {@link Rows}. */
 export interface JobArrays {
   readonly tokens: Float64Array
   readonly ttrs: Float64Array
@@ -116,13 +116,13 @@ export class JobTable {
     for (const name of names) this.#addTube(name)
   }
 
-  /** Loads the job columns of the rows from `start` to `end` of a snapshot. The rows keep their numbers. */
+  /** Copies the jobs at indexes `start` to `end` (exclusive) from a snapshot to the same indexes in this table. */
   load (from: JobArrays, start: number, end: number): void {
     copyArrays(from, this.#arrays, start, end)
     for (let row = start; row < end; row++) this.#tubes.get(from.tubes[row]!)!.count++
   }
 
-  /** Sets the capacity in rows. It may shrink, if no row at or above `size` exists. */
+  /** Resizes the arrays to hold `size` jobs. When shrinking, no job may be left at index `size` or above. */
   resize (size: number): void {
     const [arrays, crashes] = [arraysOf(size), new Uint8Array(size)]
     copyArrays(this.#arrays, arrays, 0, size)

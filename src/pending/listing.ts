@@ -1,7 +1,7 @@
 /** Lists pending messages in orders that have no index. Each listing scans them all, at a few ms per million. */
 import { RowState, type Rows } from './rows.ts'
 
-/** Whether a row in this state is a delayed message: one that waits for its time or for its release. */
+/** Whether a message in this state is waiting for its due time or for a client to release it. */
 export const isDelayed = (state: number): boolean => state === RowState.waiting || state === RowState.held
 
 export interface DueRange {
@@ -12,7 +12,7 @@ export interface DueRange {
   readonly untilMs: number
 }
 
-/** Returns the first `limit` delayed messages by due time, then id. Those awaiting a release sort by their expiry. */
+/** Returns the first `limit` delayed messages, ordered by due time and then id. Held messages sort by expiry time. */
 export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange, limit: number): number[] {
   const until = untilMs === -1 ? Infinity : untilMs
   const first = new First(
@@ -39,7 +39,7 @@ export function nextDue (rows: Rows): number {
   return next === Infinity ? -1 : next
 }
 
-/** Returns the rows of up to `limit` messages that await their producer's commit, by id from above `afterOffset`. */
+/** Lists messages that await their producer's commit: the first `limit` with an id above `afterOffset`, in id order. */
 export function firstHalves (
   rows: Rows,
   { afterOffset, inDoubtOnly }: { readonly afterOffset: number, readonly inDoubtOnly: boolean },
@@ -55,8 +55,8 @@ export function firstHalves (
 }
 
 /**
- * Collects the first `limit` rows in a given order. It sorts and trims only when it has twice as many, so most rows
- * cost one comparison.
+ * Keeps the `limit` items that sort first among all that are added. It sorts and drops the excess only when it holds
+ * twice that many, so adding an item usually costs one comparison.
  */
 class First {
   readonly #limit: number

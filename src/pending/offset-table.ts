@@ -1,6 +1,6 @@
 /**
- * A hash table from log offsets to numbers, such as row numbers. It stores no keys, but gets a number's offset from a
- * callback, so an entry takes four bytes plus its share of the free slots. The table grows by extendible hashing.
+ * A hash table from log offsets to numbers, such as array indexes. Only the values are stored, at four bytes per slot.
+ * When the table needs a value's key, it asks a callback. The table grows by extendible hashing.
  *
  * ```
  *  first bits of the hash   00    01    10    11         a full page splits in two, so a table with millions of
@@ -12,10 +12,7 @@ const pageSlotsMin = 64
 const pageSlotsMax = 4096
 /** The maximum load factor of a page. Above it, probe sequences get long. */
 const loadMax = 0.75
-/**
- * The load factor of preallocated pages. It is below `loadMax` because hashes fill pages unevenly, and no page should
- * split while the reserved entries are added.
- */
+/** The load factor that `reserve` plans for. It is below `loadMax` because pages fill unevenly and should not split. */
 const reservedLoad = 0.7
 
 interface Page {
@@ -56,7 +53,7 @@ export class OffsetTable {
     }
   }
 
-  /** Preallocates the pages of an empty table for `count` entries, so that adding them splits no page. */
+  /** Preallocates room for `count` values, so that no page splits while they are added. The table must be empty. */
   reserve (count: number): void {
     this.#bits = Math.max(0, Math.ceil(Math.log2(count / (reservedLoad * pageSlotsMax))))
     this.#pages = Array.from(
@@ -78,7 +75,7 @@ export class OffsetTable {
     put(page, hashed, number + 1)
   }
 
-  /** Removes an offset, which must be in the table. `offsetOf` must still work for its entry during the call. */
+  /** Removes an offset, which must be in the table. The `offsetOf` callback must still work for the removed value. */
   remove (offset: number): void {
     const hashed = hash(offset)
     const page = this.#pageOf(hashed)
@@ -86,7 +83,7 @@ export class OffsetTable {
     const mask = slots.length - 1
     let gap = hashed & mask
     while (this.#offsetOf(slots[gap]! - 1) !== offset) gap = (gap + 1) & mask
-    // Backward-shift deletion: later entries move into the gap, unless that would put them before their home slot.
+    // Close the gap by shifting later values back, but never move a value before the slot that it hashes to.
     for (let at = (gap + 1) & mask; slots[at] !== 0; at = (at + 1) & mask) {
       const home = hash(this.#offsetOf(slots[at]! - 1)) & mask
       if (((at - home) & mask) < ((at - gap) & mask)) continue

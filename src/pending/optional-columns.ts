@@ -1,16 +1,16 @@
 /**
- * The columns that only some rows have, from feature level 13 on. The values 0 and '' mean that a row lacks the column.
- * Log entries and snapshots identify a column by its tag, so a tag must never be reused. Tags range from 1 to 52, and
- * those above 31 need feature level 14.
+ * The optional fields of pending messages and jobs, available from feature level 13 on. A value of 0 or '' means "not
+ * set". The log and snapshots identify each field by a number, its tag, so a tag must never be reused. Tags range from
+ * 1 to 52. Tags above 31 need feature level 14.
  */
 const numberTags = {
   /** For a message that is held until it is released, the delay from release to delivery, stored plus one. */
   afterReleaseMs: 1,
-  /** Whether the row cancels or releases the message that its `target` column names. */
+  /** What to do with the message named in the `target` field: cancel it or release it. */
   action: 2,
   /** The UTC offset with which the time of a schedule's next run was computed. */
   utcOffsetMs: 3,
-  /** The moment from which the time of a schedule's next run was computed. */
+  /** The starting time that was used to compute a schedule's next run. */
   sinceMs: 4,
   /** The id of the job, or the offset of the message, that a schedule's last run created. */
   lastRun: 5,
@@ -33,14 +33,14 @@ const numberTags = {
   lastTickMs: 20,
   /** 1 for a job that a schedule has put. Its idempotency key contains the scheduled time of that run. */
   isRun: 21,
-  /** 1 for a paused schedule. This column and the next three need feature level 14. */
+  /** 1 for a paused schedule. This field and the next three need feature level 14. */
   isPaused: 22,
   /** 1 for a schedule whose body encodes whole jobs with their options, rather than just one job's body. */
   isPacked: 23,
-  /** This column and the next track a schedule's catch-up on missed runs, see base/timing/progression.ts. */
+  /** This field and the next track how far a schedule has caught up on missed runs; see base/timing/progression.ts. */
   backlogMs: 24,
   freshMs: 25,
-  /** Where the row's body lies in a group of bodies that were compressed together, see packs.ts. */
+  /** Locates the message's body within a group of bodies that were compressed together; see packs.ts. */
   pack: 26,
   /** How long a job may stay buried. */
   keepFailedMs: 32,

@@ -1,6 +1,6 @@
 /**
- * The optional columns of a store's rows. A value takes 8 bytes outside the JavaScript heap, and equal texts are stored
- * once. A column that no row has takes no memory.
+ * Stores the optional fields of pending messages and jobs, in one column per field. A value takes 8 bytes outside the
+ * JavaScript heap, and equal strings are stored once. An unused field takes no memory.
  */
 import { InternedTexts } from '../base/collections/interned-texts.ts'
 import { PagedNumbers } from '../base/collections/paged-numbers.ts'
@@ -15,20 +15,20 @@ import {
 } from './optional-columns.ts'
 
 interface Column {
-  /** Each row's value. In a text column, it is the id under which `texts` stores the string. */
+  /** The field's value for each message or job. For a text field, the value is the string's id in `texts`. */
   readonly values: PagedNumbers
   readonly texts: InternedTexts | undefined
 }
 
-/** The bit of each column tag. Masks are built by addition, because bitwise operators handle only 32 bits. */
+/** The mask bit for each field's tag. Masks are built by addition, because bitwise operators handle only 32 bits. */
 const bits = Array.from({ length: 53 }, (_, tag) => 2 ** tag)
 const lowestBit = (word: number): number => 31 - Math.clz32(word & -word)
 const lowestTag = (tags: number): number => (tags | 0) === 0 ? 32 + lowestBit(tags / 2 ** 32) : lowestBit(tags | 0)
 
 export class OptionalTable {
-  /** For each row, a bit mask of the optional columns that it has, with one bit per column tag. */
+  /** For each message or job, a bit mask of the optional fields that are set. A field's tag is its bit position. */
   readonly #tags = new PagedNumbers()
-  /** The columns, indexed by their number in `columnTags`. Each is created when it is first set. */
+  /** The storage for each field, indexed by the field's number in `columnTags` and created on first use. */
   readonly #columns: Array<Column | undefined> = []
 
   has (row: number): boolean {
@@ -50,12 +50,12 @@ export class OptionalTable {
     return this.#columns[columnTags[name]]?.texts!.bytes ?? 0
   }
 
-  /** The approximate memory of a column's texts, including the objects that hold them. */
+  /** Estimates the bytes of memory that all strings of this field use, including object overhead. */
   textMemory (name: TextColumn): number {
     return this.textBytes(name) + 128 * this.textCount(name)
   }
 
-  /** Returns the values of the row's optional columns, or undefined if it has none. */
+  /** Returns the optional fields of a message or job, or undefined if none is set. */
   of (row: number): OptionalColumns | undefined {
     if (!this.has(row)) return undefined
     const columns = {}

@@ -33,8 +33,8 @@ export class Outcomes {
   }
 
   /**
-   * Returns the offset at which the row's message was delivered, or -1 if it was not delivered or its outcome was
-   * evicted. For a job, it returns the token of the request that ended it.
+   * For a message, returns the offset it was delivered at, or -1 if it was not delivered or is no longer remembered.
+   * For a job, returns the token of the request that ended the job.
    */
   offsetOf (id: number): number {
     const slot = this.#byId.find(id)

@@ -1,13 +1,13 @@
 /**
- * A *pack* holds the bodies of consecutive waiting messages in compressed form. Messages are often too short to
- * compress well alone, and a whole batch would be too much to decompress for one message that is due.
+ * A *pack* is a group of consecutive waiting messages whose bodies are compressed together. A single message is often
+ * too short to compress well, and a whole batch is too much to decompress each time one message is due.
  *
  * ```
  *  pack      length u32 | compressed content | zeros, up to a multiple of the number of bodies
  *  content   length u32, body | length u32, body | …
  * ```
- * Each message's row points to an equal share of the pack's bytes, so live disk space is counted as for uncompressed
- * bodies. The row's `pack` column says where that share lies in the pack.
+ * Each message is assigned an equal slice of the pack's bytes, so disk usage is counted the same way with or without
+ * compression. The message's `pack` field says which slice it has.
  */
 import { type Codec, CompressionError, decompress } from '../record/compression.ts'
 

@@ -24,7 +24,7 @@ import { isTextTag } from './optional-columns.ts'
 import { PendingStore } from './store.ts'
 import { type RowColumns, type Rows, RowState } from './rows.ts'
 
-/** The most rows that one call of `step` serializes, so that it blocks the thread for only a few milliseconds. */
+/** One call of `step` serializes at most this many messages or jobs, to block the thread for only a few ms. */
 const stepRows = 8192
 const stepOutcomes = 32_768
 const headNumbers = 4
@@ -90,7 +90,7 @@ class Columns implements RowColumns {
   }
 }
 
-/** Writes a snapshot of the pending store, a few thousand rows at a time so that the thread is not blocked. */
+/** Writes a snapshot of the pending messages or jobs, a few thousand at a time so that the thread is not blocked. */
 export class RowsWriter {
   readonly #store: PendingStore
   readonly #start: number
@@ -150,7 +150,7 @@ export class RowsWriter {
     const restStart = outcomesStart + upTo8(outcomeBytes * count)
     const bytes = new Uint8Array(restStart + rest.length)
     new Float64Array(bytes.buffer, 0, headNumbers).set([this.#start, this.#count, this.#count, count])
-    // Copy only the filled part of each array. They have room for all rows, most of which are unused after a burst.
+    // Copy only the filled part of each array. After a burst of messages has drained, the arrays are mostly empty.
     const { arrays } = this.#columns
     for (const [i, to] of new Columns(bytes.buffer, headNumbers * 8, this.#count, holdsJobs).arrays.entries()) {
       to.set(arrays[i]!.subarray(0, to.length))
@@ -250,7 +250,7 @@ export class RowsReader {
     this.store.rows.beginLoad(count, segments, tubes)
   }
 
-  /** Loads the next group of rows or outcomes. @returns whether the whole snapshot is loaded */
+  /** Loads the next piece of the snapshot. @returns whether the whole snapshot is loaded */
   step (): boolean {
     const piece = this.#pieces[this.#nextPiece++]
     if (piece !== undefined) this.#addRows(decode<Piece>(piece))

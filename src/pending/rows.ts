@@ -1,7 +1,7 @@
 /**
- * The table of a pending store, with a row for each message or job, stored as columns. A row costs about 36 bytes
- * including its slot in the id table, whatever the size of its body, which stays in the log. Columns that few rows use,
- * such as idempotency keys and the fields of half messages and jobs, are stored separately.
+ * The in-memory table of pending messages or jobs. Each field is an array (a *column*), and each message or job is an
+ * index into the arrays (a *row*). Bodies stay in the log, so a row costs about 36 bytes, including the index by id.
+ * Rarely used fields, such as idempotency keys and the fields of half messages and jobs, are stored separately.
  *
  * When a row is removed, its number is reused. Only {@link Rows.compact} changes the number of a live row.
  */
@@ -25,19 +25,19 @@ export const RowState = {
   reserved: 5,
   /** A job that is set aside until a client kicks it, which puts it back in the queue. */
   buried: 6,
-  /** Marks a tube as paused. None of the tube's jobs is handed out until this row's due time. */
+  /** Marks a tube as paused. The due time is the end of the pause, and no job is handed out before then. */
   pause: 7,
   /**
    * A message in an open transaction, which is invisible to clients. This state is never written to the log or a file.
    */
   open: 8,
-  /** A message that is not delivered until a client releases it. It expires at its due time. */
+  /** A message that is delivered only if a client releases it. The due time says when the message expires. */
   held: 9,
   /** A cancellation, release or replacement that the leader has not applied to its target yet. */
   signal: 10,
   /** A schedule of messages or jobs. Its due time is that of its next run. */
   schedule: 11,
-  /** A job that has ended, with its result as the body. It expires at its due time. */
+  /** A finished job. The body holds the job's result, and the due time says when the result expires. */
   done: 12,
   /** A row that stores a tube's rate and concurrency limits. */
   limits: 13,
@@ -51,13 +51,13 @@ const sizeMin = 64
 export const shrinkLimits = {
   /** A table with at most this capacity in rows is never shrunk. */
   keptSizeMax: 4096,
-  /** The most rows that one call of `compact` renumbers, so that it takes only a few milliseconds. */
+  /** One call of `compact` moves at most this many messages or jobs, so that the call takes only a few ms. */
   stepMoves: 16_384
 }
 /** A table shrinks when its capacity exceeds its row count by this factor. */
 const sparseRatio = 8
 
-/** A component that refers to rows by number, and so must be asked and told when {@link Rows.compact} renumbers one. */
+/** Lets code that holds row numbers veto a renumbering by {@link Rows.compact}, and learn the new number. */
 export interface RowMover {
   canMove(row: number): boolean
   /** Called when the row has moved to `to`. `from` is now free. */
@@ -73,7 +73,7 @@ interface Rare {
 }
 const plain: Readonly<Rare> = { idempotencyKey: '', priority: 0, attempts: 0, token: 0 }
 
-/** The location of a row's body, in the file of the segment whose base offset is `segment`. */
+/** Where the body of a message or job is on disk. `segment` identifies the log file by its first offset. */
 export interface BodyPlace {
   readonly segment: number
   readonly position: number
@@ -106,17 +106,17 @@ export class Rows {
   #states = new Uint8Array(sizeMin)
   readonly #rare = new Map<number, Rare>()
   readonly #byIdempotencyKey = new Map<string, number>()
-  /** Messages that await their producer's commit are indexed apart, so no cancel, release or replace can hit one. */
+  /** Messages awaiting their producer's commit get their own index, out of reach of cancel, release and replace. */
   readonly #halfByKey = new Map<string, number>()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
-  /** The count of row numbers used so far. Free numbers below it form a linked list through {@link #positions}. */
+  /** How many array slots are in use or freed. The freed slots form a linked list, stored in {@link #positions}. */
   #used = 0
   #free = -1
-  /** The log segments that hold the bodies. `#files` has each row's index into this array. Free slots are undefined. */
+  /** The log segments that hold bodies. `#files` maps each message or job to an index here. Gaps are undefined. */
   readonly #bodyFiles: Array<BodyFile | undefined> = []
   readonly #fileOf = new Map<number, number>()
   #bytes = 0
-  /** The number of rows in each state. The count for state 0 (free) is meaningless. */
+  /** How many messages or jobs are in each state. Ignore the count for state 0, which marks an unused slot. */
   readonly #counts = new Int32Array(256)
   /** The job columns, or undefined if the rows are messages. */
   readonly jobs: JobTable | undefined
@@ -131,7 +131,7 @@ export class Rows {
   get count (): number {
     return this.#byId.count
   }
-  /** The total size of all bodies, as they are stored. */
+  /** The total size of all bodies on disk, after any compression. */
   get bytes (): number {
     return this.#bytes
   }
@@ -144,7 +144,7 @@ export class Rows {
   find (id: number): number {
     return this.#byId.find(id)
   }
-  /** Returns the row of the delayed or held message with this key, even if its transaction is still open, or -1. */
+  /** Finds the delayed or held message with this key, even in an open transaction. Returns its row number, or -1. */
   findByKey (idempotencyKey: string): number {
     return this.#byIdempotencyKey.get(idempotencyKey) ?? -1
   }
@@ -165,7 +165,7 @@ export class Rows {
   countIn (state: number): number {
     return this.#counts[state]!
   }
-  /** Returns the uncompressed size of the row's body. {@link place} gives its size on disk, which may be smaller. */
+  /** Returns the body's uncompressed size. Use {@link place} for the size on disk, which may be smaller. */
   bodyBytes (row: number): number {
     return (this.optional.has(row) && unpackedBytesOf(this.optional.number(row, 'pack'))) || this.#sizes[row]!
   }
@@ -184,7 +184,7 @@ export class Rows {
     return { segment: this.segment(row), position: this.#positions[row]!, bytes: this.#sizes[row]! }
   }
 
-  /** The base offset of the oldest segment that a live row needs, or Infinity if none is needed. */
+  /** The first offset of the oldest log segment that holds a body still in use, or Infinity if there is none. */
   get oldestSegment (): number {
     let oldest = Infinity
     for (const segment of this.#fileOf.keys()) oldest = Math.min(oldest, segment)
@@ -245,7 +245,7 @@ export class Rows {
     }
   }
 
-  /** Loads a snapshot's next rows, up to index `end`. Each row's number is its index in the columns. */
+  /** Copies the next messages or jobs from a snapshot, stopping before index `end`. Each keeps its index. */
   load (from: RowColumns, end: number): void {
     const start = this.#used
     for (
@@ -287,9 +287,9 @@ export class Rows {
   }
 
   /**
-   * Adds a message to the index of idempotency keys or removes it, depending on its state. A message in an open
-   * transaction is left as it is. The latest entry for a key wins, because a replay on top of a snapshot may meet
-   * messages with the same key in any order.
+   * Adds a message to the index of idempotency keys or removes it, depending on the message's state. Does nothing for a
+   * message in an open transaction. If two messages share a key, the one indexed last wins, because replaying the log
+   * on top of a snapshot can bring them in any order.
    */
   #index (row: number): void {
     const { idempotencyKey } = this.rare(row)
@@ -300,7 +300,7 @@ export class Rows {
     else this.#unindex(row, idempotencyKey)
   }
 
-  /** Removes a row's idempotency key from the index, unless a message that replaces it already has the key. */
+  /** Removes a message's idempotency key from the index, unless a replacement message has taken over the key. */
   #unindex (row: number, idempotencyKey: string): void {
     if (this.findByKey(idempotencyKey) === row) this.#byIdempotencyKey.delete(idempotencyKey)
     else if (this.findHalf(idempotencyKey) === row) this.#halfByKey.delete(idempotencyKey)
@@ -315,9 +315,9 @@ export class Rows {
   }
 
   /**
-   * Shrinks the arrays of a nearly empty table. The remaining rows may be anywhere in them, so those near the end are
-   * first moved into free places at the start. Rows of open transactions do not move.
-   * @returns how many rows moved; call it again until that is 0
+   * Shrinks the arrays of a nearly empty table. First moves the messages or jobs near the end of the arrays into free
+   * slots at the start. Messages in open transactions are not moved.
+   * @returns how many were moved; call this method again until it returns 0
    */
   compact (mover: RowMover): number {
     const { count } = this
@@ -331,14 +331,14 @@ export class Rows {
       moves++
     }
     while (this.#used > 0 && this.#states[this.#used - 1] === 0) this.#used--
-    // Rebuild the free list from the top down, so that new rows get the lowest numbers.
+    // Rebuild the free list from the top down, so that the lowest slots are reused first.
     this.#free = -1
     for (let row = this.#used - 1; row >= 0; row--) if (this.#states[row] === 0) this.#addFree(row)
     if (sizeFor(this.#used) < this.#ids.length) this.#resize(sizeFor(this.#used))
     return moves
   }
 
-  /** Gives a row the free number `to`. This leaves the free list inconsistent, so the caller must rebuild it. */
+  /** Moves a message or job to an unused slot. This breaks the list of free slots, so the caller must rebuild it. */
   #move (from: number, to: number): void {
     const [id, columns, place] = [this.id(from), this.columns(from), this.place(from)]
     this.remove(from)
@@ -396,7 +396,7 @@ export class Rows {
     this.#rare.delete(row)
   }
 
-  /** Reallocates the columns for `size` rows. The OS maps pages lazily, so unused capacity costs only address space. */
+  /** Reallocates the arrays with `size` slots. The OS maps pages lazily, so unused slots cost only address space. */
   #resize (size: number): void {
     const copied = <T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T => {
       to.set(from.subarray(0, size))

@@ -53,7 +53,7 @@ export interface UnconfirmedJump {
 export const dueAfter = (delayMs: number, nowMs: number, jump: UnconfirmedJump | undefined): number =>
   delayMs + (jump !== undefined && delayMs < jump.leftMs ? jump.dateMs : nowMs)
 
-/** Parses a message's headers to decide whether it waits in the pending store, and with which state and due time. */
+/** Parses a message's headers to decide whether the message must wait, and if so, in what state and until when. */
 export interface Terms {
   /** The `RowState` with which the message enters the pending store. */
   readonly state: number

@@ -30,17 +30,17 @@ import { Changed, type Columns, EntryCursor, isEntry, isJoined, transactionFlag 
 import { Outcomes } from './outcomes.ts'
 import { type BodyPlace, Rows, RowState } from './rows.ts'
 
-/** Observes the rows of pending messages. The leader uses it to schedule them and to resume waiting requests. */
+/** Listens for changes to pending messages, so that the leader can schedule them and resume waiting requests. */
 export interface RowsWatcher {
   /** Called when the row of a pending message was added or changed. */
   set(row: number): void
-  /** Called when a message has ended and its row was removed. The row number may be reused from now on. */
+  /** Called after a finished message is removed from the table. Another message may now get its row number. */
   ended(row: number, id: number, outcome: PendingStatus): void
   /** Called before the row of an aborted transaction is removed. */
   aborted?(row: number): void
 }
 
-/** A batch of entries that is kept back, because it takes effect only together with the next batch in the log. */
+/** A batch that is not applied yet, because it must be applied atomically with the next batch in the log. */
 interface Joined {
   readonly type: number
   readonly batch: Uint8Array
@@ -51,7 +51,7 @@ interface Joined {
   readonly position: number
 }
 
-/** The rows of the pending messages that a transaction has written and not yet committed. */
+/** The pending messages that a transaction has written and not yet committed. */
 interface OpenTransaction {
   readonly firstOffset: number
   readonly rows: number[]
@@ -65,24 +65,24 @@ export class PendingStore {
   #joined: Joined | undefined
   /** The open transactions, by producer id. */
   readonly #open = new Map<number, OpenTransaction>()
-  /** The state that each pending message enters when its transaction commits, unless that is the default, `waiting`. */
+  /** The state that each message will enter when its transaction commits. Messages not listed enter `waiting`. */
   readonly #statesAtCommit = new Map<number, RowState>()
   #end: number
 
-  /** @param from  the offset of the first batch to apply; the log has no entry before it */
+  /** @param from  the offset of the first batch to apply; no earlier batch in the log concerns this store */
   constructor (from: number, holdsJobs = false) {
     this.#end = from
     this.rows = new Rows(holdsJobs)
   }
 
-  /** The exclusive offset up to which the log has been applied. */
+  /** How far the store has applied the log: the next offset to apply. */
   get end (): number {
     return this.#end
   }
 
   /**
-   * The latest offset from which the log can safely be replayed. A replay must not start inside an open transaction
-   * that has added pending messages, or between two batches that take effect only together.
+   * The latest offset that is a safe starting point for replaying the log. A replay must not start inside an open
+   * transaction that has added pending messages, or between two batches that must be applied atomically.
    */
   get settledEnd (): number {
     let end = this.#joined?.offset ?? this.#end
@@ -95,7 +95,7 @@ export class PendingStore {
     return this.#statesAtCommit.get(row) ?? RowState.waiting
   }
 
-  /** Returns the rows of the pending messages that a producer has written in its open transaction. */
+  /** Returns the row numbers of the messages that a producer has written in its open transaction. */
   openRowsOf (producerId: number): readonly number[] {
     return this.#open.get(producerId)?.rows ?? []
   }
@@ -125,7 +125,7 @@ export class PendingStore {
     const joined = this.#joined
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
-      // The previous batch was marked to take effect only together with this one. Apply its entries now, with this
+      // The previous batch was held back to be applied atomically with this one. Apply it now, using the current
       // batch's producer id and base offset.
       if (joined.term === term && !(joined.type === ControlType.put && isGap(batches, at))) {
         this.#take(
@@ -151,7 +151,7 @@ export class PendingStore {
     if (!isJoined(batches, valueAt)) {
       return this.#take(type, batches, valueAt, offset, producerIdOf(batches, at), segment, position - at)
     }
-    // This batch takes effect only with the next one. Keep a copy, as that one may arrive in a different buffer.
+    // This batch must be applied together with the next, which may arrive in a different buffer. So keep a copy.
     const batch = batches.slice(at, at + batchBytesOf(batches, at))
     this.#joined = { type, batch, valueAt: valueAt - at, term, offset, segment, position }
   }
@@ -171,8 +171,8 @@ export class PendingStore {
     if (!cursor.open(batchType, bytes, valueAt, baseOffset)) {
       throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
     }
-    // A `deliver` entry has no offset for its message. The messages follow in the next batch, in the order of their
-    // entries, so the offsets are found by counting.
+    // A `deliver` log entry does not say which offset its message got. The delivered messages are in the next batch, in
+    // the same order as these entries, so count up from that batch's base offset.
     let deliveredAt = baseOffset
     while (cursor.next()) {
       const { type } = cursor
@@ -239,7 +239,7 @@ export class PendingStore {
    * @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it
    */
   #ended (row: number, id: number, outcome: PendingStatus, offset: number): void {
-    // The outcome `unknown` is not recorded: such a row was only a request to cancel or release another message.
+    // Do not record `unknown`. That outcome marks the end of a cancel or release request, not of a real message.
     const isRemembered = outcome !== PendingStatus.unknown && (row !== -1 || this.outcomes.of(id) === undefined)
     if (isRemembered) this.outcomes.add(id, outcome, offset)
     if (row === -1) return

@@ -25,7 +25,7 @@ export interface Definition<Name extends string, Request extends Fields, Respons
    */
   readonly advertisedFrom?: number
   readonly flexibleSince: number
-  /** Set for ApiVersions, whose response header a client must be able to read before it knows the broker's versions. */
+  /** Keeps the response header the same in all versions. Clients read ApiVersions before any version is agreed. */
   readonly plainResponseHeader?: boolean
   readonly request: Request
   readonly response: Response

@@ -189,8 +189,8 @@ export function apiOf (key: number): AnyApi | undefined {
 }
 
 /**
- * Returns the ApiVersions entries of these APIs, by ascending key. RingMQ's own APIs are left out, because kafka-python
- * fails on an unknown key.
+ * Lists these APIs and their version ranges for an ApiVersions response, sorted by key. RingMQ's own APIs are left out,
+ * because kafka-python fails on an unknown key.
  */
 export function advertise (
   names: Iterable<ApiName>

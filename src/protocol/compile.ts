@@ -16,7 +16,7 @@ import type { Writer } from './writer.ts'
 export type Read<T> = (reader: Reader) => T
 export type Write<T> = (writer: Writer, value: T) => void
 
-/** The reader and writer methods for the nullable types, whose encoding differs between plain and flexible versions. */
+/** The reader and writer method for each encoding of these types. Flexible API versions use the compact encodings. */
 const methods = {
   string: {
     plain: 'string',

@@ -25,7 +25,7 @@ export function controlLevelProblem (featureLevel: number): string | undefined {
     `need feature level ${jobControlLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
 }
 
-/** Identifies a call across its retries, so that it takes effect only once. It is ignored below feature level 14. */
+/** Lets the broker recognize a retried call and apply the call only once. Ignored below feature level 14. */
 export const retryToken = struct({
   /** A random name of the client's process, of 1 to 32 letters, digits, `-` and `_`. */
   sender: string(),
@@ -50,7 +50,7 @@ export const reservedJob = {
   ttrMs: int64(),
   /** The number of reservations of the job, including this one. */
   attempts: int32(),
-  /** How many attempts ended because the reservation timed out or the worker was lost; counted from feature level 8. */
+  /** How many attempts ended in a reservation timeout or a lost worker. Counting them needs feature level 8. */
   crashes: int32().tagged(0),
   /** The tenant that the job belongs to, or empty. */
   key: string().tagged(2),

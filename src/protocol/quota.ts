@@ -1,5 +1,5 @@
 /** The fields that the client quota APIs share. */
 import { array, string } from './schema.ts'
 
-/** The clients that a quota applies to. The types are `user`, `client-id` and `ip`, and a null name is the default. */
+/** Whom a quota applies to. `entityType` is `user`, `client-id` or `ip`. A null name selects that type's default. */
 export const quotaEntity = array({ entityType: string(), entityName: string().nullable() })

@@ -61,7 +61,7 @@ export const schedulesResponse = {
     /** The tube that the schedule puts jobs into, or empty if it stores messages. */
     tube: string(),
     timing: scheduleTiming,
-    /** The next three run times. The first is overdue while the schedule waits for space or for its previous run. */
+    /** The next three run times. The first is in the past if the run is waiting for space or for the previous run. */
     nextTicks: array(tick),
     /** The scheduled time of the last run; its `atMs` is -1 if there was none. */
     lastTick: struct(tick),

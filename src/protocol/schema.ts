@@ -99,7 +99,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     return new Field({ ...this, fallback })
   }
 
-  /** Makes the field optional on the wire, identified by `tag`. Unless `or` sets a default, it is empty, 0 or false. */
+  /** Makes the field optional on the wire, under `tag`. It defaults to the `or` value, or else to empty, 0 or false. */
   tagged (tag: number): Field<Read, Write, true> {
     return new Field({ ...this, tag })
   }

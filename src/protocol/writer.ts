@@ -97,9 +97,7 @@ export class Writer {
     return this
   }
 
-  /**
-   * Returns the output since the last call, in order, as the parts of one vectored write. Writing continues after them.
-   */
+  /** Returns everything written since the last call, in buffers for one vectored write. The writer stays usable. */
   finish (): Uint8Array[] {
     assert(this.#framePosition === -1, 'a frame is open')
     this.#closePart()

@@ -45,8 +45,8 @@ import { isLonger, type LogEnd } from './log-end.ts'
  */
 const windowsMax = 5
 /**
- * How long a voter that may have lost log entries refrains from voting if it hears from a majority but not from all, in
- * units of two election timeouts. By default this is a minute, enough for an absent broker to restart.
+ * How long a voter that may have lost log entries waits before voting again, if it hears from a majority of voters but
+ * not all. The unit is two election timeouts. By default the wait is a minute, enough for a broker to restart.
  */
 const quorumWindowsMax = 60
 
@@ -61,19 +61,19 @@ export class Amnesia {
   /** The members that have sent a message in the current window, a period of two election timeouts. */
   readonly #heard = new Set<MemberId>()
   /**
-   * Whether this voter may still lack entries that it acknowledged. Even if it is allowed to vote again after a
-   * timeout, this stays true until it catches up or hears from a leader.
+   * Whether this voter may still be missing log entries that it acknowledged. The flag stays set until the voter
+   * catches up or hears from a leader, even if a timeout has already allowed voting again.
    */
   #mayLackEntries: boolean
-  /** For how many more ticks this voter starts no election, so that a candidate with a longer log can win (rule 2). */
+  /** The ticks left until this voter may start an election. Waiting lets a candidate with a longer log win (rule 2). */
   #yieldTicks = 0
-  /** Each candidate's log end, as heard in this period of two election timeouts and (below) in the previous one. */
+  /** Where each candidate's log ends. After every two election timeouts, this map becomes `#candidatesBefore`. */
   #candidates = new Map<MemberId, LogEnd>()
   #candidatesBefore = new Map<MemberId, LogEnd>()
   /**
-   * Measures how long a majority has campaigned without a winner. It grows by 1 for every two election timeouts in a
-   * row, or by 12 if all members were heard from. At `quorumWindowsMax`, this voter may vote despite its possible data
-   * loss.
+   * Measures how long a majority has kept holding elections that nobody wins. Every two election timeouts add 1, or 12
+   * if all members were heard from. Once the total reaches `quorumWindowsMax`, this voter may vote even though it may
+   * have lost data.
    */
   #campaignTime = 0
 
@@ -93,7 +93,7 @@ export class Amnesia {
     return this.#windows === Infinity
   }
 
-  /** Whether the voter must not campaign, because it may lack entries and a recent candidate had a longer log. */
+  /** Whether this voter must not start an election: it may have lost data, and a recent candidate had a longer log. */
   get yields (): boolean {
     return this.#yieldTicks > 0
   }
@@ -134,8 +134,8 @@ export class Amnesia {
   }
 
   /**
-   * Records that this voter may have lost log entries, and restarts the period in which it must not vote. If a loss is
-   * already certain, that period still has no time limit.
+   * Records that this voter may have lost log entries, and restarts its wait before it may vote. If the voter is
+   * already known to have lost entries, the wait remains unlimited.
    */
   begin (): void {
     this.#mayLackEntries = true
@@ -150,7 +150,7 @@ export class Amnesia {
     this.#quorumWindows = quorumWindowsMax
   }
 
-  /** Lets this member vote normally again, because it has caught up, or has found a leader after its wait ran out. */
+  /** Lifts the voting restrictions. Called when this member catches up, or finds a leader after its wait is over. */
   end (): void {
     this.#windows = this.#yieldTicks = 0
     this.#mayLackEntries = false

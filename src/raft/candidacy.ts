@@ -56,7 +56,7 @@ export class Candidacy {
     return 2 ** this.#undecided
   }
 
-  /** Stops counting votes, because another member leads or may lead, or because this member's log lost entries. */
+  /** Stops counting votes. Called when another member may have become leader, or this member has lost log entries. */
   withdraw (): void {
     this.#isCampaigning = false
   }

@@ -27,7 +27,7 @@ export class Configurations {
     return new Configurations([{ offset: -1 as Offset, configuration }])
   }
 
-  /** Replaces all entries with those from a snapshot, made by another member or by an earlier run. */
+  /** Replaces all configurations with a snapshot's. The snapshot comes from another member or from before a restart. */
   replace (entries: readonly ConfigurationEntry[]): void {
     assert(entries.length > 0, 'a group has a configuration')
     this.#entries = [...entries]

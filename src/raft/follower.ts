@@ -28,11 +28,11 @@ export class Follower {
   #establishedAt = Infinity
   #established = false
   /**
-   * After a possible data loss, the first high watermark received from the leader. It becomes `#recoveredAt` if the
-   * entry just below it is from the current term. Otherwise a later high watermark is tried.
+   * A tentative value for `#recoveredAt`: the first high watermark (commit offset) received after a possible data loss.
+   * If the log entry just before that offset is not from the current term, a later high watermark is tried.
    */
   #mark = none
-  /** A follower that may have lost entries votes again once its log is durable up to here; {@link none} if unknown. */
+  /** After a possible data loss, how far the log must be durable before voting resumes; {@link none} if unknown. */
   #recoveredAt = none
 
   constructor (raft: Member) {
@@ -40,9 +40,9 @@ export class Follower {
   }
 
   /**
-   * Whether this follower knows of everything that earlier terms committed, and so may serve reads. That is certain
-   * once an entry of the current term is committed, or if the log is empty and nothing is committed. A follower that
-   * was away or reset must also catch up with the leader once, or it would serve deleted messages.
+   * Whether this follower may serve reads. It must know of everything committed in earlier terms, which is certain once
+   * the current term has a committed log entry, or if the log is empty and nothing is committed. After an absence or a
+   * log reset, the follower must also catch up with the leader once, or it would serve deleted messages.
    */
   get established (): boolean {
     if (this.#established || this.#raft.highWatermark < this.#establishedAt) return this.#established
@@ -53,7 +53,7 @@ export class Follower {
     return this.#established
   }
 
-  /** Resets the follower for a new term or a lost leader: no entry is known to match the leader's log any more. */
+  /** Forgets how much of the log matches the leader's. Called when a new term begins or the leader is lost. */
   begin (): void {
     this.#verified =
       this.#acknowledged =
@@ -96,8 +96,8 @@ export class Follower {
   heartbeat (message: Heartbeat): boolean {
     const { log } = this.#raft
     if (this.#verified !== none) this.#verify(this.#verified, message.highWatermark)
-    // Everything below the log's start matches every leader's log, so it counts as verified. Uncommitted entries of an
-    // older leader may follow `verified`, but they do no harm until the current leader appends again.
+    // Offsets before the log's start match every leader's log, so count them as verified. After `verified`, the log may
+    // hold uncommitted entries from an earlier leader. These are harmless until the current leader appends again.
     const verified = Math.max(this.#verified, log.startOffset) as Offset
     if (
       message.quiesce && message.sentEnd === verified && log.durableEnd >= verified &&
@@ -169,9 +169,9 @@ export class Follower {
   }
 
   /**
-   * Returns the first offset at which this log conflicts with the leader's entries `[from, end)`, which all belong to
-   * `term`; {@link none} if there is no conflict. The same offset and term imply the same original batch, which
-   * either member may have compacted since.
+   * Compares this log with the leader's offsets `[from, end)`, which all belong to `term`. Returns the first offset
+   * that conflicts, or {@link none}. Comparing terms is enough: the same offset and term mean the same original batch,
+   * even if either member has since compacted that batch.
    */
   #conflict (from: Offset, end: Offset, term: Term): Offset {
     const { log } = this.#raft
@@ -189,21 +189,19 @@ export class Follower {
     this.#advance()
   }
 
-  /**
-   * Advances the high watermark, but not past the durable end, because a disk failure could still remove later entries.
-   */
+  /** Advances the high watermark, but only over durable log entries. A disk failure could still remove the rest. */
   #advance (): void {
     this.#raft.advanceHighWatermark(Math.min(this.#committed, this.#verified, this.#raft.log.durableEnd) as Offset)
   }
 
   /**
-   * Lets a follower that may have lost entries vote again, once it holds everything that was committed when it began to
-   * follow this leader. It must reach the first high watermark (commit offset) that it received, because under load it
-   * would never reach the newest one.
+   * Lets a follower vote again after a possible data loss, once it has everything that was committed when it began to
+   * follow this leader. The goal is the first high watermark (commit offset) that the leader sent, because under load
+   * the follower would never reach the latest one.
    *
-   * That high watermark covers all committed entries only if the leader had already committed in its own term. The
-   * follower checks this by the term of the entry just below it. Heartbeats cannot be used, because their high
-   * watermark is capped at the follower's acknowledged offset.
+   * That offset covers all committed entries only if the leader had already committed something in its own term. So the
+   * log entry just before the offset must be from the current term. The high watermark in a heartbeat is of no use
+   * here, because the leader caps it at what the follower has acknowledged.
    */
   #checkAmnesiaEnd (leadersHighWatermark: Offset): void {
     const { amnesia, log, term } = this.#raft

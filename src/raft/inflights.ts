@@ -31,10 +31,7 @@ export class Inflights {
     return this.#bytes
   }
 
-  /**
-   * Whether no further message may be sent. The last message may exceed the byte limit, as a single batch can be larger
-   * than the limit.
-   */
+  /** Whether sending must pause. The last message may overshoot the byte limit, because one batch can be that large. */
   get full (): boolean {
     return this.#count === this.#countMax || this.#bytes >= this.#bytesMax
   }

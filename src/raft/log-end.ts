@@ -1,4 +1,4 @@
-/** The end of a log, as elections compare it: the later last term wins, and length breaks ties (Raft paper, 5.4.1). */
+/** Elections compare logs by their ends: the higher last term wins, then the higher offset (Raft paper, 5.4.1). */
 import type { Offset, Term } from '../base/ids.ts'
 
 export interface LogEnd {

@@ -9,7 +9,7 @@ export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'port' | 'con
   readonly role: Role
   readonly term: Term
   readonly leader: MemberId
-  /** The current {@link Leader} object, if any. A leader compares itself with this to learn whether it still leads. */
+  /** The current {@link Leader} object, if any. A `Leader` that no longer finds itself here has stepped down. */
   readonly leading: object | undefined
   readonly highWatermark: Offset
   readonly isOnlyVoter: boolean

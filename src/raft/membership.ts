@@ -31,7 +31,7 @@ export interface Target {
    * the current leader steps down.
    */
   readonly generation?: number
-  /** Whether the group has already reached this membership, so that its generation need not be written to the log. */
+  /** True if the group has already reached this membership. `generation` then need not be written to the log. */
   readonly settled?: boolean
 }
 
@@ -111,8 +111,8 @@ export class Membership {
   }
 
   /**
-   * Whether every member that `next` makes a voter is ready. Each must be caught up, or commits could stall. To be able
-   * to vote, it must also have recovered any lost entries, and have saved the configuration that added it.
+   * Whether all new voters in `next` are ready. A new voter must be caught up, or commits could stall. To be able to
+   * vote, it must also have recovered any lost log entries and saved the configuration that added it to the group.
    */
   #isReady (present: Configuration, next: Configuration): boolean {
     return next.voters.every(member => present.voters.includes(member) || this.#canPromote(member))
@@ -130,8 +130,8 @@ function from ({ generation }: { readonly generation?: number }, configuration: 
 }
 
 /**
- * Whether the version (`generation`) of the desired membership is already accounted for, so that it needs no log entry.
- * It is if `present` is at least as new, or if the membership is marked as reached. Versions start at 0.
+ * Whether the leader can skip writing the desired membership's version (`generation`) to the log. True if the current
+ * configuration is at least as new, or if the membership is marked as reached. Versions start at 0.
  */
 export function isFollowed ({ generation = 0, settled = false }: Target, present: Configuration): boolean {
   return settled || generation <= (present.generation ?? 0)

@@ -46,9 +46,9 @@ export interface Voted extends Between {
  * copy that whole part from one version, or it could get a value and miss the tombstone that deletes it.
  */
 export interface Edition {
-  /** The offset below which compaction may have removed tombstones (records that delete a key). It is never 0. */
+  /** Compaction may have removed tombstones (records that delete a key) before this offset. Never 0. */
   readonly purgeTo: Offset
-  /** Identifies this version of the compacted log. A follower may mix two leaders' batches only if it is the same. */
+  /** Identifies this version of the compacted log. A follower may mix two leaders' batches only if their ids match. */
   readonly id: number
 }
 
@@ -79,8 +79,8 @@ export interface EntriesAppended extends Between {
   readonly kind: 'entries-appended'
   readonly rejected: boolean
   /**
-   * The offset below which the follower's log is durable and matches the leader's. In a rejection, it is instead the
-   * offset at which the entries of `hintTerm` end in the follower's log.
+   * How far the follower's log is durable and matches the leader's (exclusive). In a rejection, this field instead says
+   * where the term `hintTerm` ends in the follower's log.
    */
   readonly endOffset: Offset
   /**
@@ -94,7 +94,7 @@ export interface EntriesAppended extends Between {
    */
   readonly hintTerm: Term
   /**
-   * Whether the follower may have lost acknowledged entries and so does not vote, either now or after its next restart.
+   * True if the follower cannot vote, or could not after a restart, because it may have lost acknowledged log entries.
    * Always false in a rejection.
    */
   readonly amnesia: boolean
@@ -105,7 +105,7 @@ export interface Heartbeat extends Between {
   readonly kind: 'heartbeat'
   /** The leader's high watermark, capped at the offset that the follower has acknowledged. */
   readonly highWatermark: Offset
-  /** The end of the entries sent to this follower so far. Any that it lacks when the heartbeat arrives were lost. */
+  /** How far the leader has sent its log to this follower. If the follower has less by now, messages were lost. */
   readonly sentEnd: Offset
   /** The number of the leader's latest check that a majority still follows it (Raft's ReadIndex); 0 if none. */
   readonly readRound: number

@@ -5,7 +5,7 @@ import type { RaftLog, RaftPort } from './ports.ts'
 
 export interface RaftTiming {
   readonly heartbeatTicks: number
-  /** The election timeout. An election starts after a random time without a leader, between one and two timeouts. */
+  /** The election timeout. A member without a leader waits a random 1 to 2 times this long, then starts an election. */
   readonly electionTicks: number
   /**
    * If true, a leader that hears no majority for `electionTicks` steps down, and a member that hears a leader votes for
@@ -28,8 +28,8 @@ export interface RaftOptions {
   readonly port: RaftPort
   readonly configurations: Configurations
   /**
-   * The last saved term, or the term of the log's last entry if that is higher. Entries may reach the disk before their
-   * term is saved.
+   * The last saved term, or the term of the last log entry if that is higher. The log can be ahead, because entries may
+   * reach the disk before the new term is saved.
    */
   readonly term: Term
   readonly vote: MemberId

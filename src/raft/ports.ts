@@ -3,7 +3,7 @@ import type { MemberId, Offset, Term } from '../base/ids.ts'
 import type { Configuration } from './configuration.ts'
 import type { Edition, RaftMessage } from './messages.ts'
 
-/** Whole batches of one term, as views of the log's memory. They are valid only within the call that requested them. */
+/** Whole batches from one term. They point into the log's memory, so use them only in the call that requested them. */
 export interface Entries {
   readonly pieces: readonly Uint8Array[]
   readonly bytes: number
@@ -20,16 +20,13 @@ export interface RaftLog {
   readonly lastTerm: Term
   /** Whether the log accepts appends. It does not during a truncation or while the disk is full. */
   readonly writable: boolean
-  /**
-   * Whether the log rejects appends because the disk is full. Its entries are intact, so the member can still read and
-   * lead.
-   */
+  /** Whether a full disk prevents appends. The log is intact, so the member can still read it and be the leader. */
   readonly full: boolean
-  /** Returns the term of an entry in the log, or of the entry just before the log's start; otherwise undefined. */
+  /** Returns the term at `offset`. Also works for `startOffset - 1`; other offsets outside the log give undefined. */
   termAt(offset: Offset): Term | undefined
   /**
-   * Returns the log's newest term that is at most `term`, and the end of its entries; undefined if all known terms are
-   * newer.
+   * Finds the log's latest term up to and including `term`, and returns it with the offset where it ends. Returns
+   * undefined if all known terms are newer.
    */
   epochEnd(term: Term): { readonly term: Term, readonly endOffset: Offset } | undefined
   /**
@@ -73,7 +70,7 @@ export interface RaftPort {
   appendLeaderChange(): Offset
   appendConfiguration(configuration: Configuration): Offset
   /**
-   * Reports that the leader's log conflicts at `offset` with an entry that this member holds as committed.
+   * Reports that the leader has a different log entry at `offset`, although this member considers its own committed.
    * @throws if the group syncs every write, in which case such a conflict is a bug
    */
   stray(offset: Offset): void
@@ -87,16 +84,13 @@ export interface RaftPort {
    * that the message claims.
    */
   load(to: MemberId, offset: Offset, endOffset: Offset, bytesMax: number): void
-  /**
-   * Returns the offset and state for a `reset-log` message, for a follower that needs entries which this log no longer
-   * has.
-   */
+  /** Returns the snapshot to send in `reset-log` when a follower needs log entries that have been deleted here. */
   snapshot(): LogSnapshot
   /** Replaces the log with an empty one that starts at `offset`. The log is not writable until the reset completes. */
   reset(offset: Offset, previousTerm: Term, state: Uint8Array): void
   /**
-   * Whether a marker file still says that this member may have lost entries. If so, it would not vote after a restart,
-   * even if it has caught up by now.
+   * Whether a marker file still says that this member may have lost log entries. While that file exists, a restart
+   * would stop the member from voting, even if the member has caught up by now.
    */
   isAmnesiaNoted(): boolean
   /** Returns a uniformly distributed number in [0, 1). */

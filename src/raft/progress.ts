@@ -19,9 +19,9 @@ export class Progress {
   readonly member: MemberId
   readonly inflights: Inflights
   state: 'probe' | 'replicate' | 'reset' = 'probe'
-  /** The exclusive end of the entries that the follower has acknowledged as durable in this term. */
+  /** How far the follower has confirmed, in this term, that its log is durable. The offset is exclusive. */
   match = 0 as Offset
-  /** The value of `match` at the previous heartbeat response. If it has not moved, an acknowledgement may be lost. */
+  /** `match` at the previous heartbeat response. If the two are still equal, an acknowledgement may have been lost. */
   matchBefore = 0 as Offset
   /** The offset of the next entry to send. In the state `replicate`, everything below it has been sent. */
   next: Offset
@@ -39,7 +39,7 @@ export class Progress {
   behindTicks = 0
   /** Whether the follower has been caught up at least once in this term. */
   wasCaughtUp = false
-  /** Whether the follower last reported that it can vote. It cannot while it recovers entries it may have lost. */
+  /** Whether the follower last reported that it can vote. False while it recovers from a possible data loss. */
   whole = false
   /** The number of the latest leadership check before a read (Raft's ReadIndex) that the follower has confirmed. */
   readRound = 0
@@ -65,7 +65,7 @@ export class Progress {
   becomeProbe (next: Offset): void {
     this.state = 'probe'
     this.next = next
-    // A follower whose flush mode does not sync every write may have lost entries that it had acknowledged.
+    // `match` can go back: a follower that does not sync every write can lose log entries that it has acknowledged.
     if (next < this.match) this.match = next
     this.isProbeInFlight = false
     this.inflights.clear()

@@ -54,14 +54,14 @@ export class Raft implements Member {
   /** The exclusive end of the committed entries. */
   highWatermark: Offset
   /**
-   * The members that the controller has assigned to the group. A member without a leader sends them pre-votes if it may
-   * have lost entries or if its own configuration does not list it.
+   * The members that the controller has assigned to the group. When this member has no leader, it sends pre-votes to
+   * this list in two cases: it may have lost log entries, or it is missing from its own configuration.
    */
   intendedMembers: readonly MemberId[]
   /**
-   * The other voter, if the group is certain to have exactly two; otherwise 0. Two voters commit only entries that both
-   * hold, so a voter that has surely lost entries may still vote for the other one. It may not vote for any third
-   * replica, because that could be a former member which lacks committed entries.
+   * The other voter, if the group is certain to have exactly two; otherwise 0. With two voters, both store every
+   * committed log entry, so a voter that is known to have lost data can safely vote for the other. It must not vote for
+   * a third replica, which could be a former member that lacks committed entries.
    */
   otherOfTwo: MemberId = noMember
   /** Whether the group is asleep: it is idle and needs no ticks until something happens. See docs/internals/raft.md. */
@@ -233,8 +233,8 @@ export class Raft implements Member {
     this.wake()
     this.configurations.truncate(this.log.endOffset)
     this.#follower.cut()
-    // After losing entries, a leader must step down, or it could write a different batch with the same offset and term.
-    // So must a candidate, because it asked for votes on the basis of a log that it no longer has.
+    // A leader that has lost log entries must step down, or it could write a different batch with the same offset and
+    // term. A candidate must give up too, because its vote requests described a log that it no longer has.
     if (this.#leading !== undefined) this.#leading.stepAside()
     else if (this.role !== 'follower') this.becomeFollower(this.term, noMember)
     // Committed entries may be gone from this log: a leader can commit before its own write is durable, and some flush
@@ -348,9 +348,10 @@ export class Raft implements Member {
   /**
    * Whether this member may vote for the candidate at all, before their logs are compared.
    *
-   * A replica whose own log does not list it as a member does not vote, except for {@link otherOfTwo}. It may have been
-   * removed earlier and deleted its log. A candidate that missed the removal would count its vote, although the replica
-   * no longer has the entries that it acknowledged. Once its log lists it again, it also holds those entries again.
+   * A replica that is not a member according to its own log does not vote, except for {@link otherOfTwo}. Such a
+   * replica may have been removed and have deleted its log. A candidate that missed the removal would count the vote,
+   * although the entries that the replica acknowledged are gone. By the time the replica's log lists it as a member
+   * again, the log also contains those entries again.
    *
    * A member whose removal is not known to be committed does vote, because its vote may still be needed.
    */
@@ -393,9 +394,9 @@ export class Raft implements Member {
   }
 
   /**
-   * Looks for a leader on behalf of a member that hears none and may not lead (it is a learner, may have lost entries,
-   * or has a full disk). It sends pre-votes that claim an empty log, merely to wake the others. An idle leader then
-   * resumes its heartbeats and, if this member used to lead, its idle followers learn that it no longer does.
+   * Looks for a leader when this member hears from none and cannot lead (it is a learner, may have lost data, or has a
+   * full disk). Sends pre-votes that claim an empty log, just to wake the other members. An idle leader then resumes
+   * its heartbeats. If this member was the leader, its idle followers learn that it has stepped down.
    */
   #pollMembers (): void {
     this.#leaderlessTimeouts++
@@ -429,7 +430,7 @@ export class Raft implements Member {
   #respondToPreVote (message: PreVote): void {
     // A member that only looks for the leader sends a pre-vote with `endOffset` 0. Do not count it as a candidate.
     if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
-    // An idle leader stops its heartbeats. If a follower then seeks election, resume them so that it backs down.
+    // An idle leader sends no heartbeats. If a follower asks for votes, resume the heartbeats to make it back down.
     if (this.#leading?.progress.has(message.from) === true) this.wake()
     if (message.term > this.term) {
       if (message.from === this.leader) {

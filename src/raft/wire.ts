@@ -39,8 +39,8 @@ const Code = {
   'timeout-now': 10
 } as const satisfies Record<RaftMessage['kind'], number>
 /**
- * The message code of an `append-entries` that says which version of a compacted log it comes from (`edition`).
- * Compaction needs feature level 9, so older brokers never see this code.
+ * The code for an `append-entries` message that has an `edition` field (the version of a compacted log). Compaction
+ * needs feature level 9, so older brokers never see this code.
  */
 const editionCode = 11
 

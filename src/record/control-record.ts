@@ -61,7 +61,8 @@ function controlBatch (type: number, value: Uint8Array): Uint8Array {
 
 /** Returns the batch that starts a term. `leader` and `voters` are Kafka broker ids, which Kafka's tools display. */
 export function leaderChangeBatch (leader: number, voters: readonly number[]): Uint8Array {
-  // Layout: version int16, leaderId int32, voters and grantingVoters as compact arrays of (int32, no tags), no tags.
+  // Layout: version int16, leaderId int32, then two compact arrays of int32 ids: voters and grantingVoters. Each id,
+  // and the whole message, is followed by a zero byte that means "no tagged fields".
   const bytes = new Uint8Array(2 + 4 + 2 * (1 + voters.length * 5) + 1)
   const view = new DataView(bytes.buffer)
   view.setInt32(2, leader)

@@ -9,7 +9,7 @@ export const ControlType = {
   configuration: 100,
   /** A new log start offset. */
   logStart: 101,
-  /** Tells the replicas up to which offsets to compact the log and to remove tombstones (records of deleted keys). */
+  /** Tells the replicas how far to compact the log, and how far to remove tombstones (records that delete a key). */
   compaction: 102,
   /** Makes the partition reject batches routed by an outdated mapping of message groups to partitions. */
   slotFence: 103,

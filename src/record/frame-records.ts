@@ -5,7 +5,7 @@ import { batchMagic, batchPrefixBytes, setInt16, setInt32, setInt64 } from './re
 export interface BatchHeader {
   readonly lastOffsetDelta: number
   readonly count: number
-  /** The timestamps of the first record and, if it differs, of the newest: milliseconds since 1970, or -1 for none. */
+  /** The first record's time in ms since 1970, or -1 for none. Set `maxTimestampMs` if another record is newer. */
   readonly timestampMs: number
   readonly maxTimestampMs?: number
   readonly attributes?: number

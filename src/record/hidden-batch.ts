@@ -118,7 +118,7 @@ export function controlTypeOf (bytes: Uint8Array, at: number): number {
   return bytes[next + 2]! << 8 | bytes[next + 3]!
 }
 
-/** Returns where the value of the broker-only batch at `at` starts. It ends one byte before the end of the batch. */
+/** Returns where the record's value starts in the hidden batch at `at`. The value ends 1 byte before the batch does. */
 export function hiddenValueAt (bytes: Uint8Array, at: number): number {
   return hiddenTypeOf(bytes, at) === -1 ? -1 : valueStart
 }

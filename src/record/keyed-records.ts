@@ -24,11 +24,11 @@ import {
 import { next, RecordParts, varint } from './record-parts.ts'
 import { RecordError } from './records.ts'
 
-/** Compaction treats larger batches as unreadable. They can exist if they were written before it was enabled. */
+/** Compaction treats a larger batch as unreadable. Such a batch may date from before compaction was enabled. */
 const unpackedBytesMax = 64 << 20
 const keyBytesMax = 16 << 20
 
-/** The numbers that `#rows` stores for each record. A record ends where the next one starts. */
+/** The layout of the five integers that `#rows` stores for each record. A record ends where the next one starts. */
 const Column = { start: 0, offsetDelta: 1, keyAt: 2, keyBytes: 3, flags: 4 } as const
 const columns = 5
 const tombstoneFlag = 1
@@ -165,7 +165,10 @@ export class KeyedRecords {
     return end
   }
 
-  /** Returns the kept records' newest timestamp. The header's applies with log-append time, or if one is invalid. */
+  /**
+   * Returns the newest timestamp among the remaining records. Falls back to the value in the batch header if the broker
+   * set the timestamps (log-append time), or if any remaining record's timestamp is invalid.
+   */
   #maxTimestamp (): number {
     const stored = maxTimestampOf(this.#batch, 0)
     if (isLogAppendTime(this.#batch, 0)) return stored

@@ -84,7 +84,7 @@ export const crcOf = (bytes: Uint8Array, at: number): number => int32At(bytes, a
 export const attributesOf = (bytes: Uint8Array, at: number): number => int16At(bytes, at + 21)
 export const lastOffsetDeltaOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 23)
 export const baseTimestampOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 27)
-/** Returns milliseconds since 1970, or -1 for none. With the log-append-time bit, this is the time of every record. */
+/** Returns ms since 1970, or -1 for none. If `isLogAppendTime` is true, this time applies to all the records. */
 export const maxTimestampOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 35)
 /** Returns -1 if the producer is not idempotent. */
 export const producerIdOf = (bytes: Uint8Array, at: number): number => int64At(bytes, at + 43)

@@ -1,5 +1,5 @@
 /**
- * Locates the fields of a record in its batch's payload, and builds batches from which some records are dropped.
+ * Locates the fields of a record within a batch, and rebuilds a batch with some of its records left out.
  *
  * ```
  *  client's batch   0   1   2   3

@@ -17,7 +17,7 @@ import { recordBytesMin } from './record-batch.ts'
  * wrongly nearly always encodes all of them wrongly.
  */
 const sampleInterval = 64
-/** The smallest valid length prefix of a record, as encoded. Zigzag encoding stores a length n as 2n. */
+/** The smallest valid length of a record, doubled because zigzag encoding stores a length n as 2n. */
 const lengthMin = 2 * (recordBytesMin - 1)
 
 /** The position after the varint that {@link varint} read last. Callers must use it before the next call. */

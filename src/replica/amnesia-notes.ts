@@ -1,9 +1,9 @@
 /**
- * Manages the files ("notes") that flag a log as incomplete. A note says that the log has lost (`surely`) or may have
- * lost (`maybe`) acknowledged entries and has not caught up yet, or that it must be discarded (`diverged`).
+ * Manages the marker files ("notes") that flag a log as incomplete. Until the log catches up, `surely` means it has
+ * lost acknowledged entries, and `maybe` means it might have. `diverged` means the log must be discarded.
  *
- * Notes are empty files next to the log's folder, so that they survive its removal. The folder of a discarded, damaged
- * log is kept there too until the new log has caught up, because it may hold the last copy of some entries.
+ * The markers are empty files beside the log's folder, so they survive when the folder is deleted. A discarded, damaged
+ * log may hold the last copy of some entries, so it is kept there too until the new log has caught up.
  */
 import { dirname } from 'node:path'
 import type { Effect, Message } from '../base/effect.ts'
@@ -19,7 +19,7 @@ export interface LogDiverged extends Message {
   readonly noted: boolean
 }
 
-/** Reports that {@link AmnesiaNotes.over} has tried to remove the files that flag the log as missing entries. */
+/** Reports that {@link AmnesiaNotes.over} has tried to remove the marker files that flag the log as incomplete. */
 export interface AmnesiaOver extends Message {
   readonly kind: 'amnesia-over'
   /** False if the removal failed, so that a marker file may still exist. */
@@ -30,7 +30,7 @@ export class AmnesiaNotes {
   readonly #disk: Disk
   readonly #directory: string
   readonly #onError: (error: unknown) => void
-  /** The last queued file operation. They run in order, so that a slow removal cannot delete a newly written file. */
+  /** The last queued file operation. Operations run in order, so a slow removal cannot delete a newer file. */
   #last: Promise<void> = Promise.resolve()
 
   /**
@@ -50,7 +50,7 @@ export class AmnesiaNotes {
     return undefined
   }
 
-  /** Creates a file that records that log entries are, or may be, lost. It is durable when the promise resolves. */
+  /** Creates the marker file for a certain or possible data loss. Resolves once the file is durable. */
   async write (note: AmnesiaNote): Promise<void> {
     await this.#last
     await this.#create(this.#path(note))

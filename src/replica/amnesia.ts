@@ -1,6 +1,6 @@
 /**
- * Keeps a marker file on disk for as long as a replica may lack acknowledged entries (amnesia), because the next start
- * could not detect the loss otherwise. A failed removal of the file is retried.
+ * Tracks whether a replica may have lost log entries that it had acknowledged (amnesia). A marker file stays on disk
+ * until the replica recovers, or a restart would hide the loss. If removing the file fails, the removal is retried.
  */
 import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
@@ -23,9 +23,9 @@ export interface AmnesiaEffects {
 
 export class ReplicaAmnesia {
   readonly #notes: AmnesiaEffects | undefined
-  /** Whether the replica may have lost acknowledged entries and has not recovered yet. */
+  /** Whether the replica may have lost log entries that it had acknowledged, and has not recovered yet. */
   lasts: boolean
-  /** Whether the file that flags a possible loss of entries exists. It stays true while the file is being removed. */
+  /** Whether a marker file on disk warns that log entries may be lost. Stays true until the file is removed. */
   noted: boolean
   /** Why the log is being discarded; undefined if it is not. */
   #discardReason: string | undefined
@@ -37,16 +37,16 @@ export class ReplicaAmnesia {
     this.noted = noted
   }
 
-  /** Records that the replica may vote again, and removes the file which says that it may have lost entries. */
+  /** Called once the replica has recovered and may vote again. Removes the marker file that warns of data loss. */
   end (out: Outbox): void {
     this.lasts = false
     if (this.noted) out.effect(this.#notes!.over)
   }
 
   /**
-   * Handles a leader whose log conflicts at `offset` with entries that this replica holds as committed. Unless every
-   * write is synced, a majority may have lost those entries together. The majority's history wins: this replica
-   * discards its log and replicates the leader's.
+   * Called when the leader's log differs at `offset` from what this replica knows to be committed. That can happen if
+   * not every write is synced to disk, and a majority of replicas lose the same writes. The majority's history wins:
+   * this replica discards its log and copies the leader's.
    * @throws if this replica keeps no marker files, because only such a file can tell the next start to discard the log
    */
   diverge (offset: Offset, out: Outbox): void {

@@ -1,6 +1,6 @@
 /**
- * Serializes a coordinator's changes per key. While the log entries of a change (a step) to a key wait to be committed,
- * further requests for that key queue here in arrival order.
+ * Makes a coordinator handle the changes to each key one after another. While a change (a step) waits to be committed
+ * to the log, further requests for the same key queue here in arrival order.
  *
  * ```
  *   request ──▶ isBusy? ── no ──▶ its step ──▶ decide ── committed ──▶ next ──▶ take … until the key is busy again
@@ -45,8 +45,8 @@ export class BusyKeys<Entry, Request> {
   }
 
   /**
-   * Proposes the entries to the log. Other requests for the key wait until they are committed and {@link next} has
-   * returned the key. A failed commit leaves the key locked, which is harmless because the coordinator then stops.
+   * Proposes a change to the log, and locks the key until the change is committed and {@link next} has returned the
+   * key. If the commit fails, the key stays locked. That is harmless, because the coordinator then stops.
    */
   decide (key: string, entries: readonly Entry[], decided: Decided, out: Outbox, now: number): void {
     this.pause(key, now)
@@ -56,7 +56,7 @@ export class BusyKeys<Entry, Request> {
     }, out)
   }
 
-  /** Makes requests for the key wait, until {@link resume} has been called and {@link next} has returned the key. */
+  /** Locks the key, so its requests wait. To unlock it, call {@link resume}; that takes effect in {@link next}. */
   pause (key: string, now: number): void {
     const queue = this.#queues.get(key) ?? { steps: 0, busySince: now, waiting: [] }
     queue.steps++

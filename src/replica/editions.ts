@@ -22,7 +22,7 @@ import { type Cleaned, neverCleaned } from '../log/compaction/cleaned-file.ts'
 import type { Log } from '../log/log.ts'
 import type { Edition } from '../raft/messages.ts'
 
-/** A follower's decision on the leader's batches. After `wait` it drops them, and the leader sends them again. */
+/** What a follower does with batches from the leader. `wait` means to drop them, and the leader will resend them. */
 export type Verdict = 'append' | 'wait' | 'discard-log'
 
 /** Whether the whole log below `offset` has been compacted, or has been deleted by retention. */
@@ -40,8 +40,8 @@ export class Editions {
   #replaced: Cleaned | undefined
 
   /**
-   * @param state its `purgeTo` is the offset below which compaction may remove deletion records (tombstones). It comes
-   *   from the log's newest compaction entry, committed or not.
+   * @param state provides the offset `purgeTo`. Before that offset, compaction may remove the records that delete keys
+   *   (tombstones). The value comes from the newest log entry that orders a compaction, committed or not.
    */
   constructor (log: Log, state: { readonly purgeTo: number }) {
     this.#log = log
@@ -79,13 +79,13 @@ export class Editions {
     return isCopying && edition?.id !== saved ? 'discard-log' : 'append'
   }
 
-  /** Before an empty log copies the leader's, saves which compacted version it copies. Returns true once durable. */
+  /** Records on disk which version of the leader's log this empty log is about to copy. Returns true once saved. */
   #adopt (id: number | undefined, out: EffectSink): boolean {
     const { compaction } = this.#log
     if (compaction.isSaving) return false
     const { cleaned } = compaction
     if (cleaned.edition === id && cleaned !== this.#replaced) return true
-    // A positive `id` is the offset up to which the leader's log is compacted. The same will hold for this copy.
+    // A positive `id` says how far the leader's log is compacted, so this copy will be compacted just as far.
     const cleanEnd = Math.max(0, id ?? 0) as Offset
     if (compaction.save({ ...neverCleaned, edition: id, cleanEnd }, out)) this.#replaced = cleaned
     return false

@@ -1,6 +1,6 @@
 /**
- * Handles the batches of `append-entries` messages: reads them from disk for a follower, and joins and validates those
- * that arrive from another broker before they are used.
+ * Helpers for the batches that a Raft leader sends to followers in `append-entries` messages. The sender reads the
+ * batches from disk. The receiver joins and validates them before use.
  */
 import type { Offset, Term } from '../base/ids.ts'
 import type { ReadPlan } from '../log/log.ts'

@@ -16,13 +16,16 @@ import { isJoint, noMember } from '../raft/configuration.ts'
 import type { Raft } from '../raft/raft.ts'
 import type { Outbox } from '../runtime/actor.ts'
 
-/** The thresholds for batching messages to a follower. Simulations lower them so that light traffic reaches them. */
+/** When to combine messages to a follower. Simulations lower these thresholds so that light traffic triggers it. */
 export const gatheringPace = {
   /** Below this write rate, combining appends saves little, so every follower gets each batch at once. */
   bytesPerMsMin: 2048,
-  /** Delayed batches are sent at this size. Even with one more, they fit one socket read or inter-thread message. */
+  /**
+   * Batches that were held back for a follower are sent once they total this many bytes. The limit leaves room for one
+   * more batch within a single socket read or a single message between threads.
+   */
   bytesMax: 192 * 1024,
-  /** How long batches for slower followers may be held back. If the quickest one stalls, a commit waits this long. */
+  /** The longest delay for batches to slower followers. If the fastest follower stalls, commits wait this long. */
   waitMsMax: 20
 }
 

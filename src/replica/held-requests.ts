@@ -4,7 +4,7 @@
  */
 import type { Request } from '../runtime/actor.ts'
 
-/** The longest time for which requests are held during a leadership transfer. A successful election takes far less. */
+/** How long requests may be held back during a leadership transfer. A successful election is much quicker. */
 const handOverMsMax = 1000
 /**
  * A Raft group's only voter queues requests until it has elected itself, for at most this long after the first request.
@@ -13,7 +13,7 @@ const handOverMsMax = 1000
 const firstMsMax = 10_000
 
 export class HeldRequests {
-  /** The queued requests, oldest first. They need no limit, as flow control bounds what each sender has in flight. */
+  /** The waiting requests, oldest first. No limit is needed, because flow control caps each sender's requests. */
   #requests: Request[] = []
   /**
    * The deadline until which requests are queued to wait for a leader, or undefined if they are not being queued.

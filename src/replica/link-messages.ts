@@ -1,4 +1,4 @@
-/** The messages to and from the peer links. Each thread has one links actor, which connects it to the other brokers. */
+/** The messages to and from a links actor. Each thread has one such actor for its connections to other brokers. */
 import type { Message } from '../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, TopicId } from '../base/ids.ts'
 import type { RaftMessage } from '../raft/messages.ts'
@@ -34,7 +34,7 @@ export interface PeerStatus extends Message {
 export interface PeerAddress {
   readonly member: MemberId
   readonly nodeId: NodeId
-  /** The peer's `raft_addr`, as other brokers reach it. */
+  /** The host that other brokers use to reach this peer, from its `raft_addr`. */
   readonly host: string
   readonly port: number
 }
@@ -66,7 +66,7 @@ export interface ControllerIn extends Message {
   readonly body: Message
 }
 
-/** Thread 0 tells the controller that another broker is down or up again, as its traffic stopped or resumed. */
+/** Thread 0 sends this to the controller when traffic from another broker stops (down) or resumes (up). */
 export interface MemberStatus extends Message {
   readonly kind: 'member-status'
   readonly member: MemberId
@@ -84,7 +84,7 @@ export interface AskPartition extends Request {
   readonly kind: 'ask-partition'
   readonly to: MemberId
   readonly group: RaftGroupKey
-  /** A message of a kind in {@link RemoteKinds}. Its own `replyTo` and `correlation`, if any, are not transmitted. */
+  /** The request. Its kind must be listed in {@link RemoteKinds}. Any `replyTo` or `correlation` in it is not sent. */
   readonly body: Message
   /** How long the replica may take to reply, capped at 10 minutes. */
   readonly waitMs: number

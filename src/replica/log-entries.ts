@@ -19,12 +19,12 @@ export interface StateMachine<Entry> {
    */
   readonly forms?: readonly string[]
   /**
-   * Applies an entry. Nothing else may change the state, and the result must be the same on every replica, so it may
-   * depend on no clock, randomness or settings: the entry carries all inputs. It must never throw, because the same
+   * Applies one log entry to the state. This is the only way in which the state may change. Every replica must get the
+   * same result, so use only what the entry contains: no clock, randomness or settings. Never throw, because the same
    * entry would throw again after every restart.
    */
   apply(entry: Entry): void
-  /** Returns the state as plain data. The result is not a copy, so it changes when further entries are applied. */
+  /** Returns the state as plain data. This is the live state, not a copy, so applying more log entries changes it. */
   snapshot(): readonly unknown[]
   restore(state: readonly unknown[], form: string): void
   /** Returns the part of another replica's snapshot that this replica keeps; by default all of it. */
@@ -32,8 +32,8 @@ export interface StateMachine<Entry> {
 }
 
 /**
- * Called once with the outcome of proposing entries. False means that they were lost or that their outcome is unknown,
- * so the requester must retry.
+ * Called once to report whether a proposed change was committed. False means that the change was lost or that its
+ * outcome is unknown, so the requester must retry.
  */
 export type Decided = (committed: boolean, out: Outbox) => void
 
@@ -41,8 +41,8 @@ export interface UncommittedBatch<Entry> {
   /** The offset after the batch. */
   readonly endOffset: Offset
   /**
-   * Decodes the batch's entries. Decoding is deferred, normally until the commit, because a replica that does not know
-   * the high watermark yet may have to queue every batch after its snapshot.
+   * Decodes the batch into log entries. This is normally put off until the batch commits, because the queue can be
+   * long: a replica that does not yet know what is committed may have to queue every batch since its snapshot.
    */
   readonly entries: () => readonly Entry[]
   /** The callbacks that wait for this batch to commit. Empty on a follower. */
@@ -68,7 +68,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return this.#appliedEnd
   }
 
-  /** The offset after the newest entry, committed or not. Raft's own control batches do not count. */
+  /** The offset just past the newest log entry, committed or not. Batches that Raft writes for itself are ignored. */
   get end (): Offset {
     return this.#uncommitted.at(-1)?.endOffset ?? this.#appliedEnd
   }
@@ -102,7 +102,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     return true
   }
 
-  /** Yields the uncommitted entries in order. Startup inspects them before it learns which ones are committed. */
+  /** Yields the log entries that are not yet known to be committed, in order, so that startup can inspect them. */
   *uncommitted (): Generator<Entry> {
     for (const batch of this.#uncommitted.slice(this.#head)) yield* batch.entries()
   }
@@ -165,8 +165,8 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     // An empty state comes from a log that was created before snapshots existed.
     if (bytes.length === 0) return
     const [form, offset, ...state] = this.#read(bytes)
-    // Ignore a snapshot that is older than the current state. The state holds only committed entries, so it stays valid
-    // even if this log has lost some of them: they will be replicated again.
+    // Ignore a snapshot that is older than the state in memory. That state was built only from committed log entries,
+    // so it is still valid. If this log has lost some of those entries, they will be replicated again.
     if (offset < this.#appliedEnd) return
     this.machine.restore(state, form)
     this.#appliedEnd = offset
@@ -184,7 +184,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
 }
 
 function entriesOf<Entry> (batch: Uint8Array): () => Entry[] {
-  // Copy the payload, because the batch's buffer is reused and the state machine may keep views of the entries' bytes.
+  // Copy the payload: the batch's buffer will be reused, but the state machine may keep references into these bytes.
   const payload = batch.slice(batchHeaderBytes)
   const count = recordCountOf(batch, 0)
   return () => [...readRecords(payload, count)].map(({ value }) => decode<Entry>(value!))

@@ -13,7 +13,7 @@ import type { Offset } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 
-/** The limits of a log that is trimmed by its number of entries instead of its size. */
+/** The settings for trimming a log by its number of entries rather than by its size in bytes. */
 export interface CompactionLimits {
   /** The number of entries between snapshots. */
   readonly changesMax: number
@@ -35,7 +35,7 @@ export interface TrimmingOptions {
   readonly compaction?: CompactionLimits
 }
 
-/** The default for how much a log must grow between snapshots. Simulations lower it, as their logs are short. */
+/** By default, a log must grow this much between snapshots. Simulations lower it because their logs are short. */
 export const trimmingLimits = { snapshotBytesMin: 256 << 10 }
 /**
  * A log normally holds at most three times the bytes that are written between two snapshots. If an idle log exceeds
@@ -67,8 +67,8 @@ export class LogTrimming {
   readonly #bytesMin: number
   readonly #applyAll: (out: Outbox) => void
   /**
-   * A snapshot that cannot be saved until the entries it covers are on this replica's disk. They may have been
-   * committed by the other replicas before that.
+   * A snapshot that is waiting to be saved. The part of the log that it covers must reach this replica's disk first,
+   * and the other replicas may have committed that part before then.
    */
   #snapshot: Snapshot | undefined
   /** The number of bytes appended since the last snapshot. */
@@ -97,8 +97,8 @@ export class LogTrimming {
   /** Whether {@link trim} has work to do even if nothing more is appended. */
   get hasWork (): boolean {
     if (this.#snapshot !== undefined) return true
-    // A follower cannot snapshot the whole log while it ends with Raft's control batches, which are never applied. It
-    // waits for the next entry, which restarts the trimming.
+    // Batches that Raft writes for itself are never applied to the state. If the log ends with one, a snapshot cannot
+    // cover the whole log, so a follower has nothing to do until the next log entry arrives and restarts the trimming.
     const { log, role } = this.#replica
     const canEmpty = this.#options.entries.end === log.logEndOffset || role === 'leader'
     return this.#isOversized ? canEmpty : this.#needsReview
@@ -108,10 +108,7 @@ export class LogTrimming {
     this.#bytesSince += bytes
   }
 
-  /**
-   * Discards an unsaved snapshot after the log was truncated or reset, since it may cover entries that the log no
-   * longer holds.
-   */
+  /** Called after the log was truncated or reset. Drops any unsaved snapshot, which may cover removed log entries. */
   truncated (): void {
     this.#snapshot = undefined
   }

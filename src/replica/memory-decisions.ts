@@ -1,7 +1,4 @@
-/**
- * Implements {@link Decisions} without a log. Proposed entries are applied immediately, and are lost when the process
- * ends.
- */
+/** Implements {@link Decisions} without a log. Changes apply at once, and are lost when the process ends. */
 import type { Outbox } from '../runtime/actor.ts'
 import type { Decided, StateMachine } from './log-entries.ts'
 import type { Decisions } from './state-machine.ts'

@@ -1,9 +1,9 @@
 /**
- * Lets a partition's only replica lead after it has lost the entries that made it the only voter. It would otherwise
- * wait for replicas that have deleted their logs.
+ * Handles a partition that was reduced to one replica, which then lost the log entries that recorded the reduction. The
+ * replica is allowed to lead. Otherwise it would wait for former replicas that have deleted their logs.
  *
- * This relies on metadata that was confirmed since the broker's start and shows no reassignment. It cannot be outdated:
- * only this replica could have added a voter since, and it learns of reassignments from that metadata.
+ * The cluster metadata must show no reassignment, and must have been confirmed since the broker started. No voter can
+ * have been added since: only this replica could add one, and it learns of reassignments from that same metadata.
  */
 import type { Raft } from '../raft/raft.ts'
 import type { ReplicaOptions } from './options.ts'

@@ -33,16 +33,16 @@ export interface ReplicaOptions {
   readonly onDamage: OnDamage
   /** Whether the log has lost, or may have lost, acknowledged entries; see {@link RaftOptions.amnesia}. */
   readonly amnesia?: 'maybe' | 'surely' | undefined
-  /** Whether every member syncs every write regardless of its settings, so that committed entries are never lost. */
+  /** Whether all members sync every write to disk, whatever their settings, so that committed data is never lost. */
   readonly alwaysSynced: boolean
   /**
-   * The members that the controller has assigned to the group. A member that may have lost entries waits to hear from
-   * them before it votes again, even if its log does not list them.
+   * The members that the controller has assigned to the group. A replica that may have lost part of its log waits to
+   * hear from these members before it votes again, even if its own log does not list them.
    */
   readonly intendedMembers?: readonly MemberId[]
-  /** Called if the replica has lost entries that no other one has. Returns whether it may lead without them. */
+  /** Called if this replica has lost log entries and no other replica has a copy. Return true to let it lead anyway. */
   readonly acceptsLoss?: (() => boolean) | undefined
   readonly notes?: AmnesiaEffects
-  /** Whether a marker file on disk says that the replica has lost, or may have lost, entries. */
+  /** Whether a marker file on disk says that the replica has lost, or may have lost, part of its log. */
   readonly noted?: boolean
 }

@@ -42,7 +42,7 @@ export interface PlacedOwner extends Actor {
   deposed(out: Outbox): void
   /** Called when the role, term, configuration or high watermark may have changed. */
   advanced(out: Outbox, now: number): void
-  /** Whether requests are in flight that clients cannot retry. A leadership transfer waits up to a second for them. */
+  /** Whether any request in flight cannot be retried by its client. If so, a leadership transfer waits up to 1 s. */
   hasUnrepeatable?(): boolean
 }
 
@@ -73,7 +73,7 @@ export class PlacedReplica {
     this.#announcements = new Announcements(options)
   }
 
-  /** Whether the replica leads, as last reported to the owner. */
+  /** Whether this replica is the leader, according to what the actor that owns it was last told. */
   get leads (): boolean {
     return this.#leads
   }

@@ -87,7 +87,7 @@ export interface ForgetTopic extends Message {
   readonly id: TopicId
 }
 
-/** Asks this broker's controller which of these topics were deleted. It replies with {@link ForgetTopic} for each. */
+/** Asks the local controller which of these topics were deleted. Each deleted one gets a {@link ForgetTopic} reply. */
 export interface CheckTopics extends Message {
   readonly kind: 'check-topics'
   readonly actor: ActorId

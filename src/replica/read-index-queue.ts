@@ -46,8 +46,8 @@ export class ReadIndexQueue<Read> {
   }
 
   /**
-   * Returns whether the oldest read is ready. Unless the queue is empty, the replica must be the leader.
-   * @param appliedEnd  the exclusive end of the applied entries; omit it if entries are applied as they commit
+   * Returns whether the oldest waiting read can be served. If any read is waiting, only the leader may call this.
+   * @param appliedEnd the offset just past the last applied log entry; omit it if entries are applied on commit
    */
   hasReady (appliedEnd = Infinity): boolean {
     const oldest = this.#waiting[0]

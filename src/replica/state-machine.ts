@@ -27,11 +27,11 @@ import type { Replica, ReplicaMessage, ReplicaOwner } from './replica.ts'
 export type { Decided, StateMachine } from './log-entries.ts'
 export type { CompactionLimits } from './log-trimming.ts'
 
-/** The interface through which a component proposes entries to a replicated state machine and reads its state. */
+/** Lets a component propose changes to a replicated state machine, and read the machine's state. */
 export interface Decisions<Entry> {
   /**
-   * Proposes entries, which are committed all together or not at all. Without entries, `decided` is called once all
-   * earlier proposals are committed, which may be before this call returns.
+   * Proposes log entries, to be committed all together or not at all. An empty list just waits: `decided` is called
+   * once all earlier proposals are committed, possibly before this call returns.
    */
   decide(entries: readonly Entry[], decided: Decided, out: Outbox): void
   /**
@@ -61,7 +61,7 @@ const maintenance: MachineMaintenance = { kind: 'machine-maintenance' }
 const maintenanceMs = 1000
 /** The limit on the total number of uncommitted proposals and waiting reads. */
 const waitingMax = 50_000
-/** The entries proposed in one event loop turn share a batch, which is appended early if it reaches this size. */
+/** Proposals from one event loop turn are written to the log as one batch. At this size, a batch is written early. */
 const batchBytesMax = 1 << 20
 
 export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implements Decisions<Entry>, ReplicaOwner {
@@ -71,7 +71,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   readonly #trimming: LogTrimming
   /** The term in which this host leads and accepts proposals; 0 if it does not. */
   #term = 0 as Term
-  /** The entries that were proposed in this event loop turn and are not yet in the log, one record each. */
+  /** Collects the log entries proposed in this event loop turn until they are written. Each becomes one record. */
   readonly #batch = new ValueBatch()
   #gathered: Entry[] = []
   #gatheredFor: Decided[] = []
@@ -97,8 +97,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   }
 
   /**
-   * Whether the host leads, has applied all earlier commits, and is below its limit on waiting requests. Check it
-   * before {@link read}, and before {@link decide} without entries.
+   * Whether this replica is the leader, has applied all earlier commits, and has room for another waiting request.
+   * Check this before calling {@link read}, or before calling {@link decide} with an empty list.
    */
   get canRead (): boolean {
     return this.#term !== 0 && !this.#reads.isFull(this.#waiting)
@@ -208,10 +208,10 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     return canAppend || (log.rejection === 'full' && this.#options.leadsWithFullDisk?.() === true)
   }
 
-  /** Appends the entries that were proposed in this event loop turn to the log as one batch. */
+  /** Writes this event loop turn's proposals to the log in one batch. */
   #write (out: Outbox): void {
-    // Since the entries were proposed, the log may have begun to reject appends or a leadership transfer may have
-    // started, so check again.
+    // Check again: while the proposals waited, the log may have begun to reject writes, or a leadership transfer may
+    // have started.
     if (!this.#replica.canAppend) return this.#resign(out)
     const batch = this.#batch.finish()
     const entries = this.#gathered

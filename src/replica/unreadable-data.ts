@@ -19,8 +19,9 @@ import type { Raft } from '../raft/raft.ts'
 export const readsBetweenTries = 64
 const namesMax = 10_000
 /**
- * A follower retries unreadable data once a second. After this many failures under the same leader, it assumes that the
- * leader can read it, and forgets to whom it has offered leadership, so that it can offer it to them again.
+ * A follower retries unreadable data once a second. After this many failures with no change of leader, the follower
+ * assumes that the leader can read the data. It then clears its list of the replicas that it has offered leadership to,
+ * so that they can be asked again.
  */
 const settledReads = 5
 

@@ -37,7 +37,7 @@ export class Votes implements Actor<VotesMessage> {
   readonly #spendReserve: () => Promise<void>
   readonly #controller: ActorId | undefined
   readonly #isUnsure: boolean
-  /** The Raft groups of each topic, as of the last time that the controller was asked about deleted topics. */
+  /** The topics that the controller was last asked to check for deletion, each with its Raft groups. */
   #checked = new Map<TopicId, string[]>()
   /** For each group with saves in flight, the newest request and the number of requests. */
   readonly #inFlight = new Map<RaftGroupKey, { newest: SaveVote, count: number }>()

@@ -22,7 +22,7 @@ const poolBytesMax = 8 * 1024 * 1024
 
 export interface MessageCodec<M extends Message = Message> {
   readonly kind: M['kind']
-  /** The number that identifies this kind of message once encoded: 1 to {@link codeMax}, the same on all threads. */
+  /** Identifies this kind of message in encoded form. It must be 1 to {@link codeMax}, and the same on all threads. */
   readonly code: number
   /** Returns the exact number of bytes that {@link write} will write. */
   size(message: M): number

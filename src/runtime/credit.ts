@@ -137,7 +137,7 @@ export class Credits {
     return admitted
   }
 
-  /** Removes a waiting request from the queue of each actor that it needs, which may unblock those behind it. */
+  /** Takes a waiting request out of the queues of all its target actors. This may unblock the requests behind it. */
   #dequeue (waiter: Waiter): void {
     for (const { target } of waiter.wanted) {
       const { waiters } = this.#poolOf(target)

@@ -48,8 +48,8 @@ export class Deadlines<Out = ReplySink> {
   }
 
   /**
-   * Sets a deadline. Postponing one, as each heartbeat does, is free: it keeps its place in the heap, and is reinserted
-   * only when the old time comes.
+   * Sets a deadline. Postponing a deadline, which every heartbeat does, costs nothing: the deadline stays where it is
+   * in the heap, and is reinserted only when its old time comes.
    */
   set (deadline: Deadline<Out>, dueMs: number): void {
     deadline.dueMs = dueMs

@@ -70,7 +70,7 @@ export interface RunningProgram {
   acceptPort?(port: MessagePort): void
   /** Called once, after the thread's first idle period, in which it collects the garbage left by its start-up. */
   readonly rested?: (() => void) | undefined
-  /** Returns this thread's statistics for the supervisor, as data that can be copied between threads. */
+  /** Returns this thread's statistics for the supervisor. The result must be copyable between threads. */
   stats?(): unknown
   /**
    * The first step of shutdown: stops accepting requests and completes those in flight. Actors still run on all

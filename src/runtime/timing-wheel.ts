@@ -34,8 +34,8 @@ const ringMask = ringSlots - 1
 const wordsPerRing = ringSlots / 32
 
 /**
- * Entries that have no slot yet are kept in an extra list, whose head is at this array index. Lower indexes hold the
- * list heads of the slots, and higher ones hold entries.
+ * The array index of the head of an extra list, which holds the timers that have no slot yet. Lower indexes hold the
+ * heads of the slots' lists, and higher indexes hold the timers themselves.
  */
 const loose = widths.length * ringSlots
 const placesMin = 4096
@@ -46,7 +46,7 @@ const sparseRatio = 4
 const free = -1
 const ownerMax = 0xffff
 
-/** Receives a due entry, which has already left the wheel. The callback may insert and cancel other entries. */
+/** Called for each due timer, after it was removed from the wheel. The callback may insert and cancel other timers. */
 export type Visit = (owner: number, row: number) => void
 
 export interface TimingWheelStats {
@@ -59,7 +59,7 @@ export interface TimingWheelStats {
 }
 
 export class TimingWheel {
-  /** The links of the slots' circular, doubly linked lists. Unused elements form a free list through `#next` alone. */
+  /** Each slot's timers form a circular, doubly linked list. `#next` also chains unused elements into a free list. */
   #next = new Int32Array(0)
   #previous = new Int32Array(0)
   #due = new Float64Array(0)
@@ -75,7 +75,7 @@ export class TimingWheel {
   readonly #fullWords = new Int32Array(widths.length)
   /** The time passed to the last {@link advance}. */
   #now: number
-  /** The time up to which timers have been processed. It lags behind `now` while due timers remain. */
+  /** How far in time the wheel has processed its timers. This lags behind `#now` while due timers remain. */
   #position = 0
   /** For each level, the exclusive end of the time range that its ring currently covers. */
   readonly #ends = new Float64Array(widths.length)
@@ -103,10 +103,10 @@ export class TimingWheel {
   }
 
   /**
-   * @param owner  identifies the entry to the caller, together with `row`; 0 to 65,535
-   * @param row    a uint32
-   * @param due    whole milliseconds. If that is now or earlier, the next {@link advance} delivers the entry, even if
-   *   the time has not changed
+   * @param owner the first of two numbers that the caller chooses to identify the timer; 0 to 65,535
+   * @param row the second of those numbers; a uint32
+   * @param due when the timer fires, in whole milliseconds. If that is now or earlier, the next {@link advance}
+   *   delivers the timer, even if the time has not changed
    * @returns a handle for {@link cancel}, below 2^31
    */
   insert (owner: number, row: number, due: number): number {
@@ -122,8 +122,8 @@ export class TimingWheel {
   }
 
   /**
-   * Removes an entry. Handles are reused, so `owner` and `row` verify that the handle still refers to the same entry.
-   * @returns false if the entry was already delivered or cancelled
+   * Cancels a timer. Handles are reused, so `owner` and `row` must also match the values given to {@link insert}.
+   * @returns false if the timer has already fired or been cancelled
    */
   cancel (handle: number, owner: number, row: number): boolean {
     const isEntry = handle > loose && handle < this.#used && this.#previous[handle] !== free
@@ -134,8 +134,8 @@ export class TimingWheel {
   }
 
   /**
-   * Removes the entries whose owner `isGone`. One call scans at most `max` array elements, starting at index `from`.
-   * @returns the `from` for the next call, or 0 if the scan is complete
+   * Removes each timer for which `isGone(owner)` is true. Scans at most `max` array elements, starting at index `from`.
+   * @returns the index at which the next call should start, or 0 if the scan is complete
    */
   removeOf (isGone: (owner: number) => boolean, from: number, max: number): number {
     const start = Math.max(from, loose + 1)
@@ -144,16 +144,16 @@ export class TimingWheel {
       if (this.#previous[entry] === free || !isGone(this.#owners[entry]!)) continue
       this.#unlink(entry)
       this.#release(entry)
-      // Removing the wheel's last entry may have shrunk the arrays, so the scan must not continue.
+      // Stop if the wheel is now empty, because removing the last timer may have shrunk the arrays.
       if (this.#count === 0) return 0
     }
     return end < this.#used ? end : 0
   }
 
   /**
-   * Frees memory if the arrays are mostly unused, as when a few entries outlive a burst. This invalidates all handles
-   * and the scan position of {@link removeOf}.
-   * @param max  the wheel does not shrink if it has more entries than this
+   * Frees memory if the arrays are mostly unused, for example when only a few timers remain after a burst. This
+   * invalidates all handles and the scan position of {@link removeOf}.
+   * @param max do nothing if the wheel holds more timers than this
    */
   shrink (max: number): void {
     if (this.#count > max || this.#next.length <= sparseRatio * (loose + this.#count)) return
@@ -198,8 +198,8 @@ export class TimingWheel {
   }
 
   /**
-   * The next time at which {@link advance} has work, for setting a timer; Infinity if the wheel is empty. It is never
-   * later than the earliest due time, and often earlier, because entries must move to finer levels in advance.
+   * When to call {@link advance} next, or Infinity if the wheel is empty. This is never after the first timer is due.
+   * It is often sooner, because timers must move to the wheel's finer levels ahead of time.
    */
   get nextDue (): number {
     if (this.#next[loose] !== loose) return this.#now
@@ -223,7 +223,7 @@ export class TimingWheel {
     return slotOf(level, first / widths[level]!)
   }
 
-  /** Moves the entries in each level's next slot down to finer levels. Called when no due entries remain. */
+  /** Once all due timers have fired, works ahead: moves the timers in each level's next slot down to finer levels. */
   #moveAhead (now: number, max: number): void {
     this.#moveTo(now)
     let left = max
@@ -232,7 +232,7 @@ export class TimingWheel {
     }
   }
 
-  /** Handles a clock that was set back. An entry's slot depends on the current time, so all entries need new slots. */
+  /** Handles a clock that was set back. A timer's slot depends on the current time, so all timers need new slots. */
   #goBack (now: number): void {
     for (let slot = 0; slot < loose; slot++) {
       if (this.#next[slot] === slot) continue
@@ -269,7 +269,7 @@ export class TimingWheel {
     return left
   }
 
-  /** Moves up to `max` entries of a list to their slots for the current time. Returns the unused part of `max`. */
+  /** Moves up to `max` timers from a list to the slots where they now belong. Returns `max` minus the number moved. */
   #moveFrom (list: number, max: number): number {
     let left = max
     for (let entry; left > 0 && (entry = this.#next[list]!) !== list; left--) {
@@ -279,9 +279,9 @@ export class TimingWheel {
     return left
   }
 
-  /** Puts an entry into the finest level of the wheel whose time range includes the entry's due time. */
+  /** Puts a timer into the finest level of the wheel that reaches as far ahead as the timer's due time. */
   #place (entry: number): void {
-    // An entry due beyond the wheel's range waits in the top level's last slot, an overdue one in the current slot.
+    // An overdue timer goes into the current slot. One too far ahead for the wheel waits in the top level's last slot.
     const due = Math.min(Math.max(this.#due[entry]!, this.#position), this.#ends[top]! - 1)
     let level = 0
     while (due >= this.#ends[level]!) level++
@@ -324,7 +324,7 @@ export class TimingWheel {
     const previous = this.#previous[entry]!
     const next = this.#next[entry]!
     this.#join(previous, next)
-    // If the entry was the last one in its slot, the slot is marked as empty in the bitmaps.
+    // If the slot has no timers left, mark it as empty in the bitmaps.
     if (previous !== next || next === loose) return
     const word = next >>> 5
     this.#full[word]! &= ~(1 << (next & 31))
@@ -344,7 +344,7 @@ export class TimingWheel {
     return this.#used++
   }
 
-  /** Puts an unlinked entry on the free list. If the wheel is now empty, the arrays shrink to their minimum size. */
+  /** Frees a removed timer's array element for reuse. If no timers remain, shrinks the arrays to their minimum size. */
   #release (entry: number): void {
     this.#next[entry] = this.#firstFree
     this.#previous[entry] = free

@@ -22,7 +22,7 @@ export function textOf (message: Uint8Array): string {
 
 export const base64Of = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
-/** Decodes into a buffer of its own. Sending a pooled Buffer to a thread would copy the whole pool along with it. */
+/** Decodes into a new buffer outside Node's pool. Sending a pooled Buffer to a thread would copy the whole pool. */
 export const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'base64'))
 
 export const escapeName = (name: string): string => name.replaceAll('=', '=3D').replaceAll(',', '=2C')

@@ -1,4 +1,4 @@
-/** The client's message of OAUTHBEARER (RFC 7628): a header, then pairs of key and value that each end with 0x01. */
+/** Reads and writes an OAUTHBEARER login message (RFC 7628): a header, then key=value pairs that each end in 0x01. */
 import { SaslError } from './mechanisms.ts'
 import { bytesOf, plainHeader, readHeader, textOf } from './message-text.ts'
 
@@ -7,7 +7,7 @@ const separator = '\x01'
 /** The server's reply to a rejected token. It is the same for every cause; only the audit log records the cause. */
 export const bearerRejection = bytesOf('{"status":"invalid_token"}')
 
-/** The byte with which a client must acknowledge the message in which a server, such as Kafka, rejects its token. */
+/** When a server such as Kafka rejects a token, the client must acknowledge the rejection by sending this byte. */
 export const bearerAcknowledgement = Uint8Array.of(1)
 
 export interface Bearer {

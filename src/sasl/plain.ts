@@ -2,7 +2,7 @@
 import { SaslError } from './mechanisms.ts'
 import { bytesOf, textOf } from './message-text.ts'
 
-/** Bounds user names, as the audit log keeps those of failed logins in memory. Valid names are far shorter. */
+/** A limit is needed because the audit log keeps the names from failed logins in memory. Valid ones are far shorter. */
 const userLengthMax = 1024
 
 export interface PlainCredentials {

@@ -15,7 +15,7 @@ export class FindingTable {
   readonly #kinds = new Map<Finding['kind'], Map<string, Entry>>()
   #omitted = 0
 
-  /** Counts an insecure connection or a denial. Returns its entry, or undefined if no room can be made for one. */
+  /** Counts an insecure connection or a denial. Returns the updated finding, or undefined if there is no room. */
   note (subject: Subject, wallMs: number): Entry | undefined {
     let entries = this.#kinds.get(subject.kind)
     if (entries === undefined) this.#kinds.set(subject.kind, entries = new Map())

@@ -20,7 +20,10 @@ export const distinctMax = 1000
  * client's flood cannot hide the others. At twice `distinctMax`, all new events are dropped.
  */
 const distinctPerClient = 10
-/** How many routine changes, such as job cancellations, are logged in full per period, principal, API and resource. */
+/**
+ * Limits how many routine changes, such as job cancellations, are logged in full during one period. Each combination of
+ * principal, API and resource is counted separately.
+ */
 export const detailedMax = 20
 /** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
 const textCharsMax = 512

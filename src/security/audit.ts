@@ -53,7 +53,7 @@ export interface InsecureConnection {
   readonly listener: string
 }
 
-/** The security mode `migrate` tolerates clients without TLS or a login. Returns which of these this client lacks. */
+/** Returns whether the client lacks TLS, a login or both, where the security mode `migrate` tolerates that. */
 export function insecureKinds (caller: Caller, { tls, login }: ListenerConfig): Array<InsecureConnection['kind']> {
   return [
     ...tls === 'expected' && !caller.isTls ? ['plaintext-client' as const] : [],
@@ -61,7 +61,7 @@ export function insecureKinds (caller: Caller, { tls, login }: ListenerConfig): 
   ]
 }
 
-/** Counts insecure connections or ACL violations that the security mode `migrate` allowed. Unused fields are empty. */
+/** A tally of insecure connections or ACL violations that security mode `migrate` allowed. Unused fields are empty. */
 export interface Finding extends AuditedClient, Pick<Denial, 'operation' | 'resource'> {
   readonly kind: InsecureConnection['kind'] | 'would-deny'
   /** The number of connections that are open now. */

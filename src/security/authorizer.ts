@@ -43,10 +43,10 @@ interface Decisions {
   readonly any: Map<number, boolean>
 }
 
-/** The capacity of the cache. A long name counts as several entries, so that this also bounds the memory. */
+/** How many decisions the cache holds. One with a long name counts as several, so this limits memory use too. */
 export const cachedMax = 100_000
 const charactersPerEntry = 64
-/** The fixed cost, in cache entries, of the maps that are allocated for each pair of principal and host. */
+/** Each pair of principal and host needs its own maps. Their memory counts as this many cached decisions. */
 const subjectEntries = 8
 
 const bit = (operation: number): number => 1 << operation
@@ -181,7 +181,7 @@ export class Authorizer {
     return [this.#patterns.get(principal), this.#patterns.get(anyPrincipal)].filter(patterns => patterns !== undefined)
   }
 
-  /** Returns a subject's cached decisions, and reserves space to add one for `name`. A full cache is cleared first. */
+  /** Returns a client's cached decisions, with room reserved for one about `name`. Clears the cache first if full. */
   #decisionsWithCapacity ({ principal, host }: Subject, name: string): Decisions {
     const forName = entriesOf(name)
     const forSubject = subjectEntries + entriesOf(principal) + entriesOf(host)

@@ -1,4 +1,4 @@
-/** The identity of a client, as used for authorization, quotas and the audit log. */
+/** Identifies a client for authorization, quotas and the audit log. */
 import type { SaslMechanism } from '../sasl/mechanisms.ts'
 
 /**
@@ -16,7 +16,10 @@ export interface Origin {
   readonly isTls: boolean
 }
 
-/** A client's identity. It is immutable data, so it can key a WeakMap and cross threads. A login creates a new one. */
+/**
+ * A client's identity. The object is plain, immutable data, so it can be used as a WeakMap key and sent to other
+ * threads. Logging in creates a new object.
+ */
 export interface Caller extends Origin {
   /** `User:alice`, `User:oauth:SUBJECT`, `User:CN=…` or `User:ANONYMOUS`. */
   readonly principal: string

@@ -11,7 +11,7 @@
 import type { HostPort } from '../base/address.ts'
 import type { Caller } from './caller.ts'
 
-/** A Unix socket. Any local user can connect to it, so it serves only peers that know its random key. */
+/** A Unix socket and its random key. Any local user can connect, so only peers that know the key are served. */
 export interface LocalSocket {
   readonly path: string
   readonly key: string
@@ -42,7 +42,7 @@ export const readDelegation = (header: string): Delegation => JSON.parse(Buffer.
 export interface DialRequest {
   readonly key: string
   readonly caller: Caller
-  /** The broker to connect to. Its address on the default listener serves only as its name, and may be unreachable. */
+  /** Names the broker to connect to, by the address of its default listener. That address need not be reachable. */
   readonly to: HostPort
 }
 

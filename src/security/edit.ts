@@ -1,4 +1,4 @@
-/** The changes to users, ACLs and quotas that clients request. The active controller makes them metadata records. */
+/** The changes that clients request to users, ACLs and quotas. The active controller logs them as metadata records. */
 import type { Acl, AclFilter } from '../domain/acl.ts'
 import type { QuotaEntity, QuotaValues } from './quota.ts'
 import type { CredentialRemoved, CredentialSet } from './records.ts'

@@ -105,7 +105,10 @@ function ratePerMs ({ name, value }: Bucket): number {
   return name === 'request_percentage' ? value / 100 : value / 1000
 }
 
-/** Returns a bucket's size: 1 s of its rate, or 10 s for topics and connections, which come in bursts at start-up. */
+/**
+ * Returns how many tokens a bucket can hold: normally one second's worth. The quotas on topic changes and new
+ * connections get ten seconds' worth, because both come in bursts at start-up.
+ */
 function capacityOf (bucket: Bucket): number {
   const isBursty = bucket.name === 'controller_mutation_rate' || bucket.name === 'connection_creation_rate'
   return ratePerMs(bucket) * (isBursty ? 10_000 : 1000)

@@ -9,7 +9,7 @@ export interface CertificateSummary {
   /** The name of the file, such as `cert.pem`. */
   readonly file: string
   readonly subject: string
-  /** Hexadecimal, as `openssl x509 -serial` prints it; empty for a revocation list. */
+  /** The serial number, in the hexadecimal format of `openssl x509 -serial`. Empty for a revocation list. */
   readonly serial: string
   readonly expiresAtMs: number
 }
@@ -25,8 +25,8 @@ export interface KeyPair {
 export interface Revocations {
   readonly issuer: { readonly name: string, readonly keyId: string | undefined }
   /**
-   * The revoked serial numbers in hexadecimal, as comma-delimited strings keyed by the numbers' last two digits. A
-   * thread can receive and search such strings quickly, whereas building a large Set would stall it.
+   * The revoked serial numbers in hexadecimal, grouped by their last two digits. Each group is one comma-delimited
+   * string. Strings are quick to pass to a thread and to search, whereas building a large Set would stall the thread.
    */
   readonly serials: Readonly<Partial<Record<string, string>>>
 }
@@ -73,7 +73,7 @@ export const previousInUse = '; the previous content stays in use'
 /** The minimum time between two downloads of the token issuer's signing keys that clients' tokens can trigger. */
 export const keyReloadMsMin = 30_000
 
-/** The loaded security files, as data that can be sent to threads. It contains secrets and must never be logged. */
+/** The contents of the security files, in a form that can be sent to threads. Never log this: it contains secrets. */
 export interface FileContents {
   readonly tls?: TlsFiles | undefined
   readonly providerAccess?: ProviderAccess | undefined

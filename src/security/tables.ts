@@ -14,7 +14,7 @@ export const securityLimits = {
   quotas: 10_000,
   /** The size of all tables together. A metadata snapshot, with topics, must fit a 32 MiB inter-broker message. */
   bytes: 16 << 20,
-  /** The limits for one request, which is written as one metadata log batch. Kafka has the same limit on entries. */
+  /** The most changes and bytes per request, which becomes one metadata log batch. Kafka allows as many changes. */
   requestEntries: 10_000,
   requestBytes: 4 << 20
 } as const
@@ -126,7 +126,7 @@ export class SecurityTables {
 /** Returns a string that uniquely identifies an ACL, for use as a map key. */
 export const aclKey = (acl: Acl): string => JSON.stringify(packAcl(acl))
 
-// These functions give an upper bound for an entry's size in a snapshot. The constants are the encoding overhead.
+// Upper bounds on the bytes that an ACL, a quota or a user takes in a snapshot. The constants are encoding overhead.
 export const aclBytes = ({ resourceName, principal, host }: Acl): number =>
   16 + textBytes(resourceName, principal, host)
 

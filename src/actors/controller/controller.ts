@@ -263,7 +263,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   // ---- the metadata log
 
-  /** Handles a snapshot from the leader, which replaces log entries that this broker never received. */
+  /** Catches up after this broker missed log entries and loaded the leader's metadata snapshot instead. */
   #replaced (before: ReadonlyMap<TopicId, TopicState>): void {
     const { topics, featureLevel } = this.#state
     assertLevel(featureLevel, this.#options.registration)
@@ -493,7 +493,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#publisher.cluster(this.#out)
   }
 
-  /** Handles a forwarded request. An inactive controller rejects it, because forwarding it again could loop forever. */
+  /** Handles a forwarded request, or rejects it if this controller is not active. Forwarding it again could loop. */
   #forwarded (from: MemberId, { life, number, request }: Forward): void {
     const requested = request as ActiveRequest
     if (requested.kind === 'register-broker' && requested.member !== from) return

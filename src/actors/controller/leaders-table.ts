@@ -61,7 +61,7 @@ export class LeadersTable {
     return this.#leaders.get(topicId)?.[partition]
   }
 
-  /** Records that the topic is now in the metadata. Only entries of unknown topics may be evicted from this table. */
+  /** Records that the topic is now in the metadata, which protects its leader reports from eviction. */
   markKnown (topicId: TopicId): void {
     this.#unknownTopics.delete(topicId)
   }

@@ -67,7 +67,7 @@ export interface LocalReplicasOptions {
   readonly peers: readonly ActorId[]
   /** The committed metadata. */
   readonly state: MetadataState
-  /** Calls back once everything committed so far has been replayed, or with false if that could not be confirmed. */
+  /** Calls `done(true)` once this broker has caught up with the committed metadata, or `done(false)` if unsure. */
   readonly readMetadata: (done: (known: boolean, out: Outbox) => void) => void
 }
 

@@ -436,7 +436,7 @@ export interface BrokerRegistration {
   readonly raftPort: number
   readonly rack: string | null
   readonly features: FeatureRange
-  /** The Kafka listeners other than `default`, if any. They are stored only from feature level `securityLevel` on. */
+  /** Any Kafka listeners besides `default`. They are stored only if the feature level is at least `securityLevel`. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
 }
 

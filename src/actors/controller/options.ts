@@ -23,7 +23,7 @@ export interface Placer {
    * alone.
    */
   place(topicId: TopicId, partitions: readonly PartitionSpec[]): Effect
-  /** Stops the actors, if any, and posts `partitions-stopped`, after which they send no more messages. Idempotent. */
+  /** Stops any running actors and posts `partitions-stopped`. The actors send nothing after that. Idempotent. */
   stop(topicId: TopicId, partitions: readonly PartitionIndex[]): Effect
   /** Stops any running actors, removes the files, and posts `partitions-removed`. Idempotent. */
   remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Effect

@@ -20,8 +20,8 @@ export interface PeerListOptions {
 export class PeerList {
   readonly #options: PeerListOptions
   /**
-   * Addresses for members that are not in the committed metadata. They come from the previous run and from uncommitted
-   * entries.
+   * The addresses of members that are missing from the committed metadata. The addresses were saved before the last
+   * restart, or found in uncommitted log entries.
    */
   readonly #hints = new Map<MemberId, PeerAddress>()
   /**
@@ -29,7 +29,7 @@ export class PeerList {
    * may be stale.
    */
   readonly #reported = new Map<MemberId, { readonly peer: PeerAddress, readonly until: number }>()
-  /** The peer list last sent to the actors that connect to other brokers, as JSON, to detect changes. */
+  /** The JSON of the last peer list that was sent out, kept to detect changes. */
   #lastSent = ''
 
   constructor (options: PeerListOptions) {

@@ -27,8 +27,8 @@ export class Budget {
   /** The resources that groups with current or joining members use in memory, on top of their committed state. */
   readonly live = new Usage()
   /**
-   * The resources that proposed entries will add once they are committed. Each entry counts in full, even if several of
-   * them add the same offset.
+   * The resources that uncommitted log entries will use once they commit. This can overestimate: if several log entries
+   * add the same offset, it is counted each time.
    */
   readonly undecided = new Usage()
   readonly #saved: { readonly usage: Readonly<Usage> }
@@ -49,7 +49,7 @@ export class Budget {
     return this.#saved.usage.committedPartitions + this.undecided.committedPartitions
   }
 
-  /** Whether `bytes` more fit in the limit. Zero or fewer always fit, so groups can still rebalance at the limit. */
+  /** Whether memory use may grow by `bytes`. Always true without growth, so groups can rebalance at the limit. */
   hasCapacityFor (bytes: number): boolean {
     return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax
   }

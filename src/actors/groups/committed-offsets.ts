@@ -41,7 +41,7 @@ export class CommittedOffsets {
   get isEmpty (): boolean {
     return this.#topics.size === 0
   }
-  /** The estimated memory size of these offsets in bytes, as counted against the coordinator's limit. */
+  /** The estimated memory that these offsets use. It counts against the coordinator's limit. */
   get bytes (): number {
     let bytes = 0
     for (const { rows, notes } of this.#topics.values()) {

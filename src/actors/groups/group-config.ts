@@ -14,8 +14,8 @@ export interface GroupConfig {
   readonly newMemberJoinTimeoutMs: number
   /**
    * How long a rebalance waits for a new client to join again with the member id it was given (MEMBER_ID_REQUIRED).
-   * Some ids are never used, as librdkafka may ask twice and use only the second. Apache Kafka then waits for the whole
-   * session timeout, during which no member consumes.
+   * Some ids are never used, because the librdkafka client may ask twice and use only the second. In that case Apache
+   * Kafka waits for the whole session timeout, and no member consumes meanwhile.
    */
   readonly newcomerAwaitedMs: number
   readonly groupsMax: number
@@ -32,8 +32,8 @@ export interface GroupConfig {
   /** The maximum size of all groups together: names, member metadata, assignments, and offsets with their metadata. */
   readonly bytesMax: number
   /**
-   * The maximum size of one log entry of a group, which holds its members with their metadata, an assignment, or an
-   * offset commit.
+   * The maximum size of one log entry. An entry holds a group's members and their metadata, or its partition
+   * assignment, or one offset commit.
    */
   readonly entryBytesMax: number
   readonly offsetMetadataBytesMax: number

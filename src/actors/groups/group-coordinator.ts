@@ -82,7 +82,7 @@ export interface GroupCoordinatorOptions {
  */
 interface LiveGroup {
   readonly group: Group
-  /** Whether nothing about the group is committed yet, so that `Budget.live` must count it toward the group limit. */
+  /** True until the group's first commit to the log. Until then, `Budget.live` counts it toward the group limit. */
   isUnsaved: boolean
   /** The bytes that the group currently counts against the memory limit, on top of the size of its committed state. */
   countedBytes: number
@@ -143,7 +143,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.settle(out, now)
   }
 
-  /** Rejects the waiting requests after leadership is lost. `StateMachineHost` has failed those awaiting a commit. */
+  /** Rejects waiting requests when leadership is lost. Requests that await a commit are left to `StateMachineHost`. */
   deposed (out: Outbox): void {
     for (const { group } of this.#live.values()) group.abandon(out)
     for (const request of this.#busy.waiting()) reject(request, out)
@@ -175,7 +175,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return true
   }
 
-  /** Resumes the groups that were paused until their log entries committed. Call it after any possible commit. */
+  /** Resumes groups whose log entries have now committed. Call this whenever something may have been committed. */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) {
       this.#resume(step.key, now - step.busySince, out, now)
@@ -299,7 +299,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       const live = this.#live.get(deadline.key)
       // If no group has this key, the deadline belongs to a waiting request for committed offsets.
       if (live === undefined) deadline.pass(out, now)
-      // Skip a group that waits for its entries to be committed. It sets its deadlines again when it resumes.
+      // Skip the group if it is waiting for a log write to commit. It sets its deadlines again when it resumes.
       else if (!this.#busy.isBusy(deadline.key)) this.#step(live, replies => deadline.pass(replies, now), out, now)
     }
   }
@@ -492,7 +492,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #continue (request: ContinueGroup, out: Outbox, now: number): void {
     const { correlation, groupId, changed } = request
     const isNewer = changed.generation > (this.#table.groups.get(groupId)?.changed?.generation ?? -1)
-    // Copy the entry, because its byte fields point into a buffer that is reused after this call.
+    // Deep-copy `changed`, because its byte fields point into a buffer that is reused after this call.
     const entries = isNewer ? [{ ...decode<GroupChanged>(encode(changed)), at: this.#options.wallMs(now) }] : []
     this.#decide(entries, (committed, out) => {
       if (!committed) return reject(request, out)

@@ -91,7 +91,7 @@ export class Group {
     if (!assigned) this.#deadlines.set(this.#join, now + this.members.rebalanceTimeoutMs)
   }
 
-  /** Returns and clears the entries that must be committed before the group's replies are sent. */
+  /** Hands over the group's new log entries. The caller must commit them before it sends the group's replies. */
   takeEntries (): readonly GroupEntry[] {
     const entries = this.#entries
     if (entries.length > 0) this.#entries = []
@@ -249,7 +249,7 @@ export class Group {
     )
   }
 
-  /** Whether a restarted member has changed its topics. Other metadata is ignored, as any restart may change it. */
+  /** Whether a restarted member subscribes to different topics. Ignores other metadata, which any restart may alter. */
   #readsOtherTopics (member: Member, old: Member): boolean {
     if (this.protocolType !== 'consumer') return false
     const [topics, before] = [member, old].map(({ protocols }) => subscribedTopics(protocols.get(this.protocolName!)!))

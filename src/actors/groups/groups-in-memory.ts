@@ -1,7 +1,7 @@
 /**
- * Runs the consumer groups in the memory of one broker, while the cluster's feature level has no log for them. When the
- * level is raised, this coordinator stops and moves the groups into the partitions of `__consumer_offsets`. Each group
- * continues there with its offsets and members, as after any change of coordinator.
+ * Runs the consumer groups in one broker's memory while the cluster's feature level is too low to store them in a log.
+ * When the level is raised, this coordinator stops and moves the groups into the partitions of `__consumer_offsets`.
+ * Each group keeps its offsets and members, just like after any other change of coordinator.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ActorId } from '../../base/ids.ts'
@@ -42,7 +42,7 @@ export interface GroupsInMemoryOptions extends Omit<GroupCoordinatorOptions, 'ta
   readonly warn: (fields: Readonly<Record<string, unknown>>, text: string) => void
 }
 
-/** Returns a coordinator without a log. Its entries are committed immediately, and are lost when the broker stops. */
+/** Returns a coordinator without a log. Changes take effect immediately, and are lost when the broker stops. */
 export function groupsInMemory (
   options: Omit<GroupCoordinatorOptions, 'table' | 'decisions'>,
   table = new GroupTable()

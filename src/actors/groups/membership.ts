@@ -53,7 +53,7 @@ export class Membership {
     return this.#static.get(instanceId)
   }
 
-  /** Finds the sender of a JoinGroup by its member id or, if it has none yet, by its configured instance id. */
+  /** Finds the member that sent a JoinGroup. Uses the member id, or the instance id if the member id is empty. */
   presentOf ({ memberId, instanceId }: Pick<JoinGroup, 'memberId' | 'instanceId'>): Member | undefined {
     return this.#members.get(memberId === '' && instanceId !== null ? this.#static.get(instanceId) ?? '' : memberId)
   }
@@ -162,7 +162,7 @@ export class Membership {
       : supporters - Number(except.protocols.has(protocolName)) === this.size - 1
   }
 
-  /** Returns the common protocol that most members prefer. A tie goes to the choice of the longest-standing member. */
+  /** Picks the most preferred of the protocols that all members support. The longest-standing member breaks a tie. */
   selectProtocol (): string {
     const votes = new Map<string, number>()
     let winner = ''

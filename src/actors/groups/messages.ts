@@ -120,7 +120,7 @@ export interface Left extends Reply {
   }[]
 }
 
-/** Commits offsets. The sender has checked that the partitions exist, as the coordinator has no topic metadata. */
+/** Commits offsets. The coordinator has no topic metadata, so the sender must check that the partitions exist. */
 export interface OffsetCommit extends Request {
   readonly kind: 'offset-commit'
   readonly groupId: string
@@ -290,7 +290,7 @@ export interface DescribedGroup {
   /** `Dead` for a group that does not exist. */
   readonly state: GroupState
   readonly protocolType: string
-  /** Empty unless the group is stable, as are the members' metadata and assignments. */
+  /** This field and each member's `metadata` and `assignment` are empty unless the group is stable. */
   readonly protocolName: string
   readonly members: readonly {
     readonly memberId: string
@@ -304,7 +304,7 @@ export interface DescribedGroup {
 
 export interface ListGroups extends Request {
   readonly kind: 'list-groups'
-  /** Both filters are case-insensitive, and an empty filter matches everything. The only group type is `classic`. */
+  /** `states` and `types` are case-insensitive filters. An empty one matches all groups. The only type is `classic`. */
   readonly states: readonly string[]
   readonly types: readonly string[]
 }

@@ -18,7 +18,7 @@ export class OffsetExpiry {
     this.#isSettled = isSettled
   }
 
-  /** Returns the topics whose offsets may have expired, as some group has not committed to them since `moment`. */
+  /** Returns the topics whose offsets may have expired: some group has committed none for them since `moment`. */
   candidates (moment: number): ReadonlySet<TopicId> {
     const ids = new Set<TopicId>()
     for (const [groupId, group] of this.#table.groups) {
@@ -27,7 +27,7 @@ export class OffsetExpiry {
     return ids
   }
 
-  /** Returns entries that expire the idle offsets of unsubscribed topics. Topics missing from `names` are kept. */
+  /** Returns log entries that delete old offsets of topics a group no longer reads. Skips topics not in `names`. */
   expired (names: ReadonlyMap<TopicId, string>, moment: number): OffsetsExpired[] {
     const entries: OffsetsExpired[] = []
     for (const [id, group] of this.#table.groups) {
@@ -42,8 +42,8 @@ export class OffsetExpiry {
   }
 
   /**
-   * Returns the topics for which the group has committed no offset since `moment`. Returns none if the group is
-   * rebalancing, or if its last member left after `moment`, as that member may have been reading any of them.
+   * Returns the topics that have had no offset commit from this group since `moment`. Returns none during a rebalance.
+   * Also returns none if the last member left after `moment`, because that member may have been reading any topic.
    */
   #idle (
     groupId: string,

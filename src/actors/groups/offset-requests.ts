@@ -1,7 +1,6 @@
 /**
- * Handles offset commits and deletions. Each request gets its reply once its entry is committed, and requests do not
- * wait for one another. Entries reach the log in the order in which they were decided, including those that change the
- * group's membership.
+ * Handles offset commits and deletions. Each request is answered once its log entry is committed, and requests do not
+ * wait for one another. Offset changes and membership changes reach the log in the order the coordinator made them.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { TopicId } from '../../base/ids.ts'

@@ -1,6 +1,6 @@
 /**
- * Sends the coordinator's replies, either at once or after their entries are committed, and provides the default fields
- * of JoinGroup and SyncGroup replies.
+ * Sends the coordinator's replies, or holds them back until the changes they report are committed to the log. Also
+ * provides the default fields of JoinGroup and SyncGroup replies.
  */
 import type { ActorId } from '../../base/ids.ts'
 import { type Message, type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'

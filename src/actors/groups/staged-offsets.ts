@@ -136,7 +136,7 @@ export class StagedOffsets implements OpenTransactions {
     return (this.#ended.get(producerId)?.[1] ?? -1) >= number
   }
 
-  /** Stores the entry's offsets as pending until their transaction ends. Returns false if it has already ended. */
+  /** Holds offsets back until their transaction ends. Returns false if the transaction has already ended. */
   add ({ id, at, producerId, epoch, number, topics }: OffsetsStaged): boolean {
     const open = this.#transactions.get(producerId)
     if (this.hasEnded(producerId, number) || (open !== undefined && open.number > number)) return false

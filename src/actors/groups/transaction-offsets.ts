@@ -47,7 +47,7 @@ export interface GroupsPlace {
   readonly network: ActorId
 }
 
-/** An offset commit in a transaction, once the coordinator has confirmed that the transaction covers this partition. */
+/** A transactional offset commit. Its transaction's coordinator has confirmed that this partition takes part. */
 export interface JoinedCommit extends OffsetCommit {
   readonly transaction: Pick<OffsetsStaged, 'producerId' | 'epoch' | 'number'>
 }
@@ -60,8 +60,8 @@ export interface TransactionOffsetsOptions {
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /**
-   * The monotonic time when the previous coordinator's last log entry arrived here. A request on an older connection
-   * may be stale: its client may have retried it long ago, and been served by that coordinator.
+   * The monotonic time when the previous coordinator's last log entry arrived here. A request on a connection opened
+   * before then may be stale: the previous coordinator may have served a retry of it long ago.
    */
   readonly inheritedAtMs: number
   /** The maximum number of commits that wait for transaction coordinators. */
@@ -155,7 +155,7 @@ export class TransactionOffsets {
     return true
   }
 
-  /** Logs the commit or abort of each transaction that has not ended yet. Replies once those entries are committed. */
+  /** Logs the commit or abort of each given transaction, unless already ended. Replies once that write commits. */
   end (request: WriteMarkers, at: number, out: Outbox): void {
     const { decisions, table: { staged } } = this.#options
     const { correlation, markers, replyTo } = request

@@ -51,7 +51,7 @@ export function finishOperation ({ token, to }: Pick<FinishJob, 'token' | 'to'>)
   return token !== 0 ? Operation.Read : to === 'deleted' ? Operation.Delete : Operation.Alter
 }
 
-/** Whether the sender is the principal that made the claim. Its token is no proof, as clients choose tokens. */
+/** Whether the sender is the user who made the claim. A matching token is no proof, because clients choose tokens. */
 export function isOwnerOf (claim: FromClient, { caller }: FromClient): boolean {
   return caller === undefined || caller.principal === claim.caller?.principal
 }

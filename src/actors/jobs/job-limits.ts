@@ -14,7 +14,7 @@ export interface JobLimits {
   readonly keysMax: number
   /** The leader keeps per-job statistics, such as counts of timeouts and releases, for at least this many jobs. */
   readonly historiesMax: number
-  /** The maximum total size of idempotency keys. Each snapshot of the jobs holds them all, and is built in memory. */
+  /** The maximum total size of idempotency keys. Needed because snapshots hold every key and are built in memory. */
   readonly idempotencyKeysBytesMax: number
   /** The maximum total size of new jobs that are not committed yet. */
   readonly putsBytesMax: number

@@ -53,6 +53,6 @@ export interface QueueHost {
   readonly isDiskFull: () => boolean
   /** Whether disk space is so low that the rest must be saved for reserving jobs and freeing old log segments. */
   readonly isDiskLow: () => boolean
-  /** Returns the wall-clock time. A forward jump counts only once it has lasted, so that no result expires early. */
+  /** Returns the wall-clock time, but ignores a forward jump until it persists, so that no result expires early. */
   readonly guardedDateMs: (now: number) => number
 }

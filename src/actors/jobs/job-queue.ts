@@ -264,8 +264,8 @@ export class JobQueue {
   }
 
   /**
-   * Updates the queue's clock. Call it before each request and event. Also call it before the store applies entries,
-   * because a job's time to run (TTR) starts when its reservation is committed.
+   * Updates the queue's clock. Call this before each request and event, and before the store applies committed log
+   * entries, because a job's time to run (TTR) starts when its reservation is committed.
    */
   setTime (now: number, dateMs: number): void {
     this.#time.now = now
@@ -358,7 +358,7 @@ export class JobQueue {
 
   // ---- batched work and timers
 
-  /** Sends the responses that were waiting for entries to be applied, or for followers to confirm this leader. */
+  /** Sends the responses that were waiting for a log write to be applied, or for followers to confirm this leader. */
   advance (out: Outbox): void {
     if (!this.#isReady) return
     this.#newJobs.advance(this.#tables.store.end, out)
@@ -370,8 +370,8 @@ export class JobQueue {
   /** Appends the log entries from all requests of this event loop turn, in one batch per entry type. */
   endTurn (out: Outbox): void {
     if (!this.#isReady) return
-    // The log may have failed or a leadership transfer begun since the requests arrived. Their entries are then
-    // appended later, or never.
+    // Since the requests arrived, the log may have failed or a leadership transfer may have begun. In that case their
+    // changes are written later, or never.
     if (this.#replica.canAppend) {
       this.#claims.advance(out)
       this.#newJobs.flush(this.#time.dateMs, out)
@@ -412,7 +412,7 @@ export class JobQueue {
 
   /** Processes everything that is due, and sets the timer for the next due time. */
   #processDue (out: Outbox): void {
-    // Handling due jobs and expiries writes log entries, so it must wait until the leader can append.
+    // The work below writes to the log, so skip it until this leader can append.
     if (!this.#isReady || !this.#replica.canAppend) return
     for (const tube of this.#tables.tubes.due(this.#time.dateMs)) {
       this.#claims.markReady(tube, out)

@@ -40,7 +40,7 @@ export class JobResponses {
     out.turnEnd()
   }
 
-  /** Sends the responses for which a majority has now confirmed this leader. `end` is how far the log is applied. */
+  /** Sends the responses whose leadership check has succeeded. `end` is how far the log has been applied. */
   serveConfirmed (end: number): void {
     while (this.#reads.hasReady(end)) this.#reads.take()()
   }
@@ -55,7 +55,7 @@ export class JobResponses {
     this.send(request, { ...emptyReply(request, ErrorCode.NONE), ...result }, out)
   }
 
-  /** Replies whether the change was made. `isRepeated` means that an earlier try with the same token had made it. */
+  /** Replies whether the change was made. `isRepeated` marks a retry (same token) of a request that had succeeded. */
   done (request: JobRequest, isDone: boolean, out: Outbox, isRepeated = false): void {
     const { correlation } = request
     const reply: JobDone = { kind: 'job-done', correlation, errorCode: ErrorCode.NONE, isDone, isRepeated }

@@ -1,4 +1,4 @@
-/** Interprets the rows of `__jobs`: which of them are jobs, and what their optional columns mean. */
+/** Helpers for the records stored in `__jobs`: they tell jobs from other records, and interpret optional fields. */
 import { hasControlOptions, hasOptions } from '../../domain/job-options.ts'
 import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
@@ -6,10 +6,10 @@ import type { JobOutcome, NewJob } from './messages.ts'
 
 /** The values of the column `outcome`, which are stored in the log. */
 export const StoredOutcome = { completed: 1, failed: 2, cancelled: 3, resultDropped: 4 } as const
-/** The values of the column `onChildFailure`, which are stored in the log. Every job of a flow has one. */
+/** How the log encodes a job's `onChildFailure` setting. Every job of a flow has one of these values. */
 export const StoredPolicy = { fail: 1, run: 2 } as const
 
-/** Returns the store row of the job with this id, or -1. Rows that are not jobs, such as tube limits, give -1. */
+/** Returns a job's index in the store. Returns -1 if the id is unknown or names something else, like tube limits. */
 export function findJob (rows: Rows, id: number): number {
   const row = rows.find(id)
   const state = rows.state(row)

@@ -89,11 +89,11 @@ const isNewJob = shapeOf({
   ttrMs: integerOf(1, ttrMsMax),
   /** The idempotency key (up to 255 bytes), or ''. The job is not stored if the tube has one with the same key. */
   ownId: textUpTo(idempotencyKeyBytesMax),
-  /** The job's payload. Its buffer is reused, so a receiver must copy it to keep it beyond this event loop turn. */
+  /** The job's payload. The buffer is reused after this event loop turn, so copy the bytes to keep them. */
   body: isBytes,
   /** The fairness key, which names the tenant that the job belongs to. It is never empty. */
   key: optional(isKey),
-  /** How long the job is kept with its result after it has ended. It is never 0. */
+  /** How long to keep the job and its result after the job ends. Never 0. */
   keepMs: optional(isId),
   /** The index of the job's parent, which must come later in the same request. A child has no idempotency key. */
   parent: optional(isCount),
@@ -119,10 +119,10 @@ const claimedJobFields = {
   key: optional(isText),
   /** Whether a result would be stored, because the job has `keepMs` or a parent. Workers send none if not. */
   keepsResult: optional(isBoolean),
-  /** For a job created by a schedule, the schedule's name and the time of the run, as `NAME@TIME`. */
+  /** Set if a schedule created the job: the schedule's name and the time of the run, in the form `NAME@TIME`. */
   runKey: optional(isText),
   trace: optional(isText),
-  /** The job's payload. Its buffer is reused, so a receiver must copy it to keep it beyond this event loop turn. */
+  /** The job's payload. The buffer is reused after this event loop turn, so copy the bytes to keep them. */
   body: isBytes
 }
 const isClaimedJob = shapeOf(claimedJobFields)
@@ -164,7 +164,7 @@ const isSeenJob = shapeOf({
   stack: optional(isText),
   debounceId: optional(isText),
   keepFailedMs: optional(isCount),
-  /** The progress that the worker reported, sent only on request. Its buffer is reused, so copy it to keep it. */
+  /** The progress that the worker reported, sent only on request. The buffer is reused; copy the bytes to keep them. */
   progress: optional(isBytes),
   keepMs: optional(isCount),
   /** The id of the job's parent. */
@@ -178,7 +178,7 @@ const isSeenJob = shapeOf({
   outcome: optional(isOutcome),
   /** Whether a done job's result was not stored, for lack of space or because its worker could not send it. */
   resultDropped: optional(isBoolean),
-  /** The payload, or a done job's result. Empty unless requested. Its buffer is reused, so copy it to keep it. */
+  /** The payload, or a done job's result. Empty unless requested. The buffer is reused; copy the bytes to keep them. */
   body: isBytes
 })
 
@@ -193,10 +193,10 @@ const isJobStatus = shapeOf({
   outcome: optional(isOutcome),
   /** Set if the job ended while the client was waiting for it and is not retained, so it cannot be read again. */
   isGone: optional(isBoolean),
-  /** The job's result, absent or empty if it has none. Its buffer is reused, so copy it to keep it. */
+  /** The job's result, absent or empty if there is none. The buffer is reused; copy the bytes to keep them. */
   result: optional(isBytes),
   resultDropped: optional(isBoolean),
-  /** The progress that the worker has reported. Its buffer is reused, so a receiver must copy it to keep it. */
+  /** The progress that the worker has reported. The buffer is reused; copy the bytes to keep them. */
   progress: optional(isBytes),
   /** The job's last error. A `failed` job shows that of a buried descendant, if the caller may read that job. */
   lastError: optional(isText)
@@ -274,8 +274,9 @@ const isTubeCounts = shapeOf({
 type Right = Operation | 'by-leader' | 'internal'
 
 /**
- * Declares a request. It is `repeatable` if it is safe to resend when its outcome is unknown. A put is not, as it would
- * store its jobs twice. Nor is a kick: after reviving all buried jobs, a second one would make delayed jobs ready.
+ * Declares a request. A `repeatable` request is safe to resend when its outcome is unknown. Puts and kicks are not
+ * repeatable. A second put would store the jobs twice. A kick makes buried jobs ready, and if none are left, a second
+ * kick would make delayed jobs ready.
  */
 function request<K extends keyof typeof jobReplies, R extends Right, G extends Guards> (
   reply: K,
@@ -325,7 +326,7 @@ export const jobRequests = {
   /** Reserves one specific job, unless it is already reserved. In that case the response has no job. */
   'claim-job': request('jobs-claimed', 'by-leader', 'repeatable', { id: isCount, token: isId, caller }),
   /**
-   * Deletes a job, buries it or makes it ready (`to`), which ends its reservation if it has one.
+   * Deletes a job, buries it or makes it ready, depending on the field `to`. Any reservation of the job ends.
    *
    * | token | the job must be |
    * |---|---|
@@ -347,8 +348,8 @@ export const jobRequests = {
     /** The stack trace of `error`, in at most 4 KiB. */
     stack: optional(textUpTo(jobBounds.stackBytesMax)),
     /**
-     * The result of a job that its worker completes (`deleted` with a token). It is dropped unless the job is retained
-     * after it ends. Its buffer is reused, so a receiver must copy it to keep it.
+     * The job's result, sent when a worker completes the job (`deleted` with a token). The result is stored only if the
+     * job is retained after it ends. The buffer is reused; copy the bytes to keep them.
      */
     result: optional(bytesUpTo(jobBounds.resultBytesMax)),
     /** Set if the worker has a result that it cannot send. The job completes, with its result marked as dropped. */
@@ -369,7 +370,7 @@ export const jobRequests = {
   'extend-job': request('job-done', 'by-leader', 'repeatable', {
     id: isCount,
     token: isCount,
-    /** Replaces the job's progress, which the leader keeps in memory. It must be copied, as its buffer is reused. */
+    /** The job's new progress, which the leader keeps in memory. The buffer is reused; copy the bytes to keep them. */
     progress: optional(bytesUpTo(jobBounds.progressBytesMax)),
     caller
   }),
@@ -531,7 +532,7 @@ export const jobReplies = {
       errorMessage: optional(isText),
       /** False if the job is gone or not in the required state, in which case nothing has changed. */
       isDone: isBoolean,
-      /** Whether an earlier request with the same token had already made the change, so that this one was a retry. */
+      /** Whether this request was a retry: an earlier one with the same token had already made the change. */
       isRepeated: isBoolean
     }
   ),
@@ -540,7 +541,7 @@ export const jobReplies = {
     { jobs: [] },
     {
       jobs: listOf(isSeenJob, listMax),
-      /** The position from which the next request continues a text search. Absent when the search is complete. */
+      /** Pass this in the next request to continue a text search. Absent when the search is complete. */
       cursor: optional(isText)
     }
   ),
@@ -550,7 +551,7 @@ export const jobReplies = {
     { jobs: [], counts: [], hasMore: false },
     {
       ...statuses,
-      /** How many of `jobs` are children of each parent. With `hasMore`, the last parent's children are incomplete. */
+      /** How many children `jobs` lists for each parent. If `hasMore` is set, the last parent's list is incomplete. */
       counts: listOf(isCount, listMax)
     }
   ),

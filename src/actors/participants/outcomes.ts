@@ -50,7 +50,7 @@ export type OutcomeFound = (
   out: Outbox,
   now: number
 ) => void
-/** Called if a transaction's outcome was not found, because it ended meanwhile or some coordinators did not reply. */
+/** Called if a search finds no outcome, because the transaction ended meanwhile or some coordinators did not reply. */
 export type NothingFound = (producerId: number, hasEnded: boolean, out: Outbox) => void
 
 export class Outcomes {

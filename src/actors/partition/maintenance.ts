@@ -35,7 +35,7 @@ const producerIdleMsMax = 24 * 3600 * 1000
  * long, even if the batch has old timestamps. By default, clients stop retrying sooner.
  */
 const retryPeriodMs = 10 * 60_000
-/** How often retention is checked, and the value of `retryPeriodMs` for the first period. Simulations shorten both. */
+/** How often retention is checked, and the length of the first {@link retryPeriodMs}. Simulations shorten both. */
 export const retentionPace = { checkMs: 30_000, firstRetryPeriodMs: retryPeriodMs }
 
 interface MaintenanceDue extends Message {
@@ -142,7 +142,7 @@ export class Maintenance {
     if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
   }
 
-  /** Discards the unsaved snapshot after the log was truncated, because it may reflect batches that are now gone. */
+  /** Called when the log is truncated. Discards the unsaved snapshot, which may cover batches that are now gone. */
   truncated (): void {
     this.#snapshot = undefined
   }
@@ -220,8 +220,8 @@ export class Maintenance {
   }
 
   /**
-   * Whether deleted segments are waiting for a snapshot. Their files cannot be removed until a saved snapshot holds the
-   * state derived from them: producers, transactions and deduplication entries.
+   * Whether deleted segments are waiting for a snapshot. Their files must stay until a snapshot has saved the state
+   * built from those files: producers, transactions and the deduplication table.
    */
   get #isDeletedUnsaved (): boolean {
     const { savedEnd } = this.#options.state
@@ -243,7 +243,7 @@ export class Maintenance {
       this.#snapshot.offset <= highWatermark
   }
 
-  /** Removes and returns the unsaved snapshot if it can be saved now. A restart replays only the batches after it. */
+  /** Hands over the unsaved snapshot if it can be saved now. A restart replays the log only from the snapshot on. */
   #takeSavableSnapshot (): Snapshot | undefined {
     if (!this.#canSaveSnapshot) return undefined
     const snapshot = this.#snapshot
@@ -251,7 +251,7 @@ export class Maintenance {
     return snapshot
   }
 
-  /** Returns the offset from which batches may still be retried. The state of their producers must not expire. */
+  /** Returns the offset where recent batches begin. They may still be retried, so their producers must not expire. */
   #recentFrom (now: number): number {
     this.#recent.untilMs ??= now + retentionPace.firstRetryPeriodMs
     const { nextFrom, untilMs } = this.#recent

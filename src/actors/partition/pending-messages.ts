@@ -32,11 +32,11 @@ export interface PendingMessage {
   readonly attempts: number
   /** The size of the message's key, value and headers. */
   readonly bytes: number
-  /** The offset at which consumers find the message; -1 if it is not delivered, or the offset is no longer known. */
+  /** The offset of the delivered message. -1 if the message is not delivered, or the offset is no longer known. */
   readonly deliveredOffset: number
   /** This and the following fields are set only for a message that has them. */
   readonly priority?: number
-  /** For a message that is held back until it is released, the delay between its release and its delivery. */
+  /** For a message that is held until released: how long after the release it is delivered. */
   readonly afterReleaseMs?: number
   /** The idempotency key of the message that this one cancels or releases when it is delivered. */
   readonly cancels?: string
@@ -116,7 +116,7 @@ export interface HalfPolled extends Reply {
   readonly kind: 'half-polled'
   readonly errorCode: number
   readonly messages: readonly PendingMessage[]
-  /** A batch with one record for each entry of `messages`; empty if there are none. */
+  /** A batch with one record for each of `messages`. Empty if there are no messages. */
   readonly records: Uint8Array
 }
 

@@ -18,7 +18,7 @@ export interface RunTemplate {
   readonly jobKey: string
   readonly keepMs: number
   readonly keepFailedMs?: number | undefined
-  /** What happens when a child job fails, as a `StoredPolicy`. It is set if the job is the root of a flow. */
+  /** A `StoredPolicy` value that says what happens when a child job fails. Set if the job is the root of a flow. */
   readonly onChildFailure?: number | undefined
   readonly descendants?: readonly TemplateJob[] | undefined
 }
@@ -37,14 +37,14 @@ export interface ScheduleRetry {
 interface ScheduleCall extends Request, FromClient {
   readonly name: string
   readonly retry?: ScheduleRetry | null
-  /** The calling client. It becomes the owner of a schedule that it sets, and is charged for a run that it triggers. */
+  /** The calling client. Setting a schedule makes this client the owner, and triggering a run uses its quota. */
   readonly sender?: Owner | undefined
 }
 
 /** Creates or replaces a schedule. The reply has the schedule, and is sent after the commit. */
 export interface SetSchedule extends ScheduleCall {
   readonly kind: 'set-schedule'
-  /** When the schedule runs, not yet validated. The leader validates it, as its time zone data will be used. */
+  /** When to run. Validation is left to the leader, because the schedule will use the leader's time zone data. */
   readonly timing: Timing
   readonly template: RunTemplate
 }

@@ -14,7 +14,7 @@ const windowMs = 200
 const requestsPerSecondMin = 200
 /** A partition moves to another thread only if at least this fraction of its recent requests comes from there. */
 const shareMin = 0.9
-/** The partition moves once one thread has sent `shareMin` of its requests in this many time windows in a row. */
+/** For a move, the same thread must send `shareMin` of the requests for this many consecutive time windows. */
 const windowsMin = 2
 /** The minimum time that a partition stays on its first thread, and on a thread that it has moved to. */
 const firstStayMs = 500
@@ -53,7 +53,7 @@ export class Traffic {
     return this.#chooseThread(now)
   }
 
-  /** Returns an estimate of the partition's work since the last call, as a number of small requests. */
+  /** Estimates how much work the partition has done since the last call. One unit equals one small request. */
   takeWork (): number {
     const work = this.#work
     this.#work = 0

@@ -1,14 +1,14 @@
 /**
- * Registers pending messages (rows of the store) with the thread's timing wheel, which notifies the leader when they
- * are due. The wheel holds only those that are due soon. A periodic scan of the store registers the later ones as their
- * time approaches.
+ * Sets timers for pending messages in the thread's timing wheel, which notifies the leader when they are due. Only
+ * messages that are due soon get a timer. The others stay in the store, one row each, until a periodic scan finds that
+ * their time is near.
  *
  * ```
  *           now              next scan           until
  *  time  ----|--------------------|----------------|------------------------->
  *            |   rows here are in the wheel        |  rows here are only in the store
  * ```
- * The scan is an ordinary entry of the wheel, so it runs on time even if the wall clock jumps.
+ * The scan is started by a timer in the same wheel, so it runs on time even if the wall clock jumps.
  */
 import type { ActorId } from '../../base/ids.ts'
 import { RowState, type Rows } from '../../pending/rows.ts'
@@ -17,14 +17,14 @@ import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages
 
 /** Pending messages are registered with the timing wheel only once they are due within this time. */
 const aheadMs = 600_000
-/** The timing wheel item that triggers a scan for messages that are due soon. All other items are row numbers. */
+/** The id of the timer that starts the next scan. Every other timer's id is its message's index in the store. */
 const scanItem = 2 ** 32 - 1
-/** The timing wheel is rebuilt when its obsolete entries outnumber the pending messages by more than this. */
+/** All timers are cleared and set again once the obsolete ones outnumber the pending messages by more than this. */
 const staleMax = 65_536
 /** The timeout of the request that is kept open at the timing wheel to detect its crash. It is then sent again. */
 const watchMs = 600_000
 
-/** Whether a stored row in this state needs an entry in the timing wheel. Schedules have a timer of their own. */
+/** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
 const isTimed = (state: number): boolean =>
   state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal &&
   state !== RowState.schedule
@@ -34,12 +34,11 @@ export class Alarms {
   readonly #rows: () => Rows
   /** All messages that are due up to this time (inclusive) are registered with the timing wheel. */
   #until = -Infinity
-  /** Whether the timing wheel has the entry that triggers the next scan for messages that are due soon. */
   #isScanScheduled = false
-  /** The row numbers and due times of the messages that {@link flush} has yet to send to the timing wheel. */
+  /** The timers that {@link flush} has yet to send to the wheel: each message's store index and due time. */
   #items: number[] = []
   #dueTimes: number[] = []
-  /** The approximate number of stale timing wheel entries, whose messages have ended or were rescheduled. */
+  /** Roughly how many timers are obsolete, because their message is gone or was rescheduled. */
   #stale = 0
   /** The id of a request that the timing wheel never answers, so that its failure reveals a crash; 0 if none. */
   #watch = 0
@@ -49,7 +48,7 @@ export class Alarms {
     this.#rows = rows
   }
 
-  /** Registers all messages anew, after clearing the timing wheel of entries from an earlier term or actor instance. */
+  /** Clears all timers, even any left by an earlier term or actor instance, and schedules a scan to set new ones. */
   begin (out: Outbox): void {
     if (this.#watch === 0) this.watch(out)
     this.forget(out)
@@ -71,9 +70,9 @@ export class Alarms {
   }
 
   /**
-   * Handles the timing wheel's due items. One of them may be the trigger to scan the store for messages due soon.
-   * @returns false if no scan had run since {@link begin}. The caller must then discard these and all earlier items,
-   *   because the scan registers their rows again.
+   * Called with the timers that have fired. If the scan's timer is among them, looks for messages that are due soon.
+   * @returns false if no scan had run since {@link begin}. The caller must then ignore all timers that have fired so
+   *   far, because the scan sets new timers for those messages.
    */
   rang (items: readonly number[], nowMs: number): boolean {
     const hasScanned = this.#until !== -Infinity
@@ -104,7 +103,7 @@ export class Alarms {
     this.#isScanScheduled = false
   }
 
-  /** Detects a crash of the timing wheel: the wheel never answers this request, but the request fails if it crashes. */
+  /** Sends the timing wheel a request that is never answered. If the wheel crashes, the request's failure shows it. */
   watch (out: Outbox): void {
     this.#watch = out.ask<WheelWatch>(this.#wheel, { kind: 'wheel-watch' }, watchMs)
   }
@@ -148,10 +147,7 @@ export class Alarms {
     if (isMore) this.#scheduleNextScan()
   }
 
-  /**
-   * Schedules the next scan for half of {@link aheadMs} after the previous one. It is no sooner, because each scan
-   * visits all rows.
-   */
+  /** Schedules the next scan. Scans are half of {@link aheadMs} apart, because each must read the whole store. */
   #scheduleNextScan (): void {
     this.#scheduleScan(Math.max(0, this.#until - aheadMs / 2))
   }

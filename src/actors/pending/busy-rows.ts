@@ -1,14 +1,14 @@
 /**
- * The rows (pending messages or jobs) for which the leader is writing a log entry that is not applied yet, for example
- * to deliver, cancel or change them. Such a row is *busy*, and cannot be picked again. Other operations on it wait here
- * and are told its outcome. The leader clears its busy rows when it loses leadership.
+ * The leader's locks on pending messages and jobs, each identified by its index in the store (its row). A message is
+ * locked (*busy*) until the log entry that delivers, cancels or changes it has been applied. Other operations on that
+ * message wait here and are told the outcome. All locks are dropped when leadership is lost.
  */
 import { assert } from '../../base/assert.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import type { PendingStatus } from '../../domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
-/** Called once when the write to a message or job is done. `outcome` says how it ended; undefined if it remains. */
+/** Called once when a message or job is unlocked. `outcome` is its final status, or undefined if it still exists. */
 export type RowFree = (outcome: PendingStatus | undefined, out: Outbox) => void
 
 const noWaiters: RowFree[] = []
@@ -25,15 +25,15 @@ export class BusyRows {
   }
 
   /**
-   * Locks a row while a log entry for it is in flight. It must not be locked already. Each applied entry unlocks the
-   * row, so a second entry could release a lock that a later operation has taken.
+   * Locks a message or job while a change to it is being written. It must not be locked already: applying any change
+   * unlocks it, so a second change in flight could release a lock that a later operation has taken.
    */
   add (row: number): void {
     assert(!this.has(row), 'a row has one entry in flight at most')
     this.#rows.set(row, noWaiters)
   }
 
-  /** Calls `free` when the row is unlocked, as its write is applied or abandoned. Locks the row if it is unlocked. */
+  /** Locks the message or job if it is not locked yet, and runs the callback once its write is applied or given up. */
   wait (row: number, free: RowFree): void {
     const waiting = this.#rows.get(row) ?? noWaiters
     if (waiting === noWaiters) this.#rows.set(row, [free])

@@ -31,7 +31,7 @@ interface Wanted {
 export interface ContentsRead extends Message, RowBodies {
   readonly kind: 'pending-contents-read'
   readonly wanted: Wanted
-  /** For each body being read, its message's index in the reply, and the segment that held it when the read began. */
+  /** One element per body: the message's index in the reply, and the body's segment at the start of the read. */
   readonly sources: ReadonlyArray<{ readonly index: number, readonly segment: number }>
 }
 

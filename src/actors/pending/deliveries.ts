@@ -41,10 +41,10 @@ const messagesBytesMax = 2 << 20
  * the part of the log that is held in memory. Tests lower it.
  */
 export const deliveryLimits = { busyRowsMax: 65_536 }
-/** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
+/** How long deliveries pause when they must wait for earlier writes to reach the disk, or for a free space check. */
 const waitMs = 5
 
-/** A due message in the queue. Its priority and due time may change, so `rank` and `subrank` hold copies to sort by. */
+/** A queued due message. It is sorted by copies of its priority and due time, because the originals may change. */
 interface DueRow extends HeapItem {
   readonly row: number
 }
@@ -87,7 +87,7 @@ export interface DeliveriesOptions {
 }
 
 export class Deliveries {
-  /** Counts the messages whose bodies could not be read or whose append was not possible. All of them are retried. */
+  /** How often a message's delivery has failed at reading the body or at appending. Every failure is retried. */
   failed = 0
   readonly window: WriteWindow
   readonly #replica: PendingReplica
@@ -130,7 +130,7 @@ export class Deliveries {
     return this.#committed.length > 0
   }
 
-  /** Queues the messages in these rows for delivery if they are due. A row number may be outdated or appear twice. */
+  /** Queues the given messages for delivery if they are due. The list may contain stale or repeated store indexes. */
   due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
     for (const row of rows) {
       const due = table.due(row)
@@ -143,7 +143,7 @@ export class Deliveries {
     }
   }
 
-  /** Records whether more due messages are about to be reported. Delivery waits for them, to keep due-time order. */
+  /** Pass true while the timing wheel has more due messages to report. Delivery then waits, to keep due-time order. */
   expectMore (isPartial: boolean): void {
     this.#isPartial = isPartial
   }
@@ -154,8 +154,8 @@ export class Deliveries {
   }
 
   /**
-   * Queues a message that its producer has just committed, ahead of all due messages. The caller must have marked its
-   * row as busy (locked), and the mark is removed if the delivery fails.
+   * Queues a message that its producer has just committed, ahead of all due messages. The caller must have locked the
+   * message in {@link BusyRows}. If the delivery fails, the message is unlocked.
    */
   commit (row: number): void {
     this.#committed.push(row)
@@ -174,8 +174,8 @@ export class Deliveries {
     if (this.#space.isShortForDeliveries) return
     while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax) {
       if (!this.#replica.canAppend) return
-      // Messages that their producer has just committed are already locked, and only their delivery unlocks them. Leave
-      // them out of the limit on locked rows, or they could block their own delivery forever.
+      // Limit the number of locked messages, but do not count the ones that a producer has just committed. Only
+      // delivery unlocks those, so counting them could block delivery forever.
       if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
       if (!this.window.isOpen || !this.#space.allowsDelivery) return this.#wait(waitMs, out)
@@ -237,8 +237,8 @@ export class Deliveries {
       const due = this.#due.first
       if (due === undefined || this.#isPartial) break
       const { row, id } = due
-      // Skip a message that has ended, was rescheduled, or is queued twice. Also skip it while a request to cancel or
-      // release it is unprocessed, as that request may wait for a transaction. The message is queued again afterwards.
+      // Skip a message that is gone, was rescheduled, or is queued twice. Also skip one that a client has asked to
+      // cancel or release, because that request may wait for a transaction. The message is queued again afterwards.
       const isStale = !isDelayed(table.state(row)) || table.id(row) !== id || table.due(row) !== due.subrank ||
         rows.at(-1) === row || this.#signals.blocks(row)
       // If a change to this message is being written, stop here so that later messages cannot overtake it. It may still
@@ -307,8 +307,8 @@ export class Deliveries {
   }
 
   /**
-   * Requeues due messages that cannot be appended now, as during a leadership transfer. They keep their order, because
-   * this replica must still deliver them if the transfer fails.
+   * Puts due messages back in the queue when the log accepts no appends, for example during a leadership transfer.
+   * Their order is kept, because this replica must still deliver them if the transfer fails.
    */
   #putBack (deliveries: readonly Delivery[], store: PendingStore, out: Outbox): void {
     for (const { rows, bytes } of deliveries) {

@@ -1,4 +1,4 @@
-/** Describes a pending message for a response: its current state or, once it has ended, its outcome. */
+/** Describes a pending message to a client: its current state, or what became of it if it is no longer pending. */
 import { SignalAction } from '../../domain/conditions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
@@ -8,7 +8,7 @@ import { type Rows, RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingMessage } from '../partition/messages.ts'
 
-/** Returns a pending message's state for clients, or undefined if the row holds something else, such as a job. */
+/** Returns the status that clients see for a pending message, or undefined for other stored items, such as jobs. */
 export function statusOf (rows: Rows, row: number, state = rows.state(row)): PendingStatus | undefined {
   switch (state) {
     case RowState.waiting:
@@ -35,7 +35,7 @@ export function statusOf (rows: Rows, row: number, state = rows.state(row)): Pen
   }
 }
 
-/** Describes the pending message in `row` for a client. {@link statusOf} must be defined for the row. */
+/** Describes a pending message to a client. Call it only if {@link statusOf} returns a status for the message. */
 export function describeRow (row: number, { rows }: PendingStore): PendingMessage {
   const { idempotencyKey, attempts, priority } = rows.rare(row)
   const state = statusOf(rows, row)!

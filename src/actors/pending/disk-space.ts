@@ -17,11 +17,11 @@ import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { TurnShare } from './turn-share.ts'
 
-/** A partition with pending messages needs at least this much free disk space for new ones. Simulations lower it. */
+/** With less free disk space than this, a partition with pending messages rejects new ones. Simulations lower it. */
 export const spaceLimits = { floorBytesMin: 64 << 20 }
 /** The interval for measuring free disk space while it is short or the partition is being written to. */
 const checkIntervalMs = 1000
-/** In a write burst, free space is measured up to this often, as the disk may fill within {@link checkIntervalMs}. */
+/** The shortest time between measurements. A burst of writes could fill the disk within {@link checkIntervalMs}. */
 const checkIntervalMsMin = 5
 /** How long a measurement of free space stays valid. Messages are not delivered or copied without a valid one. */
 const validMs = 2000

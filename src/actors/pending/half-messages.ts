@@ -35,7 +35,7 @@ const pollsMax = 1000
 const checksMax = 100
 const checkedBytesMax = 1 << 20
 
-/** A producer group, with its waiting long polls and the overdue messages that it has yet to commit or roll back. */
+/** A producer group. `polls` are its waiting requests, and `due` its messages whose commit or rollback is overdue. */
 interface Group {
   readonly name: string
   readonly polls: HalfPoll[]
@@ -67,7 +67,7 @@ export class HalfMessages {
   readonly #replica: PendingReplica
   readonly #busy: BusyRows
   readonly #groups = new Map<string, Group>()
-  /** The rows of the overdue half messages that no producer has been asked about yet, each with its producer group. */
+  /** The overdue messages that no producer has been asked about yet. Maps each one's store index to its group. */
   readonly #due = new Map<number, Group>()
   readonly #checks = new Set<Check>()
   readonly #changes = new EntryWriter()
@@ -79,7 +79,7 @@ export class HalfMessages {
     this.#busy = busy
   }
 
-  /** Queues a producer's long poll. Until the leader is ready, `store` is undefined; {@link due} serves it later. */
+  /** Queues a producer's long poll. If the leader is not ready (no `store`), {@link due} serves the poll later. */
   poll (poll: HalfPoll, store: PendingStore | undefined, out: Outbox): void {
     if (this.#polls >= pollsMax) return out.tell(poll.replyTo, rejection(poll, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
     this.#polls++
@@ -88,7 +88,7 @@ export class HalfMessages {
     if (store !== undefined) this.#serve(group, store, out)
   }
 
-  /** Sends an empty response to a waiting poll. A poll whose messages are being read gets its response soon anyway. */
+  /** Ends a long poll with an empty response, unless messages are already being read for it. */
   endPoll ({ group: name, replyTo, correlation }: HalfPollEnd, out: Outbox): void {
     const group = this.#groups.get(name)
     const index = group?.polls.findIndex(poll => poll.correlation === correlation && poll.replyTo === replyTo) ?? -1
@@ -98,7 +98,7 @@ export class HalfMessages {
     this.#leave(group!)
   }
 
-  /** Queues messages whose commit is overdue, to ask their producers. `rows` may have stale or repeated entries. */
+  /** Queues overdue messages so that producers are asked about them. Stale or repeated store indexes are harmless. */
   due (rows: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
     const { rows: table } = store
     const { halfChecksMax } = this.#options.limits()
@@ -216,7 +216,7 @@ export class HalfMessages {
     return rows
   }
 
-  /** Marks messages that their producers never committed or rolled back as in doubt, so that an operator decides. */
+  /** Stops asking producers about these messages. They become "in doubt": an operator must commit or roll back. */
   #markInDoubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
     for (const row of rows) {

@@ -42,7 +42,10 @@ export const unpackedBytesMax = 32 * 1024 * 1024
  */
 const writtenBytesMax = 24 * 1024 * 1024
 
-/** Stored cancels and releases count as pending messages, but may exceed the limit by this many, as they free room. */
+/**
+ * Requests to cancel or release a message are stored too, so they count toward the limit on pending messages. They may
+ * exceed that limit by this many, because carrying them out makes room.
+ */
 const extraSignalsMax = 65_536
 
 export interface IntakeLimits {
@@ -175,9 +178,9 @@ export class Intake {
   }
 
   /**
-   * Rejects a batch that reuses the idempotency key of a message whose cancellation or release is still in progress, as
-   * the key may or may not become free. The client may retry, unless the conflict comes from its own batch or open
-   * transaction, where waiting cannot help.
+   * Rejects a batch that reuses the idempotency key of a message that is being cancelled or released, because it is not
+   * known yet whether the key will become free. The client may retry, unless the cancellation or release is in its own
+   * batch or open transaction. Waiting cannot help in that case.
    */
   #checkSignals (records: Uint8Array, store: PendingStore | undefined): Taken | undefined {
     const { idempotencyKeys, idempotencyKeyRecords, signals } = this.#batch
@@ -225,7 +228,7 @@ export class Intake {
     this.#entries.shrink()
   }
 
-  /** Forgets the batches in flight when leadership is lost or the log truncated. Replay applies any that survive. */
+  /** Called on loss of leadership or log truncation. Batches that are still in the log reach the store by replay. */
   stop (): void {
     this.#inFlight = []
     this.#rows = 0
@@ -268,7 +271,7 @@ export class Intake {
     return codec === Codec.none ? batch : packBodies(batch, codec, frame)
   }
 
-  /** Stops tracking the batches that the store has applied, as it now has their messages and idempotency keys. */
+  /** Stops tracking the batches that were applied, because their messages and idempotency keys are in the store now. */
   #settle (store: PendingStore | undefined): void {
     if (store === undefined) return
     let count = 0

@@ -1,7 +1,7 @@
 /**
- * Tells the log which of its segment files pending messages still need, on every replica. A file is released only after
- * the log entries that ended its messages, or copied them elsewhere, are fsynced. Otherwise a power loss could bring a
- * message back without its body.
+ * Tells the log which segment files to keep because they hold pending messages. It runs on every replica. A file may be
+ * deleted only once all its messages were removed or copied elsewhere, and those changes are fsynced. Otherwise a power
+ * loss could bring a message back without its body.
  */
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingLog } from './ports.ts'
@@ -18,7 +18,7 @@ export class KeptFiles {
   readonly #reads: PendingReads
   readonly #state: { bodiesFrom: number }
   #waiting: Release | undefined
-  /** These three offsets are saved by {@link release}, so that {@link isOutdated} can tell if any has moved since. */
+  /** The offsets that {@link release} last saw. {@link isOutdated} compares them with the current ones. */
   #seenFirst: number
   #seenStart = 0
   #seenEnd = 0
@@ -60,7 +60,7 @@ export class KeptFiles {
       this.#state.bodiesFrom = this.#waiting.from
       this.#waiting = undefined
     }
-    // Keep the segments with pending messages, and those with log entries that the store has not applied yet.
+    // A segment must be kept if it holds a pending message, or a log entry that the store has not applied yet.
     const from = Math.min(store.rows.oldestSegment, store.settledEnd)
     if (syncedEndOffset >= store.end) {
       this.#state.bodiesFrom = from

@@ -31,17 +31,17 @@ import type { TurnShare } from './turn-share.ts'
 const readBytes = 1 << 20
 /** The delay before a failed read is retried. */
 const retryMs = 1000
-/** Limits how much of the log must be replayed at startup. Simulations lower the limits, as their logs are short. */
+/** Limits how much of the log must be replayed at startup. Simulations have short logs, so they use lower limits. */
 export const replayLimits = {
   /**
-   * A snapshot of the store (a rows file) is written each time the log has grown by this many bytes, or by `fileTimes`
-   * times the size of the previous snapshot if that is more.
+   * The store is saved to a snapshot each time the log has grown by this many bytes. If `fileTimes` times the previous
+   * snapshot's size is larger, that is the threshold instead.
    */
   fileEveryBytes: 256 << 20,
   fileTimes: 4,
   /** A clean stop writes a snapshot of the store if the next start would otherwise replay at least this many bytes. */
   unsavedBytesMax: 1 << 20,
-  /** At a clean stop, stores with up to this many rows are saved concurrently, so that their fsyncs overlap. */
+  /** At shutdown, stores with at most this many items are saved in parallel, so that their fsyncs overlap. */
   smallRowsMax: 8192
 }
 const stepMs = 1
@@ -58,7 +58,7 @@ export interface PendingReadAgain extends Message {
 }
 export interface PendingRowsRead extends Message {
   readonly kind: 'pending-rows-read'
-  /** The bytes of the store's newest snapshot, or a reader that has loaded part of it; undefined if there is none. */
+  /** The store's newest snapshot, if it has one: either the raw bytes, or a reader that is partway through them. */
   readonly from: Uint8Array | RowsReader | undefined
   /** The snapshot reflects the log up to this offset (exclusive). */
   readonly end: number
@@ -82,15 +82,15 @@ export class LogReplay {
   #awaitsRetry = false
   /** The number of bytes appended to the log since this object was created. */
   appendedBytes = 0
-  /** The number of log bytes appended or replayed since the last snapshot of the store (rows file) was written. */
+  /** How many bytes were appended to the log, or replayed from it, since the last snapshot was written. */
   #bytes = 0
   #fileBytes = 0
-  /** The approximate number of rows (messages or jobs) in the store's newest snapshot file. */
+  /** Roughly how many messages or jobs the newest snapshot holds. */
   #fileRows = 0
   #writer: RowsWriter | undefined
   /**
-   * The lowest offset that the log was truncated to. A snapshot (rows file) that ends above it was read before the
-   * truncation, and is discarded.
+   * The lowest offset that the log was truncated to. If the snapshot being loaded goes beyond this offset, it predates
+   * the truncation and is discarded.
    */
   #truncatedTo = Infinity
   readonly #holdsJobs: boolean
@@ -161,7 +161,7 @@ export class LogReplay {
 
   /**
    * Called after the log was truncated or reset to another offset.
-   * @returns whether the store was reset too, because it had applied removed entries or needs entries that are gone
+   * @returns true if the store had to be reset, because log entries that it has applied or still needs are gone
    */
   truncated (end: number, from: number): boolean {
     const { store } = this
@@ -176,11 +176,11 @@ export class LogReplay {
   }
 
   /**
-   * Renumbers the store's rows to free memory; see {@link Rows.compact}. Once the table is small again, a large
-   * snapshot from an earlier burst is replaced, so that a start does not have to load it.
+   * Frees memory by moving messages or jobs to the front of the store; see {@link Rows.compact}. If the last snapshot
+   * is much larger than the store is now, a new one is written, so that the next startup has less to load.
    */
   compact (mover: RowMover, out: Outbox): number {
-    // A snapshot is written in row order and would miss rows that move to lower numbers, so do not renumber now.
+    // Move nothing while a snapshot is in progress. It is written front to back, and would miss the moved items.
     if (this.#isLoading || this.#writer !== undefined) return 0
     const { rows } = this.store
     const moves = rows.compact(mover)
@@ -218,7 +218,7 @@ export class LogReplay {
   #begin (store: PendingStore | undefined): void {
     this.#isLoading = false
     const { firstOffset } = this.#replica.log
-    // Ignore a snapshot that ends before the log begins: the missing entries may have removed some of its messages.
+    // If there is a gap between the snapshot and the log, ignore the snapshot: it may list messages removed since.
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
     store.watcher = this.store.watcher
     this.store = store

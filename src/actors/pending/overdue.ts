@@ -4,16 +4,16 @@
  */
 import { RowState, type Rows } from '../../pending/rows.ts'
 
-/** A full scan of the store is spread over at most this many calls, each visiting at least `rowsPerCallMin` rows. */
+/** Each call of `measure` scans a part of the store, large enough that a full scan takes at most this many calls. */
 const callsPerSearch = 30
 const rowsPerCallMin = 64
 
 export class OverdueWatch {
   #next = 0
-  /** The overdue message and when it was found. Lateness counts from then, as a producer may set a past due time. */
+  /** An overdue message. Lateness counts from its discovery (`atMs`), because producers may set past due times. */
   #found: { readonly row: number, readonly id: number, readonly atMs: number } | undefined
 
-  /** Returns the time since an overdue, still undelivered message was found, or 0 if none. Call it once a second. */
+  /** Returns how long a due message has been known to be stuck, or 0 if none is. Call it once a second. */
   measure (rows: Rows, dateMs: number): number {
     const isDue = (row: number): boolean => rows.state(row) === RowState.waiting && rows.due(row) <= dateMs
     const found = this.#found

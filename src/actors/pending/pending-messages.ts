@@ -56,7 +56,7 @@ export type PendingEvent =
   PendingSpaceRead |
   WheelDue
 
-/** After the timing wheel has crashed, how long to wait before registering the messages' due times with it again. */
+/** How long to wait after a crash of the timing wheel before setting the messages' timers again. */
 const wheelRestartMs = 1000
 const nextTurnMs = 1
 
@@ -90,7 +90,7 @@ export class PendingMessages extends Pending {
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   readonly #signals: Signals
-  /** Whether responses are paused until the next event loop turn, because there were too many requests for this one. */
+  /** Whether the remaining requests must wait for the next event loop turn, because too many arrived at once. */
   #isPaused = false
   #overdue: OverdueWatch | undefined
   #delivered = 0
@@ -234,7 +234,7 @@ export class PendingMessages extends Pending {
 
   override async close (): Promise<void> {
     this.#deliveries.stop()
-    // Remove this partition's entries from the timing wheel, which belongs to the thread and keeps running.
+    // Cancel this partition's timers, because the timing wheel is shared by the thread and keeps running.
     if (this.isReady) this.#alarms.forget(this.out)
     await super.close()
   }
@@ -285,7 +285,7 @@ export class PendingMessages extends Pending {
   protected compact (out: Outbox): void {
     const hasMoved = this.moveRows({ canMove: () => true, moved: from => this.#halves.forget(from) }, out)
     if (!hasMoved || !this.isReady) return
-    // Rows were renumbered, so rebuild the timing wheel's entries and the delivery queue, which hold the old numbers.
+    // Messages have moved within the store. Timers and the delivery queue still use the old indexes, so rebuild both.
     this.#deliveries.forgetDue()
     this.#alarms.begin(out)
     this.#alarms.flush(out)
@@ -311,7 +311,7 @@ export class PendingMessages extends Pending {
     else this.#queries.add(request, out)
   }
 
-  /** Handles a request that got no reply. Returns whether it was the one that detects a crash of the timing wheel. */
+  /** Handles a failure of the request that watches the timing wheel for crashes. Returns false for other requests. */
   #onUndeliverable ({ correlation, reason }: Undeliverable, out: Outbox): boolean {
     if (!this.#alarms.onUndeliverable(correlation)) return false
     if (reason !== 'expired') out.timer<PendingAgain>(wheelRestartMs, { kind: 'pending-again' })
@@ -357,8 +357,8 @@ export class PendingMessages extends Pending {
   }
 
   /**
-   * Registers rows with the timing wheel again after a failure. The wheel reports them as due immediately, unless they
-   * were rescheduled or the clock was set back.
+   * Sets these messages' timers again after a failure. A timer fires immediately, unless its message was rescheduled or
+   * the clock was set back.
    */
   #retry (rows: readonly number[]): void {
     for (const row of rows) this.#alarms.set(row)

@@ -49,7 +49,7 @@ export interface PendingOptions extends RelocationOptions {
   readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
   /** Returns the wall-clock time at the monotonic time `now`, in milliseconds. */
   readonly wallMs: (now: number) => number
-  /** Returns a jump of the wall clock that the thread has noticed but does not trust yet. By default there is none. */
+  /** If the wall clock has jumped and the new time is not trusted yet, returns that jump. Defaults to no jump. */
   readonly clockJump?: (now: number) => ClockJump | undefined
   readonly schedules?: ScheduleSupport
 }
@@ -68,17 +68,17 @@ export abstract class Pending implements RowsWatcher {
   /** The log end offset when this replica became the leader. */
   #ledFrom = 0
   /**
-   * Whether this replica leads, knows all commits of earlier leaders, and has replayed the log up to `#ledFrom`. Only
-   * then may it write entries that change pending messages or jobs.
+   * Whether this replica may change pending messages or jobs. For that, it must be the leader, know everything that
+   * earlier leaders committed, and have replayed the log up to `#ledFrom`.
    */
   protected isReady = false
   /** Whether a log truncation has reset the store, so that all references to its messages or jobs are invalid. */
   #isReset = false
-  /** Whether the row table is being shrunk, and more rows may have to be renumbered. */
+  /** Whether the store is being shrunk, and more messages or jobs may have to move to its front. */
   #isCompacting = false
   /** The scheduler. Undefined unless this replica leads, and has schedules or requests for them. */
   #schedules: Schedules | undefined
-  /** Whether this replica has asked the thread to import the scheduler's code. It asks again only after a failure. */
+  /** Whether the import of the scheduler's code has been requested. The request is repeated only after a failure. */
   #hasRequestedCode = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
@@ -97,15 +97,15 @@ export abstract class Pending implements RowsWatcher {
   abstract get isIdle (): boolean
   /** Appends a client's batch if it has delayed messages. Returns undefined if it has none. */
   abstract take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined
-  /** Called after the last request of an event loop turn, to write the resulting log entries as one batch. */
+  /** Called at the end of an event loop turn, to write the changes from all of the turn's requests in one batch. */
   abstract endTurn (out: Outbox, now: number): void
   abstract set (row: number): void
   abstract ended (row: number, id: number, outcome: PendingStatus): void
-  /** Called when this replica leads and has replayed all entries of earlier leaders, so that it may write its own. */
+  /** Called when a new leader has replayed everything that earlier leaders wrote, and so may start writing. */
   protected abstract begin (out: Outbox): void
   /** Continues any work that has become possible. Called after each event, on every replica. */
   protected abstract progress (out: Outbox, now: number): void
-  /** Shrinks the store by renumbering its rows with {@link moveRows}, and updates all references to those numbers. */
+  /** Shrinks the store with {@link moveRows}, and updates all references to the messages or jobs that were moved. */
   protected abstract compact (out: Outbox): void
   /** Returns the component that writes a job or message each time a schedule runs, or the options to create it. */
   protected abstract scheduleRuns (): SchedulesOptions['runs']
@@ -122,7 +122,7 @@ export abstract class Pending implements RowsWatcher {
     return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base)
   }
 
-  /** Whether the leader is writing log entries for any pending messages, jobs or schedules, or is about to. */
+  /** Whether the leader is writing, or is about to write, a change to any pending message, job or schedule. */
   get isDelivering (): boolean {
     return this.relocation.isRunning || this.busy.count > 0 || this.#schedules?.isBehind === true
   }
@@ -244,7 +244,7 @@ export abstract class Pending implements RowsWatcher {
     if (this.store !== undefined) this.space.check(this.store, now, out)
   }
 
-  /** Called when this replica's term as leader ends. Waiting requests are rejected before any other message is sent. */
+  /** Called when this replica loses leadership. Rejects the waiting requests before the actor sends anything else. */
   deposed (out: Outbox): void {
     this.term = 0
     this.stop(out)
@@ -265,7 +265,7 @@ export abstract class Pending implements RowsWatcher {
     await this.replay?.close(this.#options.share)
   }
 
-  /** The offset from which the log is replayed to rebuild pending messages or jobs; undefined if it has none. */
+  /** The offset where the log replay starts. Undefined if the log has no pending messages or jobs to rebuild. */
   protected get replayFrom (): Offset | undefined {
     return this.#options.state.pendingFrom
   }
@@ -290,18 +290,18 @@ export abstract class Pending implements RowsWatcher {
     this.busy.clear()
   }
 
-  /** Moves idle rows to the front of a nearly empty table, so that it can shrink. Returns whether any has moved. */
+  /** Moves unlocked items to the front of a nearly empty store, so that it can shrink. Returns whether any moved. */
   protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
     this.#isCompacting = this.replay!.compact({ canMove: row => !this.busy.has(row) && canMove(row), moved }, out) > 0
     return this.#isCompacting
   }
 
-  /** Returns the wall-clock time in whole milliseconds, as batches store it. */
+  /** Returns the wall-clock time in whole milliseconds, which is the precision of a batch's timestamps. */
   protected dateMs (now: number): number {
     return Math.floor(this.#options.wallMs(now))
   }
 
-  /** Returns the wall-clock time for irreversible actions. A big forward jump of the clock counts only if it lasts. */
+  /** Like {@link dateMs}, but ignores a big forward clock jump until it has lasted. Use it for irreversible actions. */
   protected guardedDateMs (now: number): number {
     return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
   }

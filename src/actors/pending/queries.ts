@@ -41,10 +41,10 @@ import type { Signals } from './signals.ts'
 
 const queriesMax = 1000
 export const listedMax = 1000
-/** The most pending messages that requests examine in one event loop turn. The turn's last request may exceed it. */
+/** Once requests have examined this many pending messages in one event loop turn, the rest wait for the next turn. */
 const rowsPerTurnMax = 16_384
 
-/** The states in which each action changes a message. In any other, the response describes the message unchanged. */
+/** Which states a message must be in for each action to work. Otherwise the client just gets its current state. */
 const statesOf: Readonly<Record<PendingCommand['action'], readonly number[]>> = {
   query: [],
   cancel: [RowState.waiting, RowState.held],
@@ -78,12 +78,12 @@ export class Queries {
   /** The time at the last call of {@link respond}. Requests that resume after a wait use it too. */
   #time!: TurnTime
   readonly #waiting: ReadIndexQueue<PendingRequest>
-  /** The requests that have started, but still wait for a log entry about one of their messages to be applied. */
+  /** The requests that have started, and are waiting for a change to one of their messages to be applied. */
   readonly #open = new Set<Open>()
   readonly #ends = new EntryWriter()
   readonly #changes = new EntryWriter()
 
-  /** @param deliver delivers a message at once, even if it is not due; its row must first be locked in `busy` */
+  /** @param deliver delivers a message at once, even if it is not due. Lock the message in `busy` first. */
   constructor (
     replica: PendingReplica,
     busy: BusyRows,
@@ -136,7 +136,7 @@ export class Queries {
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
       else this.#begin(request, store, out)
     }
-    // Appends are blocked during a leadership transfer. Keep the entries, as this replica still leads if that fails.
+    // A leadership transfer blocks appends. Keep the changes queued, because the transfer may fail.
     if (!this.#replica.canAppend) return
     if (this.#ends.count > 0) this.#append(this.#ends, ControlType.end, nowMs, out)
     if (this.#changes.count > 0) this.#append(this.#changes, ControlType.change, nowMs, out)
@@ -182,7 +182,7 @@ export class Queries {
       return this.#signals.wait(key, out => this.#one(open, index, signalsEnd, store, out))
     }
     if (isGone || action === 'query') return this.#respondOne(open, index, describe(), out)
-    // Another change to this message is in flight. Wait for it, as it decides what this request can still do.
+    // Another change to this message is being written. Wait, because its result decides what this request can do.
     if (this.#busy.has(row)) {
       const id = rows.id(row)
       return this.#busy.wait(row, (outcome, out) => {
@@ -197,7 +197,7 @@ export class Queries {
     else this.#respondOne(open, index, describe(), out)
   }
 
-  /** Applies the request's action to a message with no other change in flight, and responds once that is applied. */
+  /** Performs the requested action on an unlocked message. Responds once the change has reached the store. */
   #change (open: Open, index: number, row: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
     const { ownId, dueMs = 0 } = messages[index]!

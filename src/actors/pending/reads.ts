@@ -9,9 +9,9 @@ export interface PendingReads {
    *   file
    */
   batches(plan: ReadPlan, bytesMax: number, done: (batches: Uint8Array | undefined, position: number) => void): void
-  /** Reads byte ranges of one segment file into one buffer, back to back. Calls `done` once; unreadable bytes are 0. */
+  /** Reads byte ranges of one segment file, and calls `done` once with them concatenated. Unreadable bytes are 0. */
   pieces(plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void
-  /** Closes the log's files, each when its last read ends. A removed file keeps its disk space while it is open. */
+  /** Closes the log's files once their reads have finished, so that deleted files give back their disk space. */
   closeFiles(): void
 }
 

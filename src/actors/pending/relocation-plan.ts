@@ -28,9 +28,9 @@ const livePerDeadMax = 32
 export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundBytes'>
 
 /**
- * @param entryBytes  the size of a relocated message's entry, without its body
+ * @param entryBytes  how many bytes each copied message adds to the log besides its body
  * @param isCompacted whether the log is compacted; compaction stops at the oldest pending message
- * @returns the end offset of each segment to empty; none if that gains too little or disk space is insufficient
+ * @returns the end offsets of the chosen segments; empty if copying would gain too little or the disk is too full
  */
 export function planRelocation (
   log: PendingLog,
@@ -44,8 +44,8 @@ export function planRelocation (
   const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
-  // Compaction stops at the oldest pending entry, and a schedule stays pending for ever. So in a compacted topic, move
-  // schedules out of all closed segments.
+  // Compaction cannot get past the oldest pending item, and a schedule stays pending forever. So in a compacted topic,
+  // move the schedules out of all closed segments.
   const movableEnd = isCompacted && rows.countIn(RowState.schedule) > 0 ? segments.at(-1)!.base : logStartOffset
   // If the oldest file has no pending messages, wait for its deletion, which may free enough space.
   if (space.isShort && oldestSegment !== segments[0]!.base) return []

@@ -32,14 +32,14 @@ const batchBytesMax = 1 << 20
 const batchRowsMax = 8192
 /** The maximum number of segment files that one batch reads from. All of them are open during the read. */
 const batchFilesMax = 32
-/** Limits how many compressed blocks of message bodies one batch reads from, as each must be decompressed whole. */
+/** The most compressed blocks that one batch may read. Reading a single body means decompressing its whole block. */
 const batchPacksMax = 2 * batchBytesMax / packContentBytesMax
-/** The maximum number of stored rows that one step scans for messages to copy, before it yields to other work. */
+/** The scan for messages to copy lets other work run each time it has checked this many slots of the store. */
 const stepRows = 65_536
 const pauseMs = 1
-/** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
+/** How long copying pauses when it must wait for earlier writes to reach the disk, or for a free space check. */
 const waitMs = 5
-/** The typical size of the log entry for a copied message or job, without its body and with short names. */
+/** How many bytes a copied message or job typically adds to the log besides its body, assuming short names. */
 const typicalEntryBytes = 56
 
 interface Round {
@@ -50,7 +50,7 @@ interface Round {
 }
 interface Batch extends RowBodies {
   bytes: number
-  /** The compression of the new batch. If any of the copied bodies were compressed, it is the codec of one of them. */
+  /** How to compress the new batch. If any of the original bodies were compressed, one of their codecs is reused. */
   readonly codec: Codec
 }
 
@@ -68,7 +68,7 @@ export interface RelocationOptions {
   readonly replica: PendingReplica
   readonly reads: PendingReads
   readonly share: TurnShare
-  /** Whether the partition belongs to `__jobs`, whose rows and entries have more columns. */
+  /** Whether the partition belongs to `__jobs`. Jobs have more fields than messages, in memory and in the log. */
   readonly holdsJobs?: boolean
 }
 
@@ -81,13 +81,13 @@ export class Relocation {
   readonly #entries: EntryWriter
   #round: Round | undefined
   #reading: Batch | undefined
-  /** The end offset of the last batch of copied messages. Copying starts anew only after the store has applied it. */
+  /** The log offset where the last batch of copies ends. The next pass waits until the store has caught up to it. */
   #appendedEnd = 0
   /** The base offset of the oldest segment with pending messages when the previous copying pass began. */
   #oldest = -1
   /**
-   * The estimated size of a message's log entry without its body. It rises to the highest average seen in a copied
-   * batch. If it were too low, long idempotency keys would look like wasted space, and be copied again and again.
+   * The estimated bytes per message in the log besides its body, raised to the highest average of any copied batch. If
+   * the estimate were too low, long idempotency keys would look like wasted space and be copied again and again.
    */
   #entryBytes = typicalEntryBytes
 

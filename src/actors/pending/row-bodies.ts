@@ -27,7 +27,7 @@ export interface PendingRetry extends Message {
   readonly term: number
 }
 
-/** Schedules a retry for pending messages whose bodies could not be read, or whose entries could not be appended. */
+/** Schedules a retry for these pending messages, after reading their bodies or appending to the log has failed. */
 export function retryLater (rows: readonly number[], { term }: PendingReplica, out: Outbox): void {
   out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term })
 }
@@ -117,7 +117,7 @@ function takeBodies (read: Uint8Array, parts: readonly Part[], { bodies }: RowBo
   }
 }
 
-/** Decompresses a block of bodies. A failure, even for lack of memory, returns none, so they are read again later. */
+/** Decompresses a block of bodies. Any failure, even lack of memory, gives an empty list and so a later retry. */
 function bodiesOf (pack: Uint8Array, { codec, bodyBytes }: Packed): Uint8Array[] {
   try {
     return unpack(pack, codec, bodyBytes)
@@ -126,7 +126,7 @@ function bodiesOf (pack: Uint8Array, { codec, bodyBytes }: Packed): Uint8Array[]
   }
 }
 
-/** Returns the byte range of a segment file that must be read to get the body of the message or job in `row`. */
+/** Returns which bytes of which segment file must be read to get the body of a message or job. */
 export function placeToRead (table: Rows, row: number, index = 0): Part {
   const { segment, position, bytes } = table.place(row)
   const column = table.optional.has(row) ? table.optional.number(row, 'pack') : 0

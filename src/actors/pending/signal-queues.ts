@@ -9,13 +9,13 @@ import type { Outbox } from '../../runtime/actor.ts'
 
 export class SignalQueue {
   readonly target: string
-  /** The cancels, releases and replacements that are queued for the target message, by their ids and in log order. */
+  /** The waiting requests to cancel, release or replace the target message, keyed by id and in log order. */
   readonly actions = new Map<number, SignalAction>()
   /** How many of `actions` are cancels or replacements, both of which remove the target message. */
   endings = 0
   /** Whether `actions` must wait for another operation on the stored data. They are retried when it ends. */
   isWaiting = false
-  /** Whether the target message fell due but had to wait for these actions, and so must be queued again after them. */
+  /** Whether these requests held up the target message when it was due. If so, it must be queued again afterwards. */
   hasBlocked = false
   /** Callbacks that retry blocked requests. They run the next time that the leader tries to carry out `actions`. */
   waiters: Array<(out: Outbox) => void> = []

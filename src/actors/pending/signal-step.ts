@@ -23,18 +23,18 @@ export interface StepParts {
 
 export class SignalStep {
   readonly #parts: StepParts
-  /** The row of the message that now holds the idempotency key, or -1. It will be saved with `#state` and `#due`. */
+  /** The store index of the message that now has the key, or -1. `#state` and `#due` are the values to save for it. */
   #owner = -1
   #state = 0
   #due = 0
 
-  /** @param owner the row of the message with the idempotency key, or -1; no other operation may be using it */
+  /** @param owner the store index of the message that has the key, or -1. The message must not be locked. */
   constructor (parts: StepParts, owner: number) {
     this.#parts = parts
     if (owner !== -1) this.#own(owner, parts.rows.state(owner))
   }
 
-  /** Applies the cancel, release or replacement in `row`, which must not be in use. Returns whether it had a target. */
+  /** Carries out one stored request, which must not be locked. Returns whether there was a message to act on. */
   apply (row: number, action: SignalAction): boolean {
     const { rows, dueAfter } = this.#parts
     const owner = this.#owner

@@ -23,7 +23,7 @@ import type { PendingReplica } from './ports.ts'
 import { type SignalQueue, SignalQueues } from './signal-queues.ts'
 import { SignalStep, type StepParts } from './signal-step.ts'
 
-/** Limits the cancel, release and replace requests and their keys per event loop turn, to a few ms. Tests lower it. */
+/** Limits how many requests and keys one event loop turn handles, so that it takes only a few ms. Tests lower it. */
 export const signalLimits = { turnMax: 4096 }
 
 export interface SignalMetrics {
@@ -35,7 +35,7 @@ export interface SignalsOptions {
   readonly replica: PendingReplica
   readonly metrics: SignalMetrics
   readonly busy: BusyRows
-  /** Returns the lazily created store of pending messages. It exists once a cancel, release or replace is stored. */
+  /** Returns the store of pending messages. It is created lazily, but always exists once a signal has been stored. */
   readonly store: () => PendingStore
   /** Queues a due message again, after its delivery had to wait for a cancel, release or replacement. */
   readonly unblocked: (row: number) => void
@@ -43,7 +43,7 @@ export interface SignalsOptions {
 
 export class Signals {
   readonly #options: SignalsOptions
-  /** The waiting cancels, releases and replacements. Undefined if there are none, which keeps the common case cheap. */
+  /** The signals that have yet to be carried out. Undefined if there are none, which keeps the common case cheap. */
   #queues: SignalQueues | undefined
   #entries: EntryWriter | undefined
 
@@ -56,7 +56,7 @@ export class Signals {
     return this.#queues !== undefined && this.#queues.changed.size > 0 && this.#options.replica.canAppend
   }
 
-  /** Loads the requests to cancel, release or replace messages that earlier leaders stored but did not carry out. */
+  /** Queues the signals that earlier leaders stored but did not carry out. */
   begin (): void {
     const store = this.#options.store()
     const { rows } = store
@@ -125,14 +125,14 @@ export class Signals {
     this.#queues!.of(key)!.waiters.push(retry)
   }
 
-  /** Called when a stored row is added or changed. Retries the cancels, releases and replacements that concern it. */
+  /** Called when a message or signal is stored or changed. Marks the signals for its key to be tried again. */
   changed (row: number): void {
     const queues = this.#queues
     if (queues === undefined) return
     const { rows } = this.#options.store()
     const queue = queues.holding(rows.id(row)) ?? queues.of(rows.rare(row).idempotencyKey)
     if (queue !== undefined) queues.changed.add(queue)
-    // A request to replace a message is complete once the request's own row has become the new delayed message.
+    // A stored request to replace a message turns into the new delayed message. Once it has, the request is done.
     if (isDelayed(rows.state(row))) queues.remove(rows.id(row))
   }
 
@@ -166,7 +166,7 @@ export class Signals {
     if (queues.isEmpty) this.#queues = undefined
   }
 
-  /** Appends the entries atomically. It is public so that simulations can break that, and check that they notice. */
+  /** Appends the changes atomically. Public so that simulations can make it non-atomic, to test their own checks. */
   appendStep (entries: EntryWriter, timestampMs: number, out: Outbox): void {
     this.#options.replica.append(entries.frame(0, { type: entries.type, offsets: 1, timestampMs }), out)
   }
@@ -209,7 +209,7 @@ export class Signals {
     return this.#options.store().rows.state(row) === RowState.open
   }
 
-  /** Whether a stored message may change now. If a write or open transaction blocks it, `queue` is retried later. */
+  /** Whether a message may be changed now. If it is locked or in an open transaction, the queue is retried later. */
   #isFree (row: number, queue: SignalQueue): boolean {
     const { busy } = this.#options
     if (row === -1 || !busy.has(row)) return !this.#isOpen(row)

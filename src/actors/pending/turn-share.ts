@@ -23,7 +23,7 @@ const readWork = 2048
 const requestWork = 4096
 const requestByteWork = 4
 
-/** Cumulative counters of client traffic, from which the delivery budget is computed. */
+/** Running totals of client traffic. The delivery budget is computed from them. */
 export interface ClientLoad {
   /** The number of client requests, on all threads, that take priority over the delivery of delayed messages. */
   readonly brokerRequests: number

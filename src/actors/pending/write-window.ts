@@ -34,12 +34,12 @@ export class WriteWindow {
     this.#add(bytes)
   }
 
-  /** Records that a write was appended or given up. Its bytes stay reserved until the current log end is durable. */
+  /** Call it when a write was appended or abandoned. Its bytes stay reserved until all appends so far are durable. */
   appended (bytes: number): void {
     this.#appended.push({ end: this.#log.logEndOffset, bytes })
   }
 
-  /** Releases the reserved bytes of the writes that are durable now. Call it when the durable end may have moved. */
+  /** Releases the memory reserved for writes that are now durable. Call it whenever the log may have been flushed. */
   advance (): void {
     while (this.#appended.length > 0 && this.#appended[0]!.end <= this.#log.durableEndOffset) {
       this.#add(-this.#appended.shift()!.bytes)

@@ -67,16 +67,16 @@ export interface CoordinatorShardMetrics {
 export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
   extends AnnouncementsOptions
 {
-  /** Applies the log's committed entries to the state machine. The replica's state was built from this object. */
+  /** Applies committed log entries to the state machine. It must be the object that the replica was created with. */
   readonly entries: LogEntries<Entry, Machine>
   /**
-   * @param inheritedAtMs the monotonic time when an earlier coordinator's last entry arrived here. A request on an
-   *   older connection may be stale: the client may have retried it since, and been served by that coordinator.
+   * @param inheritedAtMs when this replica last received a log entry from an earlier coordinator, in monotonic time.
+   *   Requests on connections opened before then may be stale, because that coordinator may have served a retry.
    */
   readonly coordinate: (host: StateMachineHost<Entry, Machine>, inheritedAtMs: number) => Coordinator
   /**
-   * The monotonic time when this actor was restarted, which counts as the arrival time of the entries already in its
-   * log. Omitted or 0 on its first start, when those entries are older than every client connection.
+   * When this actor was restarted, in monotonic time. Everything already in the log is assumed to have arrived then.
+   * Omitted or 0 on the first start, because the log's contents are then older than every client connection.
    */
   readonly restartedAtMs?: number
   /** Whether a message is for the coordinator. Such requests are rejected on a replica that has no coordinator. */
@@ -165,8 +165,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   }
 
   /**
-   * Does nothing. When leadership is lost, the state machine host itself notifies the requests that wait for a commit,
-   * before it applies any later entry.
+   * Nothing to do: the state machine host notifies the requests that await a commit, before it applies anything more.
    */
   deposed (): void {}
 
@@ -214,10 +213,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     out.tell(replyTo, undeliverable(correlation, 'restarting'))
   }
 
-  /**
-   * Rejects a partition request, because clients cannot read or write this partition. Only `describe-log` is served, as
-   * for any partition.
-   */
+  /** Answers `describe-log` normally, and rejects the rest, because clients cannot read or write this partition. */
   #respondAsPartition (request: PartitionRequest, out: Outbox): void {
     if (!expectsReply(request)) return
     const { log, highWatermark } = this.#options.replica

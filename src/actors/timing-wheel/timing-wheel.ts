@@ -9,16 +9,16 @@ import { TimingWheel } from '../../runtime/timing-wheel.ts'
 import type { WheelAdd, WheelDue, WheelRequest } from './messages.ts'
 
 /**
- * The maximum number of entries delivered, moved or scanned in one event loop turn. Including the receivers' work on
- * the due entries, that takes one or two milliseconds, after which other actors get to run.
+ * The most items that the wheel delivers, moves or scans in one event loop turn, before it lets other actors run. This
+ * many take one or two milliseconds, including the receivers' work.
  */
 const entriesMax = 2000
 /**
- * The wheel releases unused memory only while it holds at most this many entries, because that blocks the event loop,
- * for up to 20 ms at this size. A long pause is also put off during a burst, which may empty the wheel anyway.
+ * The wheel frees unused memory only while it holds at most this many items. Freeing blocks the event loop, for up to
+ * 20 ms at this size. A slow cleanup also waits until a burst is over, because the burst may empty the wheel anyway.
  */
 const shrinkEntriesMax = 100_000
-/** The longest sleep, however late the next entry is due, because the clock may be changed meanwhile. */
+/** The wheel wakes up at least this often even if its next item is due later, because the clock may be changed. */
 const checkIntervalMsMax = 1000
 /** The maximum number of actors that can have items in the wheel. */
 const ownersMax = 65_536
@@ -40,8 +40,8 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   readonly #numbers = new Map<ActorId, number>()
   readonly #freeNumbers: number[] = []
   /**
-   * The indexes in `#owners` of actors that have cancelled all their items. The wheel's entries still refer to these
-   * indexes until the next cleanup, so they cannot be reused yet.
+   * The indexes in `#owners` of actors that have cancelled all their items. These indexes cannot be reused yet, because
+   * the cancelled items stay in the wheel until the next cleanup.
    */
   #departed: number[] = []
   /** The indexes in `#owners` of the actors whose cancelled items are now being removed from the wheel. */

@@ -20,7 +20,7 @@ interface Seen {
 }
 
 export class ConnectionFence {
-  /** The producers' newest connections, by transactional id. Only ids in the transaction table have an entry. */
+  /** Each producer's newest connection, by transactional id. It covers only ids that are in the transaction table. */
   readonly #seen = new Map<string, Seen>()
   readonly #inheritedAtMs: number
 
@@ -41,7 +41,7 @@ export class ConnectionFence {
     return true
   }
 
-  /** Records that the request raised the producer's epoch, which invalidates requests on all earlier connections. */
+  /** Called when a request has raised the producer's epoch (version). Requests on older connections are now stale. */
   beginEpoch ({ transactionalId, connection }: ProducerRequest): void {
     // `connection` is 0 when an operator aborts the transaction. In that case, keep the producer's known connection.
     if (connection !== 0) this.#seen.set(transactionalId, { connection, isFirstTransaction: true })
@@ -52,7 +52,7 @@ export class ConnectionFence {
   }
 }
 
-/** Whether the request, if the network delayed it, could affect the wrong transaction or lock out its own producer. */
+/** Whether a delayed request of this kind could affect the wrong transaction, or lock out the producer that sent it. */
 function couldHarm (request: ProducerRequest, isOpen: boolean, { isFirstTransaction }: Seen): boolean {
   switch (request.kind) {
     case 'join-transaction':

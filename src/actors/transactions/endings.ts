@@ -90,7 +90,7 @@ export class Endings {
     return this.#left.has(id)
   }
 
-  /** Queues a commit or abort record for each of the transaction's partitions. The decision must be committed first. */
+  /** Queues a commit or abort record for each partition involved. Raft must have committed the decision already. */
   begin ({ id, writer, markerEpoch: epoch, number, isCommit, participants }: TransactionRow, out: Outbox): void {
     const marker = { producerId: writer!.producerId, epoch, number, isCommit, coordinatorTerm: this.#options.term }
     this.#left.set(id, participants.count)
@@ -168,7 +168,7 @@ export class Endings {
     return participant
   }
 
-  /** Queues a partition to be sent its commit or abort records, unless it is backing off or at its request limit. */
+  /** Marks a partition as ready for the next request, unless it is backing off or has too many requests in flight. */
   #offer (participant: Participant): void {
     const { markers, pause, failures, requestCount } = participant
     if (markers.size === 0 || pause.dueMs !== Infinity) return

@@ -16,7 +16,7 @@
  */
 import type { EndCause, Identity } from './transaction-entry.ts'
 
-/** The highest epoch (version of a producer id) for a client. The one above is reserved for ending its transaction. */
+/** The highest epoch that a client can get. The next value is reserved for its transaction's commit or abort record. */
 export const epochMax = 2 ** 15 - 2
 
 /**
@@ -53,7 +53,7 @@ export type Ownership = Requester | 'older' | 'unknown'
 export const isSame = (one: Identity | null, other: Identity | null): boolean =>
   one !== null && other !== null && one.producerId === other.producerId && one.epoch === other.epoch
 
-/** Strips an identity down to its producer id and epoch, as log entries store it. */
+/** Copies only the producer id and epoch, so that no other fields end up in the log. */
 const bare = (identity: Identity | null): Identity | null =>
   identity === null ? null : { producerId: identity.producerId, epoch: identity.epoch }
 
@@ -67,7 +67,7 @@ export function ownershipOf (requested: Identity, { identity, previous }: Owners
     : 'unknown'
 }
 
-/** The new and the previous owner of a transactional id, after a producer has initialized or a transaction ended. */
+/** Who owns a transactional id next, and who did before. Computed when a producer initializes or a transaction ends. */
 export interface Succession {
   /** The producer id and epoch to use from now on, or null if a new producer id must be allocated. */
   readonly next: Identity | null
@@ -88,11 +88,11 @@ export function initialize (requester: Requester, { identity, previous }: Owners
 }
 
 /**
- * Returns the next and previous producer id and epoch after a transaction, and the epoch for its commit or abort.
+ * Decides who owns the transactional id after a transaction ends, and which epoch its commit or abort records get.
  *
  * @param identity  the owner of the transaction
- * @param nextEpoch    how the producer continues: with the `same` epoch, with a `raised` one, or `never`, as another
- *   instance has replaced it
+ * @param nextEpoch  `same` if the producer keeps its epoch, `raised` if it gets a higher one, or `never` if another
+ *   instance has replaced the producer
  */
 export function end (
   nextEpoch: 'same' | 'raised' | 'never',

@@ -38,7 +38,7 @@ export interface MaintenanceOptions {
 
 export class Maintenance {
   readonly #options: MaintenanceOptions
-  /** The transactions that all their partitions have completed, but that are not logged as ended yet; oldest first. */
+  /** Transactions that are complete in all their partitions, but still need an `ended` log entry; oldest first. */
   readonly #ended = new Map<string, { readonly number: number, readonly dueMs: number }>()
   readonly #endedDeadline = new Deadline<Outbox>('', (out, now) => this.#recordEnded(out, now))
   readonly #expiry = new Deadline<Outbox>('', (out, now) => {
@@ -97,9 +97,7 @@ export class Maintenance {
     return isAll
   }
 
-  /**
-   * Returns the rows of the transactional ids that have neither an unfinished transaction nor an operation in flight.
-   */
+  /** Returns the state of each transactional id that has no unfinished transaction and no operation in flight. */
   #idle (): IteratorObject<TransactionRow> {
     const { busy, table } = this.#options
     return table.rows.values().filter(({ id, phase }) => (phase === 'none' || phase === 'ended') && !busy.isBusy(id))

@@ -29,11 +29,11 @@ interface FromProducer extends Request, Identity {
 }
 
 /**
- * Requests a producer id and epoch, as InitProducerId does. Any open transaction is aborted first. The reply is
- * {@link ProducerReady}.
+ * Requests a producer id and epoch (the id's version number), like Kafka's InitProducerId. Any open transaction is
+ * aborted first. The reply is {@link ProducerReady}.
  *
- * A `producerId` of -1 means a new instance, which fences all others. Otherwise `producerId` and `epoch` are those that
- * the requester holds now.
+ * A new producer instance sends a `producerId` of -1, which locks out all other instances. An existing instance sends
+ * its current `producerId` and `epoch`.
  */
 export interface InitProducer extends FromProducer {
   readonly kind: 'init-producer'
@@ -140,7 +140,7 @@ export interface TransactionsListed extends Reply {
 
 /**
  * Asks a partition's leader to write the commit or abort records (markers) that end transactions. The reply is
- * {@link MarkersWritten}. Duplicate and late requests are harmless, as each transaction's record is written only once.
+ * {@link MarkersWritten}. Each marker is written only once, so duplicate and late requests are harmless.
  */
 export interface WriteMarkers extends Request {
   readonly kind: 'write-markers'

@@ -17,7 +17,7 @@ import type {
 } from './messages.ts'
 import type { Participants } from './transaction-entry.ts'
 
-/** The maximum length of a list. No broker sends this many entries, so a longer list is invalid. */
+/** Longer lists are rejected, because no broker ever sends this many elements. */
 const listMax = 100_000
 const isCount = integerOf(0)
 const isEpoch = integerOf(0, 2 ** 15 - 1)

@@ -51,7 +51,7 @@ const waitMs = 2000
  * its producer's batch then has to wait for the reply.
  */
 const joinWaitMsMax = 4000
-/** The delay before a timed-out transaction is checked again, if its transactional id has an operation in flight. */
+/** If a transaction times out while an operation on its id is in flight, it is checked again after this delay. */
 const busyMs = 100
 /**
  * A timer that fires at least this late means that the process was stalled. Requests that arrived during the stall are
@@ -71,8 +71,8 @@ export interface TransactionCoordinatorOptions {
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /**
-   * The monotonic time when the last log entry of an earlier coordinator arrived here. A request on an older connection
-   * may be stale: the client may have retried it since, and been served by that coordinator.
+   * When this replica last received a log entry from an earlier coordinator, in monotonic time. Requests on connections
+   * opened before then may be stale, because that coordinator may have served the client's retry.
    */
   readonly inheritedAtMs?: number
   readonly config?: Partial<TransactionConfig>
@@ -95,7 +95,7 @@ interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
   deadline?: Deadline<Outbox>
 }
 
-/** The additions of partitions to one transaction that are not committed yet. `steps` counts their log entries. */
+/** Tracks the uncommitted log entries that add partitions to one transaction. `steps` is how many there are. */
 interface Joining {
   readonly number: number
   steps: number
@@ -124,7 +124,7 @@ export class TransactionCoordinator {
   readonly #timeouts = new Map<string, { number: number, readonly deadline: Deadline<Outbox> }>()
   readonly #fence: ConnectionFence
   #endedCounts = { committed: 0, aborted: 0 }
-  /** How many partitions are being added to transactions, by log entries that are not applied to the table yet. */
+  /** How many partitions are being added to transactions, but do not show in the table yet. */
   #joiningCount = 0
   /** The wall-clock time that `followDate` has already handled, so that it does not scan for expired ids again. */
   #followedMs = -1
@@ -252,10 +252,7 @@ export class TransactionCoordinator {
     return true
   }
 
-  /**
-   * Resumes the waiting requests of the transactional ids whose entries have been committed. Call it after anything
-   * that may have committed entries.
-   */
+  /** Resumes the requests that were queued behind a write that is now committed. Call it after any possible commit. */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#resume(step.key, out, now)
     this.#maintenance.settle(now)
@@ -287,8 +284,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Returns whether the request only verifies partitions that are already in the open transaction. Such a request need
-   * not wait for uncommitted entries that add partitions or end the transaction.
+   * Returns whether the request merely checks that some partitions are in the open transaction, and they all are. Such
+   * a request need not wait for writes in flight that add partitions or end the transaction.
    */
   #isMember (request: ProducerRequest): boolean {
     if (request.kind !== 'join-transaction' || request.adds) return false
@@ -387,7 +384,7 @@ export class TransactionCoordinator {
     const { request } = held
     const { transactionalId: id } = request
     if (this.#endings.has(id)) return this.#hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
-    // If the producer still uses its previous id and epoch, it has missed their last change. Send it the current ones.
+    // A producer that still uses its previous id and epoch has missed an update, so send it the current values.
     if (requester === 'previous' && row!.identity !== null) {
       return this.#tellConfirmed(request, identified(request, row!.identity!), out)
     }

@@ -25,8 +25,8 @@ export interface ProducerInitialized extends Identity {
   readonly kind: 'producer'
   readonly id: string
   /**
-   * The producer id and epoch before this entry. A producer that still uses them may have missed the response, so it is
-   * sent the new ones again. Null if no earlier ones are accepted any more.
+   * The producer id and epoch that are being replaced, or null if no earlier pair is accepted any more. A producer that
+   * still uses this pair may have missed the response, so it is sent the new pair again.
    */
   readonly previous: Identity | null
   /** How long a transaction may stay open. */
@@ -63,8 +63,8 @@ export interface TransactionEnding {
   readonly isCommit: boolean
   readonly cause: EndCause
   /**
-   * The producer epoch (version number) for the commit or abort records, after which partitions reject lower epochs.
-   * Those records carry the producer id from before this entry, not that of `next`.
+   * The producer epoch (version number) to put in the commit or abort records. A partition that has such a record
+   * rejects lower epochs. The records carry the transaction's own producer id, even if `next` has another.
    */
   readonly markerEpoch: number
   /**
@@ -78,8 +78,9 @@ export interface TransactionEnding {
 }
 
 /**
- * Records that every partition of the transaction has stored its commit or abort. This entry is left out if a `joined`
- * or `producer` entry for the same transactional id follows, because those imply the same.
+ * Records that every partition of the transaction has stored its commit or abort. It is not written if the
+ * transactional id gets a `joined` or `producer` log entry first, because either one implies that the transaction
+ * ended.
  */
 export interface TransactionEnded {
   readonly kind: 'ended'
@@ -92,7 +93,7 @@ export interface TransactionEnded {
 export interface ProducerGone {
   readonly kind: 'gone'
   readonly id: string
-  /** The id's last activity when it was found to be expired. If it has been used since then, it is not removed. */
+  /** The time of last use that the expiry check saw. If the id has been used again since, it is not removed. */
   readonly at: number
 }
 

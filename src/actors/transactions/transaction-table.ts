@@ -1,6 +1,6 @@
 /**
- * The committed state of the transactional ids in one partition of `__transactions`, identical on all replicas. Only
- * log entries change it: it uses no clock, randomness or settings. The coordinator validates entries beforehand.
+ * The committed state of the transactional ids in one partition of `__transactions`. It is identical on all replicas,
+ * because it depends only on the log, not on clocks, randomness or settings. The coordinator validates what it logs.
  *
  * ```
  *   none ──joined──▶ open ──ending──▶ ending ──ended, or what comes next──▶ ended ──joined──▶ open
@@ -156,8 +156,8 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   }
 
   /**
-   * Stores a producer's new id and epoch. The row also remembers the previous id and epoch, and why they were replaced.
-   * That reason is kept if the entry names the same previous pair again.
+   * Stores a producer's new id and epoch, along with the previous pair and the reason why that pair was replaced. If
+   * the previous pair is already stored, its original reason is kept.
    */
   #initialize (
     row: TransactionRow | undefined,

@@ -7,7 +7,7 @@ export interface HeapItem {
   rank: number
   /** Breaks ties between equal ranks. Either all items of a heap have a subrank, or none has. */
   readonly subrank?: number
-  /** The heap keeps the item's position here. An item without this field can be removed only while it is the first. */
+  /** The item's index, which the heap maintains. Items without this field can only be removed from the top. */
   place?: number
 }
 

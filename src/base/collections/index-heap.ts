@@ -1,4 +1,4 @@
-/** A binary heap of indexes into the caller's arrays. It uses typed arrays, so an entry allocates no object. */
+/** A binary heap of indexes into the caller's arrays. It uses typed arrays to avoid allocating an object per item. */
 
 /** The position of each index in its heap. Heaps can share one table if an index is in at most one of them. */
 export class Places {
@@ -79,7 +79,7 @@ export class IndexHeap {
     else this.#down(last, place)
   }
 
-  /** Replaces index `from` with `to` in the heap, after the caller has moved that entry's data to `to`. */
+  /** Replaces index `from` with `to`. Call it after moving an item between those indexes in your own arrays. */
   replace (from: number, to: number): void {
     this.#put(to, this.#places!.of[from]!)
   }
@@ -114,7 +114,7 @@ export class IndexHeap {
   }
 }
 
-/** Yields the positions of a binary heap with `count` entries in sorted order, in O(log k) for the k-th one. */
+/** Walks a heap of `count` items in sorted order, and yields each item's position. The k-th step takes O(log k). */
 export function* placesInOrder (count: number, isBefore: IndexOrder): Generator<number> {
   const next = new IndexHeap(isBefore)
   if (count > 0) next.add(0)

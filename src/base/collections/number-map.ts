@@ -8,7 +8,7 @@ const sizeMin = 8
 const shrinkAbove = 1024
 
 export class NumberMap<Value> {
-  /** Open addressing with linear probing: an entry is in the slot of its hash, or in the next slot that was free. */
+  /** Open addressing with linear probing: a key's hash picks its slot, and on a collision the next free one is used. */
   #keys = new Float64Array(sizeMin)
   /** An undefined value marks a free slot. */
   #values: Array<Value | undefined> = newValues(sizeMin)

@@ -66,7 +66,7 @@ export function foldingCrc32c (checksum: Checksum): Checksum {
       count = Math.min(chunkBytes, length - at)
       // WebAssembly can read only its own memory, so the input is copied.
       copyBytes(count === length ? bytes : bytes.subarray(at, at + count), memory, chunkAt)
-      // To continue from the previous checksum, XOR its state into the first four bytes, which is equivalent for a CRC.
+      // Continue from the previous checksum. For a CRC, that is the same as XORing its state into the first four bytes.
       if (at === 0) view.setInt32(chunkAt, view.getInt32(chunkAt, true) ^ ~previous, true)
       divide(quotientAt, quotientAt + wholeSteps(count), stepBytes)
     }

@@ -32,7 +32,7 @@ function foldingIfPossible (): Checksum {
   }
 }
 
-/** Returns the native implementation, or undefined if its package is not installed, as with a bundled client. */
+/** Returns the native implementation, or undefined if its package is missing (for example, in a bundled client). */
 function nativeCrc32c (): Checksum | undefined {
   try {
     return loadPackage<typeof Native>('@node-rs/crc32').crc32c

@@ -4,7 +4,7 @@
  */
 
 const depthMax = 32
-/** For each MessagePack type byte from 0xc4 on: the length field's size, further fixed bytes, and the length's unit. */
+/** Layouts of the types from 0xc4 on: the length field's size, extra fixed bytes, and what the length counts. */
 const formats: ReadonlyArray<
   readonly [lengthBytes: number, moreBytes: number, counts: 'bytes' | 'elements' | 'pairs']
 > = [

@@ -3,7 +3,7 @@ const seed = 0x9747b28c | 0
 const multiplier = 0x5bd1e995
 
 /**
- * Returns the hash as a signed 32-bit number, as Java does.
+ * Returns a signed 32-bit hash, to match Kafka's Java client.
  * @param length  the number of leading bytes to hash
  */
 export function murmur2 (bytes: Uint8Array, length = bytes.length): number {

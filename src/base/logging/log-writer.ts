@@ -12,7 +12,7 @@ const attemptsMax = 20
 const retryMs = 50
 const stderr = 2
 const newline = 10
-/** The value of the file descriptor after `close`, because the system may reuse the real number for another file. */
+/** Replaces the stored file descriptor after `close`, because the OS may reuse the old number for another file. */
 const closed = -1
 const writeLater = promisify(write)
 

@@ -1,7 +1,4 @@
-/**
- * Structured logging for the main thread and all worker threads, as JSON or as text for a terminal. No other module
- * uses pino.
- */
+/** Structured logging for all threads. It writes JSON, or text for a terminal. No other module uses pino. */
 import { join } from 'node:path'
 import { isatty } from 'node:tty'
 import { type Logger as PinoLogger, pino } from 'pino'
@@ -115,7 +112,7 @@ export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = t
   }
 }
 
-/** Wraps a logger so that it reads the log level from shared memory before each line, as any thread may change it. */
+/** Wraps a logger to reread the shared log level before each line, because any thread may change the level. */
 function following (logger: PinoLogger, shared: SharedLevel): Logger {
   const current = (): PinoLogger => {
     const level = shared.get()

@@ -92,7 +92,7 @@ export const quotaNames = [
   'ringmq.connections'
 ] as const
 
-/** The classes of errors in responses. They are coarse on purpose: each class calls for action by a different party. */
+/** Broad categories for counting the errors in responses. Errors are grouped by who has to act on them. */
 export const errorClasses = ['retriable', 'client', 'corrupt', 'too-large', 'unsupported', 'storage', 'defect'] as const
 export type ErrorClass = (typeof errorClasses)[number]
 export const errorIndex = (name: ErrorClass): number => errorClasses.indexOf(name)
@@ -124,7 +124,7 @@ export const peerDropReasons = ['unsent', 'closed', 'lost', 'no-group', 'no-peer
 /** Label values for the beanstalkd command counters. Each is a command's index in net/beanstalk/commands.ts. */
 const jobCommands = Array.from({ length: 32 }, (_, index) => String(index))
 
-/** The results of a login. `unavailable`: the broker could not check it, and disconnected without sending an error. */
+/** `unavailable` means that the broker could not check the credentials, and disconnected without sending an error. */
 export const loginOutcomes = ['accepted', 'rejected', 'unavailable'] as const
 
 const latencySeconds = [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2]
@@ -412,7 +412,7 @@ export const metricList: readonly Metric[] = declared
  */
 const wordsPerRow = Math.ceil(nextSlot / 16) * 16
 
-/** Allocates zeroed metrics for `rows` threads: row 0 for the main thread, and row 1 + n for reactor n. */
+/** Allocates zeroed metrics for `rows` threads. The main thread's values come first, then each reactor thread's. */
 export function createMetrics (rows: number): SharedArrayBuffer {
   return new SharedArrayBuffer(rows * wordsPerRow * Float64Array.BYTES_PER_ELEMENT)
 }

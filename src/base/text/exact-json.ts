@@ -24,5 +24,5 @@ export function parseExactly (text: string): unknown {
   )
 }
 
-/** Returns the source text of a number that {@link parseExactly} saved from rounding, or undefined for other values. */
+/** Returns the digits of a number that {@link parseExactly} kept as text to avoid rounding, otherwise undefined. */
 export const digitsOf = (value: unknown): string | undefined => json.isRawJSON(value) ? value.rawJSON : undefined

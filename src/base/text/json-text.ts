@@ -4,7 +4,7 @@
  */
 import { parseExactly } from './exact-json.ts'
 
-/** A JSON value as it was typed, but without the white space between its tokens, so that it fits on one line. */
+/** The original text of a JSON value, with the white space between tokens removed so that it fits on one line. */
 export class JsonText {
   readonly text: string
   /** The position in the source at which the value ends. */
@@ -33,7 +33,7 @@ export class JsonText {
 export type JsonPath = ReadonlyArray<string | number>
 
 /**
- * Parses JSON without rounding numbers. The fields that `isKept` selects stay unparsed, as {@link JsonText}.
+ * Parses JSON without rounding numbers. A field that `isKept` selects is not parsed, but wrapped in {@link JsonText}.
  * @throws SyntaxError, or RangeError if the text is nested too deeply
  */
 export function parseKeeping (source: string, isKept: (path: JsonPath) => boolean): unknown {

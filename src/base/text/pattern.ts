@@ -6,7 +6,7 @@
 import type * as Re2 from 're2js'
 import { loadPackage } from '../load-package.ts'
 
-/** The longest pattern that a client may send. It bounds compile time, as `x{1000}` expands a pattern 1,000 times. */
+/** The longest pattern a client may send. This bounds compile time: even `x{1000}` compiles to 1,000 copies of `x`. */
 const clientLengthMax = 200
 const instructionsMax = 1000
 const stepsPerSlice = 200_000
@@ -40,7 +40,7 @@ export class Pattern {
   }
 
   /**
-   * Returns undefined unless the whole text matches. Otherwise it replaces every match, as Java's `replaceAll` does.
+   * If the pattern matches the whole text, replaces every match like Java's `replaceAll`. Otherwise returns undefined.
    * @param parts the replacement, as a list of literal strings and numbers of capture groups
    */
   rewrite (text: string, parts: ReadonlyArray<string | number>): string | undefined {

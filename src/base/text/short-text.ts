@@ -8,7 +8,7 @@ const slots = 1024
 const tableBytesMax = 64
 const table: (string | undefined)[] = new Array(slots).fill(undefined)
 
-/** Malformed UTF-8 is decoded as U+FFFD, as other brokers do. No valid name contains that character. */
+/** Like other brokers, this decodes malformed UTF-8 to U+FFFD. No valid name contains that character. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const encoder = new TextEncoder()
 

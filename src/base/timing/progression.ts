@@ -48,9 +48,9 @@ export const outageMsMin = 3000
 /** The facts, other than a schedule's own state, that decide whether it runs. */
 export interface Situation {
   readonly nowMs: number
-  /** Whether the previous run is unfinished. A buried or failed job does not count, or it would block the schedule. */
+  /** Whether the previous run is unfinished. False if its job is buried or failed, so that the schedule can go on. */
   readonly isRunning: boolean
-  /** The time at which the last outage (a restart, a failure or a full storage) ended, so that schedules could run. */
+  /** When the last outage ended. An outage is a restart, failure or full storage that kept schedules from running. */
   readonly ableFromMs: number
 }
 
@@ -92,8 +92,8 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
 }
 
 /**
- * Whether a run fell due during an outage. A late run alone does not prove that the process was frozen, as a test may
- * have moved the clock forward to reach it. So lateness counts only if the following run is overdue too.
+ * Whether a run fell due during an outage. A frozen process is an outage too, but is assumed only if two consecutive
+ * runs are overdue. One late run proves nothing, because a test may have moved the clock forward to trigger it.
  */
 const fellInOutage = (table: Timetable, tick: Position, { nowMs, ableFromMs }: Situation): boolean =>
   tick.dueMs <= ableFromMs || (tick.dueMs + outageMsMin <= nowMs && table.next(tick).dueMs <= nowMs)

@@ -13,7 +13,7 @@ export interface Timing {
   /** The schedule runs at the multiples of this interval since 1970, plus `offsetMs`. */
   readonly everyMs: number
   readonly offsetMs: number
-  /** A run that was missed, as during an outage, is still started if its delay is below this. */
+  /** A missed run (for example, during an outage) is still started if it is late by less than this. */
   readonly windowMs: number
   /** What happens to runs that are too late for `windowMs`: `once` merges them into one, and `skip` drops them. */
   readonly missed: typeof missedPolicies[number]

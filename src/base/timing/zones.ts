@@ -1,4 +1,4 @@
-/** Time zones, as functions from a moment to its UTC offset. Brokers may have different time zone databases. */
+/** Models a time zone as a function from a time to its UTC offset. Brokers may have different time zone databases. */
 import { suggestion } from '../text/nearest.ts'
 
 /** Returns how many milliseconds the zone's clocks are ahead of UTC at a moment. */

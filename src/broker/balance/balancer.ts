@@ -53,7 +53,7 @@ interface Resident {
   mayLeave: boolean
   /** The thread of the partition's clients, if the partition has asked to move there since the last load sample. */
   wanted: number | undefined
-  /** The consecutive load samples in which the partition asked to move, and its thread and the target were quiet. */
+  /** How many seconds in a row the partition has asked to move while both this thread and the target had low load. */
   calmSamples: number
 }
 
@@ -89,7 +89,7 @@ export class Balancer {
     this.#residents.delete(id)
   }
 
-  /** Asks to move a partition to thread `to`, where its clients are. It is called repeatedly until they share one. */
+  /** Asks to move a partition to its clients' thread, `to`. Called repeatedly until both are on the same thread. */
   follow (id: ActorId, to: number): void {
     const { board, now } = this.#options
     const resident = this.#residents.get(id)

@@ -7,7 +7,7 @@ const gainMin = 0.05
 /** A partition is worth moving if it does 2% of its thread's work, or 25% of the busiest partition's work. */
 const threadShareMin = 0.02
 const busiestShareMin = 0.25
-/** The least work per second for which a partition is moved. Less, as from idle consumers, overloads no thread. */
+/** A partition that does less work per second (say, for idle consumers) overloads no thread, and so is not moved. */
 const workMin = 20
 /** Limits how many partitions move at once, because each move syncs a log and writes a checkpoint. */
 export const movesAtOnceMax = 32

@@ -31,8 +31,8 @@ export class LostLeaders {
   }
 
   /**
-   * Logs how many partitions of this broker have no leader, if that has changed. It warns only once two calls in a row
-   * have found some, because a new partition is briefly leaderless during its first election.
+   * Logs how many partitions of this broker have no leader, if that number has changed. It warns only if the previous
+   * call found some too, because a new partition is briefly leaderless during its first election.
    */
   writeLeaderless (count: number): void {
     const wereAllLed = this.#wereAllLed

@@ -1,4 +1,4 @@
-/** Reports what retention deletes: counters, and one log line per topic and check, however many partitions it has. */
+/** Counts and logs what retention deletes. Each check logs one line per topic, summed over the topic's partitions. */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { Expired, OnExpired } from '../../log/segments/retention.ts'

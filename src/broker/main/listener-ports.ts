@@ -18,7 +18,7 @@ export interface ReservedListener {
   readonly threadPorts: readonly number[]
   /** Whether the broker runs without this listener if another program takes its port. */
   readonly isOptional: boolean
-  /** Whether only one thread listens. Several need `SO_REUSEPORT`, which could let another broker share the port. */
+  /** Whether only one thread listens. This avoids `SO_REUSEPORT`, which could let another broker bind the same port. */
   readonly isExclusive?: boolean
 }
 

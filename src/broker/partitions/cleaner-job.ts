@@ -12,7 +12,7 @@ import { reportingDisk } from '../../disk/reporting-disk.ts'
 import { Cleaning, type CleaningLimits } from '../../log/compaction/cleaning.ts'
 import type { Copied, Input, Interrupted, Mapped, MapRequest } from '../../log/compaction/round.ts'
 
-/** The compaction thread's nice value: request threads go first, yet compaction still advances on a busy machine. */
+/** The compaction thread's Unix nice value. It favors request threads, but does not starve compaction under load. */
 const niceness = 10
 
 // Only on Linux does the priority belong to the calling thread rather than to the whole process.
@@ -27,7 +27,7 @@ if (process.platform === 'linux') {
 export type ErrorLine = Parameters<Logger['error']>
 
 let cleaning: Cleaning | undefined
-/** Disk errors to log. This thread has no logger, so {@link end} returns them. Each aborts a copy, so they are few. */
+/** Disk errors, which {@link end} returns because this thread has no logger. They are few: each aborts a file copy. */
 const lines: ErrorLine[] = []
 
 export async function map (

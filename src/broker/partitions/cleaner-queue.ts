@@ -49,7 +49,7 @@ export class CleanerQueue {
     await this.#pool?.close()
   }
 
-  /** Starts queued compactions by polling, as no event reports that one was cancelled or another thread's ended. */
+  /** Starts queued compactions. It must poll: no event signals a cancellation, or that another thread has finished. */
   async #poll (): Promise<void> {
     this.#isPolling = true
     for (this.#admit(); this.#waiting.length > 0; this.#admit()) await this.#options.ports.sleep(pollMs)

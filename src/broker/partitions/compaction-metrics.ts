@@ -24,7 +24,8 @@ export function countRound (row: MetricRow, outcome: RoundOutcome, wallMs: numbe
   if (outcome.state !== 'done') return row.add(metrics.compactionFailedRounds)
   row.add(metrics.compactionRounds)
   row.add(metrics.compactionSeconds, outcome.tookMs / 1000)
-  // A log can grow, as the placeholder for a removed batch may be larger than the batch. A counter must not fall.
+  // Compaction can enlarge a log, because a removed batch leaves a placeholder that may be larger than the batch. Count
+  // that as 0, because a counter must never decrease.
   row.add(metrics.compactionRemovedBytes, Math.max(0, outcome.bytesBefore - outcome.bytesAfter))
   row.set(metrics.compactionLastRound, wallMs / 1000)
 }

@@ -1,4 +1,4 @@
-/** Creates the actors for the partitions of the internal group and transaction topics, which run the coordinators. */
+/** Creates the actors that run the group and transaction coordinators, one per partition of their internal topics. */
 import { partitionBytesMax } from '../../actors/groups/group-config.ts'
 import { GroupCoordinator } from '../../actors/groups/group-coordinator.ts'
 import type { GroupEntry } from '../../actors/groups/group-entry.ts'

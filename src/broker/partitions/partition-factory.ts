@@ -424,8 +424,8 @@ export class PartitionFactory {
   }
 
   /**
-   * Whether a damaged log can be discarded, because its Raft group has other voters or does not rely on this replica
-   * yet. The voters come from the log's last snapshot, as the controller's assignment may not be in effect yet.
+   * Whether a damaged log can be discarded: true if its Raft group has other voters or does not rely on this replica
+   * yet. The voters are read from the log's last snapshot, because the controller's assignment may not apply yet.
    *
    * @param hasOthers whether the controller's assignment has other voters
    */

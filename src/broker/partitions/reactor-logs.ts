@@ -32,7 +32,7 @@ export interface ReactorLogsOptions {
   readonly turn: () => number
   /** The memory for the newest bytes of all logs of this thread. */
   readonly writeCacheBytes: number
-  /** The journals through which logs share an fsync. Undefined for an in-memory broker, whose syncs cost nothing. */
+  /** Journal files that let several logs share one fsync. Undefined for an in-memory broker, where syncing is free. */
   readonly journals: ThreadJournals | undefined
   readonly scans: Scans
   readonly cleaner: Cleaner

@@ -1,4 +1,4 @@
-/** Creates the replicas of a reactor thread: wires a group's log to this broker's votes, peer links and disk reads. */
+/** Creates a thread's Raft replicas, and wires each to the broker's vote storage, peer connections and disk reader. */
 import { ReplicaState, type DerivedState } from '../../replica/replica-state.ts'
 import { metadataGroupKey } from '../../actors/controller/options.ts'
 import { entriesReader } from '../../replica/entries.ts'

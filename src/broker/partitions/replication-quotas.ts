@@ -11,7 +11,7 @@ import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import type { Quota } from '../../replica/throttle.ts'
 import type { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
-/** The key of the token bucket for all that this broker sends as a leader. Followers' keys are node ids, never 0. */
+/** The token bucket key for this broker's total rate as leader. The per-follower buckets use node ids, never 0. */
 const leaderBucket = 0
 
 export class ReplicationQuotas {
@@ -19,7 +19,7 @@ export class ReplicationQuotas {
   readonly #metadata: () => MetadataCache | undefined
   /** Caches the parsed lists of throttled replicas. A change of settings replaces the key, so none gets stale. */
   readonly #lists = new WeakMap<TopicImage, Readonly<Record<Side, ReadonlySet<string>>>>()
-  /** Caches how many brokers send to each throttled follower and so share its rate, as of {@link #revision}. */
+  /** For each throttled follower, how many sending brokers share its rate limit. Cached until the metadata changes. */
   readonly #senders = new Map<NodeId, number>()
   #revision: object | undefined
 

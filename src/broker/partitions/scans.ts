@@ -28,7 +28,7 @@ export class Scans {
   readonly #scrubbed: Scrubbed[] = []
   readonly #endRounds: () => void
   #stepping: Promise<void> | undefined
-  /** A token bucket that paces checks for damage. Each interval adds this thread's share of the broker's log bytes. */
+  /** Tokens that pace the checks for damage. Each tick adds the fraction of the broker's log bytes on this thread. */
   #earned = 0
 
   /**

@@ -4,7 +4,7 @@
  */
 
 const bytesPerSecondMin = 4 * 1024 * 1024
-/** If record batches average less than this, the thread keeps normal scheduling, as such clients want low latency. */
+/** Below this average batch size, the thread keeps normal scheduling: senders of small batches want low latency. */
 const meanBatchBytesMin = 8 * 1024
 
 /** Returns a function that turns the kernel's batch scheduling of this thread on or off; undefined if unavailable. */

@@ -6,9 +6,9 @@ import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 
 /**
- * Returns the thread's budget for delivering pending messages, which shrinks while clients send requests. Requests on
- * all threads count, as one message may pass through several. Fetches do not count, because deliveries cause them.
- * Consumers of other topics are still protected, since the requests of their producers shrink the budget.
+ * Returns the thread's budget for delivering pending messages. The budget shrinks while clients send requests to any
+ * thread, because one message may pass through several threads. Fetches are ignored, because deliveries cause them.
+ * Consumers of other topics are still protected, because their producers' requests shrink the budget.
  */
 export function deliveryShare ({ init, system, thread }: ThreadContext<ReactorInit>): TurnShare {
   const rows = metricRows(init.metrics)

@@ -118,7 +118,7 @@ export function describedSettings (
   return new Map(settings.map(setting => [setting.name, setting]))
 }
 
-/** Returns the listener's name. As in Kafka's default configuration, the first is named after its security protocol. */
+/** Returns the name shown to Kafka clients. The default listener is named after its security protocol, like Kafka's. */
 function kafkaName ({ name, tls, mechanisms }: ListenerConfig): string {
   if (name !== defaultListenerName) return name.toUpperCase()
   const hasTls = tls === 'required' || tls === 'expected'

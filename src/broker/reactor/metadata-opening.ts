@@ -17,7 +17,7 @@ import type { ReactorLogs } from '../partitions/reactor-logs.ts'
 import type { ReplicaFactory } from '../partitions/replica-factory.ts'
 import { Unstartable } from '../../runtime/actors/cell.ts'
 
-/** Segment files are kept small, because entries that snapshots make obsolete are deleted only as whole files. */
+/** Segment files are kept small, because the part of the log that a snapshot covers is deleted only in whole files. */
 const segmentBytesMax = 16 * 1024 * 1024
 
 export interface OpenedMetadata {

@@ -69,8 +69,8 @@ async function openLogins (
 }
 
 /**
- * Returns a function that gives the console's TLS settings for connecting to other brokers. It rereads the cluster
- * secret each time, as that can be replaced. Unlike brokers, the console never falls back to plaintext.
+ * Returns a function that gives the console's TLS settings for connecting to other brokers. Each call rereads the
+ * cluster secret, because the secret can be rotated. Unlike brokers, the console never falls back to plaintext.
  */
 async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts): Promise<() => LinkRoute['tls']> {
   if (raftAddress === undefined || config.securityMode === 'off' || config.securityLinks === 'plain') {

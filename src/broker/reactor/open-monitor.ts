@@ -9,7 +9,7 @@ import { Sampler, type SamplerParts } from './sampler.ts'
 
 export interface OpenMonitor {
   respond(query: MonitorQuery): Promise<object>
-  /** Stops sampling at shutdown. Otherwise alerts on groups and tubes would resolve as their partitions move away. */
+  /** Stops sampling at shutdown. Otherwise group and tube alerts would be cleared when their partitions move away. */
   stop(): void
   close(): Promise<void>
 }

@@ -71,7 +71,7 @@ export interface ReactorPorts {
   http(pages: HttpPages, openConsole?: OpenConsole): HttpPort
   /** Loads the code for metrics history and alerts. Present only on thread 0, and only if monitoring is on. */
   readonly loadMonitor?: (() => Promise<typeof openMonitor>) | undefined
-  /** These functions load code that many threads never need. A simulator replaces them, as imports take real time. */
+  /** Lazy loaders for code that many threads never need. A simulator replaces them, because imports take real time. */
   decompress(): Promise<Decompress>
   openJobs(): Promise<typeof openJobs>
   openPeers(): Promise<typeof openPeers>

@@ -27,7 +27,7 @@ const intervalsPerOffsets = 3
 const orderedPartitionsMax = 2000
 /** The least time between two samples taken on demand, so that any number of clients cause a bounded load. */
 const freshMsMin = 1000
-/** Reading offsets is costly, so the least time between on-demand reads of them grows by this much per partition. */
+/** Offsets are costly to read, so each partition adds this much to the minimum interval between on-demand reads. */
 const freshMsPerPartition = 2
 /** The longest wait for the disk or for actors. A value that takes longer is missing from the sample. */
 const waitMsMax = 4000
@@ -203,7 +203,7 @@ export class Sampler {
   }
 }
 
-/** Awaits `work`, or returns undefined on a timeout. A request could hang, as an actor's crash loses its timers. */
+/** Awaits `work`, or returns undefined on timeout. A request can hang, because a crashed actor loses its timers. */
 async function inTime<T> (work: Promise<T>): Promise<T | undefined> {
   const late = Promise.withResolvers<undefined>()
   const timer = setTimeout(() => late.resolve(undefined), waitMsMax).unref()

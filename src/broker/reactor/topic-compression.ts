@@ -32,9 +32,9 @@ export function compressionDefaults (
 }
 
 /**
- * Returns a function that compresses a batch with the codec that a topic's `compression.type` names. A batch stays
- * unchanged if it is too small, would not shrink, or exceeds the budget of the event loop turn. So does a malformed
- * batch, whose error the partition reports.
+ * Returns a function that compresses a batch with the codec that a topic's `compression.type` names. The batch is
+ * returned unchanged if it is too small, would not shrink, exceeds this event loop turn's byte budget, or is malformed.
+ * The partition reports a malformed batch later.
  *
  * @param thresholdBytes  the size of the smallest batch that is compressed
  * @param turn            returns the number of the thread's current event loop turn

@@ -62,7 +62,7 @@ export async function watchSignIn (config: BrokerConfig, files: SecurityFiles, p
   new SignInWatch(config, files, parts.logger).run(parts.signal).catch(() => {})
 }
 
-/** Sends the security files to all threads whenever they change, and now if they differ from those in `init`. */
+/** Sends the security files to all threads on each change, and at once if they have changed since `init` was built. */
 export function shareSecurityFiles (
   files: SecurityFiles,
   init: ReactorInit,

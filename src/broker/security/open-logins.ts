@@ -11,7 +11,7 @@ import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 export type OpenLogins = (gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number) => KafkaLogins
 
-/** Returns a function that sets up authentication, including `gateway.logins`, at each start of the network actor. */
+/** Returns a function that sets up authentication and `gateway.logins`. It runs each time the network actor starts. */
 export function loginOpener (
   { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
   { clock, sleep, securityFiles }: Pick<ReactorPorts, 'clock' | 'sleep' | 'securityFiles'>

@@ -149,7 +149,7 @@ export class SecurityFilesWatch {
     this.#parts.logger.warn({ path: this.#dir }, text)
   }
 
-  /** Warns of world-readable secrets. It is no error, as Kubernetes mounts secrets with mode 0644 by default. */
+  /** Warns of world-readable secret files. They are allowed because Kubernetes mounts secrets that way by default. */
   async #warnOfModes (): Promise<void> {
     const exposed = await exposedSecrets(this.#dir, this.#groups.flatMap(({ applied }) => [...applied!.keys()]))
     if (exposed.some(name => !this.#exposed.includes(name))) {

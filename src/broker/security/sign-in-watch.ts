@@ -13,7 +13,7 @@ import { readText } from './read-security-files.ts'
 
 const checkMs = 15_000
 const retries = { firstMs: 1000, msMax: 30_000 }
-/** A good client secret is retested only every 10 minutes, as the identity provider logs each test as a failure. */
+/** A working client secret is retested only every 10 minutes, because the provider logs each test as a failure. */
 const checksPerTrial = 40
 
 type Settings = ProviderSettings & Pick<BrokerConfig, 'oauthCaFile' | 'oauthClientSecretFile'>

@@ -56,10 +56,10 @@ export function flawOf ({ file, chain: [leaf] }: Identity, nowMs: number): strin
 const serverPurposes = ['1.3.6.1.5.5.7.3.1', '2.5.29.37.0']
 
 /**
- * Guesses whether the chain lacks an intermediate certificate, as the broker cannot know its clients' roots. Returns
- * true for a lone certificate from an unknown issuer, or if the last certificate's issuer is a known intermediate.
+ * Guesses whether the chain lacks an intermediate certificate. (The broker cannot know which roots its clients trust.)
+ * Returns true for a lone certificate from an unknown issuer, or if a known intermediate issued the last certificate.
  *
- * @param authorities  `ca.pem`, from which OpenSSL completes a single certificate by itself
+ * @param authorities the CAs in `ca.pem`. Given a lone certificate, OpenSSL builds the rest of the chain from them.
  * @param earlier      certificates that the listener has served before
  */
 export function lacksIntermediate (

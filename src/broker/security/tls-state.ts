@@ -27,7 +27,7 @@ export class TlsState {
   readonly #clock: Clock
   readonly #warn: (text: string) => void
   readonly #acceptsCertificates: boolean
-  /** The served certificates, by file name prefix: first '' for the default one, then `LISTENER.` for the others. */
+  /** The certificates by file name prefix. The default one comes first, under ''. A listener's own is under `NAME.`. */
   readonly #identities = new Map<string, Served>()
   /** The trusted CAs and revocation lists. Still undefined while the served certificates are loaded at startup. */
   #trust: Trust | undefined
@@ -153,7 +153,7 @@ export class TlsState {
   }
 }
 
-/** Yields warnings about a certificate. They are not faults, as the broker cannot know what its clients accept. */
+/** Yields a certificate's possible problems. They are only warnings, because clients may accept it anyway. */
 function* doubtsAbout (identity: Served, listeners: readonly ListenerConfig[]): Generator<string> {
   const { file, borrowed, isIncomplete, unusedFile } = identity
   for (const host of advertisedHosts(listeners)) if (!covers(identity, host)) yield uncoveredText(file, host)

@@ -12,7 +12,7 @@ const shortLifeMs = 120 * 86_400_000
 
 interface List extends Revocations, Omit<RevocationList, keyof Revocations | 'isSignedBy'> {
   readonly file: string
-  /** The CA in `ca.pem` that signed this list, if any. A list without one still applies, as it can only deny access. */
+  /** The CA in `ca.pem` that signed this list, if any. Unverified lists apply too: they can only deny access. */
   readonly signer: X509Certificate | undefined
   /** Whether the revocation list's file is gone. The list still applies, so that revoked clients stay locked out. */
   readonly isMissing?: boolean
@@ -107,7 +107,7 @@ export function summarizeLists ({ lists }: Trust): RevocationSummary[] {
   })
 }
 
-/** Returns the revocation lists that have left the folder but must stay in force, or revoked clients could log in. */
+/** Returns the revocation lists that were removed from the folder but must still apply, to keep revoked clients out. */
 function missingLists (previous: Trust, authorities: readonly X509Certificate[], lists: readonly List[]): List[] {
   const isTrusted = (old: X509Certificate): boolean =>
     authorities.some(ca => ca.publicKey.equals(old.publicKey) || hasSigned(ca, old))
@@ -138,7 +138,7 @@ export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults
     if (isMissing && lists.some(other => other.isMissing !== true && coverTheSame(other, one))) {
       faults.push(`${list} was replaced by an older one, and applies only until a restart; put the newest list back`)
     } else if (isMissing) {
-      // A vanished revocation list is only a warning if no trusted CA signed it, as its CA may have been retired.
+      // If no trusted CA signed the missing list, only warn, because the list's CA may have been retired.
       const notes = signer === undefined ? warnings : faults
       notes.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)
     } else if (expiresAtMs < nowMs && !isOutdated(one, lists)) {

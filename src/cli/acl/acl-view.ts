@@ -1,4 +1,4 @@
-/** Formats ACLs as a table, with one row for all operations of a principal on a resource. */
+/** Formats ACLs as a table. ACLs that differ only in their operation are printed on one line. */
 import { Table } from '../terminal/table.ts'
 import { keyOf, looksLikePrefix, resourceOf, type WholeAcl } from './acl-flags.ts'
 import type { Pattern } from './roles.ts'

@@ -19,7 +19,7 @@ export interface RoleResources {
   readonly group?: readonly string[] | undefined
   readonly tube?: readonly string[] | undefined
   readonly transactionalId?: readonly string[] | undefined
-  /** The suffix of the dead-letter topic's name, as set by `topicSuffix` in the consumer's retry policy. */
+  /** The suffix of the dead-letter topic's name. It must match `topicSuffix` in the consumer's retry policy. */
   readonly deadLetterSuffix?: string | undefined
 }
 

@@ -60,7 +60,7 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
   }
 }
 
-/** Prints a note if the broker defaults to several replicas, as the benchmark used one to keep runs comparable. */
+/** Tells the user if the broker defaults to several replicas. The benchmark used just one, to keep runs comparable. */
 async function noteDefaultReplicas (cluster: Session['cluster']): Promise<void> {
   const { byDefault, planTopic } = await import('../topic/topic-plan.ts')
   const { replicas } = await planTopic(cluster, 'ringmq-bench-default', { partitions: 1, replicas: byDefault })

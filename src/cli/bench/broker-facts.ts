@@ -9,7 +9,7 @@ import type { Load } from './load.ts'
 export interface BrokerFacts {
   /** The total number of request-serving (reactor) threads on all brokers of the cluster. */
   readonly brokerThreads: number | null
-  /** When the benchmark's topic is synced to disk, as a value of the `log.flush` setting. */
+  /** When the benchmark's topic is synced to disk. It has the same values as the `log.flush` setting. */
   readonly flush: string | null
 }
 

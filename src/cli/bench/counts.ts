@@ -1,6 +1,6 @@
 /**
- * The counters of the load threads, in memory that they share with the command. Each thread writes its own row, and the
- * command reads all rows while the threads run. The difference between two readings is the work done in between.
+ * The counters of the load threads, in shared memory. Each thread writes only its own counters, and the command reads
+ * all of them while the threads run. The difference between two readings is the work done in between.
  *
  * ```
  *  stop | messages  bytes  latency histogram …  | messages  bytes  …
@@ -20,7 +20,7 @@ const perThread = 2 + buckets
 export const sharedCounts = (threads: number): SharedArrayBuffer =>
   new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * (1 + threads * perThread))
 
-/** The counters of one load thread, as a view of its part of the shared memory. */
+/** Gives one load thread access to its own counters in the shared memory. */
 export class ThreadCounts {
   readonly #all: Float64Array
   readonly #row: Float64Array

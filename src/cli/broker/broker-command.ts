@@ -24,7 +24,7 @@ import { banner } from './banner.ts'
 
 /** The process exits if a shutdown makes no progress for this long. */
 const closeMs = 10_000
-/** The delay before the garbage left by startup is collected, as a restarted broker is busy at first. */
+/** How long to wait before collecting the garbage left by startup, because a restarted broker is busy at first. */
 const garbageAfterMs = 2000
 /** A repeated signal within this time is ignored, since one Ctrl-C may come from both the terminal and npm. */
 const sameSignalMs = 500

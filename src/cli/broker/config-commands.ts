@@ -54,7 +54,7 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
   return loaded
 }
 
-/** Fills in the defaults that depend on threads and memory, as a broker on this machine would. */
+/** Fills in the defaults that a broker would derive from its thread count and this machine's memory. */
 function fitted (loaded: ReturnType<typeof loadBrokerConfig>): typeof loaded {
   return { ...loaded, config: sizeBroker(loaded.config, name => loaded.given.has(name), thisMachine()).config }
 }

@@ -149,7 +149,7 @@ export async function movePartition (
   if (flags.dryRun !== true) await execute(session, admin, moves, flags, true)
 }
 
-/** Makes a replica the preferred leader, so that leader balancing does not undo the transfer, and then elects it. */
+/** Elects a replica as leader. It is first made the preferred leader, or automatic balancing would undo the change. */
 export async function transferLeader (
   { cluster, config }: Session,
   flags: ClusterFlags,

@@ -1,4 +1,4 @@
-/** Formats groups for the `group` commands, as tables or as JSON. */
+/** Formats the table and JSON output of the `group` commands. */
 import { formatAddress } from '../../base/address.ts'
 import { printable } from '../../base/text/printable.ts'
 import type { AssignedTopic } from '../../client/consumer/assignment.ts'
@@ -8,7 +8,7 @@ import type { GroupLag, PartitionLag } from '../../client/admin/group-lag.ts'
 import type { Change } from '../../client/admin/offset-reset.ts'
 import { plural, Table } from '../terminal/table.ts'
 
-/** The maximum number of partitions per topic in a member's row. The partition table shows the full assignment. */
+/** The most partitions of one topic that are listed next to a member. The table of partitions shows all of them. */
 const partitionsMax = 10
 const unknown = '-'
 

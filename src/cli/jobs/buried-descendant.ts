@@ -1,9 +1,9 @@
-/** When a job of a flow (a tree of jobs) has failed, finds the buried descendant to blame, often in another tube. */
+/** In a flow (a tree of jobs), finds the buried descendant that made a job fail. It is often in another tube. */
 import { isDenial } from '../../client/errors/broker-error.ts'
 import type { JobClient } from '../../client/jobs/job-client.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 
-/** Returns a message suffix that says how to rerun the buried job that made job `id` fail, or '' if none is found. */
+/** Finds the buried job that made job `id` fail. Returns a hint on rerunning it, to append to a message, or ''. */
 export async function buriedAdvice (client: JobClient, id: number, target: TargetFlags): Promise<string> {
   const [children = []] = await client.children([id])
   const buried = children.find(({ state }) => state === 'buried')

@@ -1,4 +1,4 @@
-/** Formats jobs and tubes for the `jobs` commands, as tables or as JSON. */
+/** Formats the table and JSON output of the `jobs` commands. */
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
 import { endlessPauseMs } from '../../domain/job-bounds.ts'
@@ -90,7 +90,7 @@ export const childrenAsText = (children: readonly JobStatus[]): string => tableO
   { title: 'last error', cell: job => beginningOf(job.lastError ?? ''), isRare: true }
 ])
 
-/** Returns the lines that describe a job: a summary, its last error and progress, and its body or result if text. */
+/** Formats a job's summary, last error and progress. Its body or result is included only if it is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
   const {
     id,

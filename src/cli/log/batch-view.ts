@@ -98,7 +98,7 @@ export function shapeAsText (
   ].join('  ')
 }
 
-/** Formats a timestamp. A damaged header may hold any number, so one outside the range of Date is printed as it is. */
+/** Formats a timestamp. A damaged header may hold a value that is too large for a Date; that prints as a number. */
 export function timeAsText (timestamp: number | null): string {
   return timestamp === null
     ? '-'

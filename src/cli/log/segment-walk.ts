@@ -15,8 +15,8 @@ export interface SegmentFile {
   readonly id: number
   readonly size: number
   /**
-   * The position from which invalid bytes need not be damage, because a broker may be writing there or may have been
-   * killed in mid-write. It is Infinity for a fully durable segment.
+   * Where the unfinished tail of the file starts, or Infinity if the whole file is durable. Invalid bytes in the tail
+   * need not be damage: a broker may be writing there, or may have been killed in mid-write.
    */
   readonly openFrom: number
   /** Whether acknowledged batches from `openFrom` on are also in a journal, to restore them after a power loss. */

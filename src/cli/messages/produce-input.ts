@@ -34,7 +34,7 @@ export function envelopeOf (
   const headers = header.map(parseHeader)
   if (idempotencyKey !== undefined && delay === undefined) {
     headers.push(['ringmq-id', idempotencyKey])
-    // Duplicates are detected per partition, so repeats must reach the same one. A key or message group ensures that.
+    // Duplicates are detected per partition. Without a key or message group, a resend could go to another partition.
     if (messageGroup === undefined) key ??= idempotencyKey
   }
   return {
@@ -51,7 +51,7 @@ function parseTimestamp (text: string): number {
 }
 
 /**
- * Parses a line as `consume --json` prints it. The flags replace its key and timestamp, and add to its headers.
+ * Parses a line in the format of `consume --json`. Flags override the key and timestamp, and add headers.
  * @throws CliError
  */
 export function parseJsonLine (line: Uint8Array, number: number, flags: Envelope): [Uint8Array | null, Envelope] {

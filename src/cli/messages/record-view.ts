@@ -54,7 +54,7 @@ function controlOf (batch: Uint8Array): object {
     const { type, ...fields } = control
     return fields
   }
-  // The remaining types record delayed messages or jobs. Each starts with a version, flags and an entry count.
+  // The other batch types list changes to delayed messages or jobs. The count follows a version and a flags byte.
   const at = hiddenValueAt(batch, 0)
   return { entries: new DataView(batch.buffer, batch.byteOffset).getUint32(at + 2) }
 }

@@ -1,4 +1,4 @@
-/** Parses the two syntaxes of Kafka's client.properties: Java's properties, and the JAAS entry within them. */
+/** Parses Kafka's client.properties: the Java properties format, and the JAAS syntax of its login setting. */
 
 const escapes: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' }
 
@@ -34,7 +34,7 @@ function isContinued (line: string): boolean {
   return count % 2 === 1
 }
 
-/** Returns the options of a JAAS entry (`Module required username="a" password="b";`), or undefined if malformed. */
+/** Parses the options in a JAAS login (`Module required username="a" password="b";`). Undefined if malformed. */
 export function parseJaasOptions (entry: string): Map<string, string> | undefined {
   const start = /^[\w.$]+\s+(?:required|requisite|sufficient|optional)\b/i.exec(entry)
   if (start === null) return undefined

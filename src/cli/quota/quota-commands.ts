@@ -71,7 +71,7 @@ function entityIn ({ user, clientId, ip }: QuotaFlags): QuotaEntity {
   }
   const named = (name: string | undefined): string | null | undefined => name === each ? null : name
   const address = ip === undefined || ip === each ? ip : canonicalIp(ip) ?? reject('--ip', ip, "one IP address, or '*'")
-  // A `User:` prefix, as used in ACLs, is removed, because quotas identify a user by the bare name.
+  // ACLs write `User:alice`, but quotas use the bare name, so strip that prefix.
   return { user: named(user?.replace(/^user:/i, '')), clientId: named(clientId), ip: named(address) }
 }
 

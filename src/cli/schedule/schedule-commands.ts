@@ -244,7 +244,7 @@ async function lastJobs ({ cluster }: Session, schedules: readonly AnySchedule[]
   return await new JobClient(cluster).statuses(ids)
 }
 
-/** Whether the job queue's internal topic may exist. Callers check first, as any job request would create it. */
+/** Whether the job queue's internal topic may exist. Check this first, because any job request creates the topic. */
 async function mayHaveJobs ({ cluster }: Session): Promise<boolean> {
   try {
     return (await cluster.existingTopics([jobsTopic.name])).length > 0

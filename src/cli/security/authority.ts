@@ -104,7 +104,7 @@ export class Authority {
   /**
    * Returns a PEM list that revokes `certs`. It stays valid until the CA expires, because nothing renews it.
    *
-   * @param previous  earlier lists of this authority as DER, whose entries are kept
+   * @param previous this CA's earlier lists, in DER format. The certificates on them stay revoked.
    */
   async revocationList (certs: readonly string[], previous: readonly Uint8Array[] = []): Promise<string> {
     const nowMs = systemClock.wallMs()

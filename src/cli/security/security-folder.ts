@@ -37,7 +37,7 @@ export const securityPaths = (dir: string) => ({
   crl: join(dir, 'broker', 'crl.pem')
 })
 
-/** Every broker certificate covers these hosts, as the default advertised address and health probes use them. */
+/** Every broker certificate covers these hosts, because the default advertised address and health probes use them. */
 const loopbackHosts = ['localhost', '127.0.0.1', '::1']
 
 /**

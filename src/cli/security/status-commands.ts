@@ -21,7 +21,7 @@ export async function whoAmI ({ cluster }: Session, { json }: ClientFlags): Prom
   printLine(`login: ${me.mechanism}, from ${me.host}, at listener ${me.listener} of ${me.broker}; security: ${me.mode}`)
 }
 
-/** Shows every broker's security status, including brokers that are down, as they may have missed new files. */
+/** Shows every broker's security status. Brokers marked as down are included, because they may have outdated files. */
 export async function showStatus ({ cluster, config, credentials }: Session, { json }: ClientFlags): Promise<void> {
   const members = (await new ClusterAdmin(cluster).status()).brokers
   await cluster.brokers()

@@ -11,7 +11,7 @@ export class LineSplitter {
   }
 
   /**
-   * Yields the lines that end in `chunk`, without their \n, as views that are valid as long as `chunk` is.
+   * Yields each line that ends in `chunk`, without its \n. The lines are views, valid only while `chunk` is.
    * @throws RangeError  a line is too long
    */
   *lines (chunk: Buffer): Generator<Buffer> {

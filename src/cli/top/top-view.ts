@@ -16,7 +16,7 @@ const count = (value: number): string =>
 const bytes = (value: number): string => formatBytes(Math.round(value)).replace(/(?<=\d{3})\.\d/, '')
 const age = (seconds: number): string => seconds < 1 ? '0s' : spanAsText(1000 * seconds)
 
-/** The columns of each table. Rows are sorted by them from left to right, and a narrow terminal drops the last. */
+/** The columns of each table, most important first: they set the sort order, and narrow terminals omit later ones. */
 const sections = {
   topics: [
     ['topic.messagesIn', 'in/s', count],
@@ -47,7 +47,7 @@ export type SectionName = keyof typeof sections
 const sectionNames = Object.keys(sections) as SectionName[]
 export const shownSeries: readonly SeriesName[] = sectionNames.flatMap(name => sections[name].map(([series]) => series))
 
-/** A table row: `name`, and each metric's value under its short name (`lag` for `group.lag`), null if unknown. */
+/** A topic, group or tube: its `name`, and its metrics by short name (`lag` for `group.lag`), null if unknown. */
 type Row = Readonly<Record<string, string | number | null>>
 
 export interface Snapshot extends Readonly<Record<SectionName, readonly Row[]>> {

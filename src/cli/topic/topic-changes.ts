@@ -26,7 +26,7 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
 }
 
-/** A --before offset this large and past all partitions' ends is rejected, as it is probably a Unix timestamp. */
+/** A --before offset this large is probably a Unix timestamp. It is rejected unless some partition reaches that far. */
 const secondsLeast = 1e9
 
 /** A partition's first offset before and after the deletion. The two are equal if nothing is deleted. */
@@ -79,7 +79,7 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
   )
 }
 
-/** Returns the offset below which messages are deleted, capped at the partition's end offset. */
+/** Returns the first offset to keep, which is at most the partition's end offset. */
 function limitIn ({ end }: OffsetRange, place: Place): number {
   return place.kind === 'offset' ? Math.min(place.offset, end) : end
 }

@@ -32,7 +32,7 @@ export async function planTopic (
       })
       const { errorCode, errorMessage, numPartitions: partitions, replicationFactor } = result!
       if (errorCode === ErrorCode.INVALID_REPLICATION_FACTOR) continue
-      // The default partition count may exceed the cluster's capacity. Do not fail yet, as a lower count may fit.
+      // The default partition count may be too high for the cluster. Do not fail yet, because a lower count may fit.
       if (errorCode === ErrorCode.INVALID_PARTITIONS) break
       checkTopic(name, errorCode, errorMessage, 'Create', cluster.username)
       return {

@@ -1,4 +1,4 @@
-/** Formats transactions for the `transactions` commands, as tables or as JSON. */
+/** Formats the table and JSON output of the `transactions` commands. */
 import { printable } from '../../base/text/printable.ts'
 import type { AssignedTopic } from '../../client/consumer/assignment.ts'
 import { type HeldPartition, isOpen, type TransactionInfo } from '../../client/admin/transaction-admin.ts'

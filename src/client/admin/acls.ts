@@ -3,7 +3,7 @@ import * as wire from '../../domain/acl.ts'
 import { optionsProblem, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 
-/** An entry of the access control list, which allows or denies a principal one operation on some resources. */
+/** An access control rule. It allows or denies one operation on some resources for a principal (a user). */
 export interface Acl {
   /** The principal, such as `User:alice`. `User:*` means all users. */
   readonly principal: string

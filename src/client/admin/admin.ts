@@ -28,7 +28,7 @@ export interface NewTopic {
   readonly config?: Readonly<Record<string, string>> | undefined
 }
 
-/** A topic, as returned by `admin.listTopics`. */
+/** A topic in the result of `admin.listTopics`. */
 export interface TopicSummary {
   readonly name: string
   /** The number of partitions. */
@@ -37,7 +37,7 @@ export interface TopicSummary {
   readonly replicas: number
 }
 
-/** A partition, as returned by `admin.getTopicInfo`. */
+/** A partition in the result of `admin.getTopicInfo`. */
 export interface PartitionDetails extends PartitionInfo {
   /** The offset of the partition's first message. */
   readonly start: number
@@ -45,7 +45,7 @@ export interface PartitionDetails extends PartitionInfo {
   readonly end: number
 }
 
-/** A topic, as returned by `admin.getTopicInfo`. */
+/** The details of a topic, returned by `admin.getTopicInfo`. */
 export interface TopicDetails extends Omit<TopicSummary, 'partitions'> {
   /** The topic's UUID. A topic that is deleted and recreated under the same name gets a new one. */
   readonly id: string
@@ -54,7 +54,7 @@ export interface TopicDetails extends Omit<TopicSummary, 'partitions'> {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** A consumer group, as returned by `admin.getGroupInfo`. */
+/** The details of a consumer group, returned by `admin.getGroupInfo`. */
 export interface GroupDetails extends Group {
   /** The group's committed offset in each partition. */
   readonly offsets: readonly GroupOffset[]

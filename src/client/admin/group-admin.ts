@@ -18,7 +18,7 @@ import { ConnectionError } from '../errors/connection-error.ts'
 import { coordinatorOf } from '../cluster/coordinator.ts'
 import { byTopic } from '../cluster/by-topic.ts'
 
-/** A consumer group, as returned by `admin.listGroups`. */
+/** A consumer group in the result of `admin.listGroups`. */
 export interface GroupSummary {
   /** The name of the group. */
   readonly id: string

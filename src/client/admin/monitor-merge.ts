@@ -4,7 +4,7 @@ import { type HistoryRange, isSeriesName, seriesKinds, type SeriesName } from '.
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { describeHistory } from '../../protocol/apis/describe-history.ts'
 
-/** An alert, as returned by `admin.listAlerts`. */
+/** An alert in the result of `admin.listAlerts`. */
 export interface ListedAlert extends Omit<Alert, 'endsAtMs'> {
   /** The time at which the alert was resolved, or null while it fires. */
   readonly endsAtMs: number | null
@@ -17,7 +17,7 @@ export interface MergedSeries {
   readonly key: string
   /** The id of the broker that the values come from, or null if the series combines all brokers. */
   readonly broker: number | null
-  /** One value for each entry of the history's `times`; null where no broker has a sample. */
+  /** One value for each timestamp in the history's `times`, or null where no broker has a sample. */
   readonly values: Array<number | null>
 }
 
@@ -34,7 +34,7 @@ export function mergeHistories (histories: Histories, range: HistoryRange, byBro
   const all = [...histories.values()]
   const stepMs = all[0]?.stepMs ?? 0
   const newestMs = Math.max(...all.map(({ lastMs }) => lastMs))
-  // If a broker has not taken the newest sample yet, omit that sample, as a sum without it would look like a drop.
+  // Leave out the newest sample if some broker has not taken it yet. The incomplete sum would look like a drop.
   const endMs = Math.min(...all.map(({ lastMs }) => lastMs).filter(lastMs => lastMs >= newestMs - stepMs))
   const length = (all.flatMap(({ series }) => series)[0]?.values.length ?? 0) / 4
   const merged = new Map<string, MergedSeries>()
@@ -62,7 +62,7 @@ export function mergeHistories (histories: Histories, range: HistoryRange, byBro
 /** Rounds away the spurious digits that appear because the samples are sent as 32-bit floats. */
 const rounded = (value: number): number => value >= 1000 ? Math.round(value) : Number(value.toPrecision(4))
 
-/** Merges reports of the same alert that overlap in time, as two brokers send after the controller has changed. */
+/** Merges reports of one alert that overlap in time. After a controller change, two brokers report the same alert. */
 export function mergeAlerts (
   reported: ReadonlyArray<Alert & Pick<ListedAlert, 'silencedBy'>>
 ): { readonly firing: ListedAlert[], readonly past: ListedAlert[] } {

@@ -22,7 +22,7 @@ export type QuotaName =
   'ringmq.connections' |
   (string & {})
 
-/** The limits of an entity, as returned by `admin.listQuotas`. */
+/** The limits of a user, client id or IP address, returned by `admin.listQuotas`. */
 export interface Quota {
   readonly entity: QuotaEntity
   readonly values: Readonly<Partial<Record<QuotaName, number>>>

@@ -164,7 +164,7 @@ class Loads {
     this.leaderShare = Math.floor(assignments.length / brokers.length)
   }
 
-  /** Whether the broker is among those that may hold replicas, as given to the constructor. */
+  /** Whether the broker may hold replicas, that is, whether it was in the constructor's `brokers`. */
   knows (id: number): boolean {
     return this.#racks.has(id)
   }
@@ -195,7 +195,7 @@ class Loads {
   }
 }
 
-/** Returns the brokers that may receive replicas. `added` is always included, even if it is draining or stopping. */
+/** Returns the brokers that may receive replicas. The broker with the id `added` is included whatever its state. */
 export function usable ({ brokers }: ClusterStatus, added?: number): PlanBroker[] {
   return brokers.filter(({ nodeId, fenced, draining, leaving }) => nodeId === added || !(fenced || draining || leaving))
     .map(({ nodeId, rack }) => ({ id: nodeId, rack }))

@@ -19,7 +19,7 @@ import { isText } from '../security/security-options.ts'
 import { type Acl, type AclFilter, decodeAcl, encodeAcl, encodeFilter } from './acls.ts'
 import { decodeEntity, encodeChanges, encodeEntity, type Quota, type QuotaChanges, type QuotaEntity } from './quotas.ts'
 
-/** A user, as returned by `admin.listUsers`. */
+/** A user in the result of `admin.listUsers`. */
 export interface UserSummary {
   readonly name: string
   /** The mechanisms for which the brokers store a verifier of the password. */
@@ -59,7 +59,7 @@ export class SecurityAdmin {
   }
 
   async listUsers (): Promise<UserSummary[]> {
-    // An empty list asks for all users. So does null, but Kafka 4.3 never responds if it denies a request with null.
+    // An empty list means all users. Null does too, but Kafka 4.3 never responds if it denies a request that has null.
     const { results } = await this.#request(
       describeUserScramCredentials,
       0,

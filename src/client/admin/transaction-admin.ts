@@ -114,7 +114,7 @@ export class TransactionAdmin {
     return names
   }
 
-  /** Returns the transaction's first offset, the last stable offset and the end offset in each of its partitions. */
+  /** Returns, per partition, where the transaction starts, where read-committed consumers stop, and the log's end. */
   async held ({ topics, producerId }: TransactionInfo): Promise<HeldPartition[]> {
     return await this.#retrying(async () => {
       const known = new Map(
@@ -123,7 +123,7 @@ export class TransactionAdmin {
       const held: HeldPartition[] = []
       for (const { topic: name, partitions } of topics) {
         const topic = known.get(name)
-        // Only partitions with a leader are queried. Internal topics are skipped, as no consumer reads them.
+        // Query only partitions that have a leader. Skip internal topics, because no consumer reads them.
         const led = topic === undefined || topic.internal
           ? []
           : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)

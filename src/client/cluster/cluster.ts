@@ -162,7 +162,7 @@ export class Cluster {
         return await this.#connect(address)
       } catch (error) {
         if (error instanceof ClosedError) throw error
-        // A rejected login would fail on every broker. A TLS failure may not, as each has its own certificate.
+        // A rejected login would fail on every broker. After a TLS error, go on: each broker has its own certificate.
         if (error instanceof AccessError && error.code === 'SASL_AUTHENTICATION_FAILED') throw error
         if (failure === undefined || error instanceof AccessError) failure = error
       }
@@ -251,7 +251,7 @@ export class Cluster {
     if (connection === undefined || !connection.isOpen) {
       const { responseTimeoutMs: silenceMs, timeoutMs } = this
       connection = this.#dial(address, node, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs) })
-      // Move the entry to the end of the map, so that `any` tries older connections first. A new connection looks
+      // Put the new connection at the end of the map, so that `any()` tries older ones first. A new connection looks
       // healthy even if its broker is frozen.
       pool.delete(name)
       pool.set(name, connection)

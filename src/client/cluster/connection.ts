@@ -231,7 +231,7 @@ export class Connection {
     const nowMs = systemClock.monotonicMs()
     if (nowMs < this.#throttledUntilMs) {
       if (nowMs < oldest.deadlineMs) return this.#checkAt(Math.min(this.#throttledUntilMs, oldest.deadlineMs))
-      // The oldest queued request has timed out. All fail with it, since none may be sent without those before it.
+      // The oldest queued request has timed out. Fail the later ones too, because sending them would break the order.
       const error = throttledError(this.address, this.#throttledUntilMs - nowMs)
       for (const { reject } of this.#held.splice(0)) reject(error)
     } else if (this.#session?.isDue(nowMs) === true) this.#logIn()
@@ -308,7 +308,7 @@ export class Connection {
     if (!this.#isWaiting) return
     let nextMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs) + this.#silenceMs
     if (nextMs <= atMs) return this.#break('TIMEOUT')
-    // A request whose response is already arriving does not time out, as a large one may be slow to transfer.
+    // Do not time out a request whose response has begun to arrive, because a large response may take a while.
     const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
     for (const waiting of this.#waiting) {
       if (waiting === arriving) continue

@@ -80,7 +80,7 @@ export interface FetchedPartition {
   readonly errorCode: number
   /** Record batches. The first may begin below the requested offset, and the last may be truncated. */
   readonly records: Uint8Array
-  /** The offset up to which the client may read. For a read-committed fetch, it stops at any open transaction. */
+  /** How far the client may read. For a read-committed fetch, this offset stops at the first open transaction. */
   readonly readableEnd: number
   /** The follower to which the leader redirects the client, or -1. */
   readonly readReplica: number

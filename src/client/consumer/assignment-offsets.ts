@@ -41,7 +41,7 @@ export class AssignmentOffsets {
     return this.#finished
   }
 
-  /** With manual commits, the offsets that the partitions have reached, whether or not the program committed them. */
+  /** With manual commits, how far the consumer has got in each partition, whether or not that was committed. */
   get uncommitted (): NextOffset[] {
     return [...this.#positions.values()]
   }

@@ -5,7 +5,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 
-/** The batch size doubles after this many slow but successful batches, since the size may not be what slows them. */
+/** Double the batch size anyway after this many slow successes, because the slowness may not be due to the size. */
 const slowSuccessesMax = 16
 
 export class BatchSize {
@@ -44,7 +44,7 @@ export class BatchSize {
     this.#successes = 0
   }
 
-  /** Whether the batch took over a third of the time limit, so that one of twice the size would come close to it. */
+  /** Whether the batch took over a third of the time limit. One twice as large would then come close to the limit. */
   #wasSlow (): boolean {
     return systemClock.monotonicMs() - this.#startedMs > this.#limitMs / 3
   }

@@ -14,8 +14,8 @@ import { notDone } from './pull.ts'
 /** The context that `consumer.run` passes to its handler. */
 export interface BatchContext extends WorkContext {
   /**
-   * Commits the offsets of all messages that the consumer has delivered so far. With `last`, it commits only that
-   * message's partition, up to and including the message.
+   * Commits the offsets of all messages that the consumer has delivered so far. If you pass a message, only its
+   * partition is committed, up to and including that message.
    * @throws RingMQError  if the partitions now belong to other consumers, which start at the last commit
    */
   readonly commit: (last?: ConsumedMessage<unknown, unknown>) => Promise<void>

@@ -86,7 +86,7 @@ export interface Reading extends Assignment {
   readonly feed: MessageFeed
   readonly context: WorkContext
   readonly turns: EventLoopTurns
-  /** Aborted when this `Reading` ends, as on a pause or seek. No message may be given to a handler after that. */
+  /** Aborted when this `Reading` ends, e.g. on a pause or seek. No message may be given to a handler after that. */
   readonly over: AbortSignal
   /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
   readonly expired: AbortSignal

@@ -10,8 +10,8 @@ import { systemClock } from '../../base/clock.ts'
 
 const sliceMs = 10
 /**
- * After this many fast handler calls in a row, `isDue` skips reading the clock for the same number of calls. This is
- * worthwhile because a clock read costs a tenth as much as a fast handler.
+ * After this many consecutive fast handler calls, `isDue` skips reading the clock for the same number of calls. That
+ * pays off, because reading the clock adds a tenth to the time of a fast handler.
  */
 const fastCalls = 16
 const fastMs = 0.1

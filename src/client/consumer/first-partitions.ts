@@ -1,7 +1,7 @@
 /**
- * Remembers how many partitions a topic had when a group began to read it with `start: 'latest'`. Partitions that were
- * added since then hold only new messages, so they are read from the beginning. A member that starts later cannot tell
- * them from the others, so each commit carries the count in its metadata, as `ringmq-partitions=3`.
+ * Remembers how many partitions a topic had when a group began to read it with `start: 'latest'`. Partitions added
+ * later hold only new messages, so they are read from the beginning. A new group member could not tell which partitions
+ * were added, so each commit stores the original count in its metadata: `ringmq-partitions=3`.
  */
 import type { NextOffset } from './consumed-message.ts'
 

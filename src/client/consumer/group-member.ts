@@ -63,7 +63,7 @@ interface Joined {
   readonly generation: number
   readonly topics: readonly AssignedTopic[]
   readonly topicIds: TopicIds
-  /** If this member leads the group, the topics that it watches for new partitions. It rejoins to assign those. */
+  /** The topics that the group's leader watches, so it can rejoin and assign new partitions. Unset on other members. */
   readonly watched: Watched | undefined
 }
 
@@ -219,7 +219,7 @@ export class GroupMember {
     }
   }
 
-  /** Checks an assigned topic and warns if it is not ours. A kafkajs leader ignores what other members subscribe to. */
+  /** Whether we subscribe to the topic; warns if not. A kafkajs group leader may assign topics we never asked for. */
   #isSubscribed (topic: string): boolean {
     const { group, topics } = this.#options
     if (topics.includes(topic)) return true
@@ -274,7 +274,7 @@ export class GroupMember {
   }
 
   /**
-   * Commits offsets. Those of a deleted topic are dropped, as the brokers would have deleted them with the topic.
+   * Commits offsets. Deleted topics are skipped, because the brokers delete a topic's offsets along with the topic.
    * @throws BrokerError  an error that satisfies {@link isGenerationError} if the member has lost its partitions
    */
   async commit (
@@ -288,8 +288,9 @@ export class GroupMember {
     await traceCommit(groupId, offsets, async () =>
       await this.#coordinator.request(async connection => {
         const isById = await this.#commitsById(connection)
-        // Drop the offsets of deleted topics. A commit by topic name needs this check first, and one by topic id only
-        // on a retry. A rejection alone does not prove a deletion, as the coordinator may not know a new topic yet.
+        // Ask which topics were deleted, and skip them. When committing by topic name, ask before every attempt. When
+        // committing by topic id, ask only before a retry. The rejection alone does not prove that a topic is gone,
+        // because the coordinator may not know a new topic yet.
         if (!isById || attempts++ > 0) {
           const deleted = await deletedTopics(this.#cluster, connection, topics.map(({ name }) => name), topicIds)
           topics = topics.filter(({ name }) => !deleted.includes(name))

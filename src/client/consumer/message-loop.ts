@@ -59,7 +59,7 @@ export class MessageLoop {
     this.#pull = pull
   }
 
-  /** Returns the next buffered message, if any. It is synchronous, as a promise per message would dominate the cost. */
+  /** Returns the next buffered message, if any. It is synchronous because a promise per message would be too slow. */
   ready (): ConsumedMessage | undefined {
     return this.#batch === undefined || this.#batch.work.turns.isDue() ? undefined : this.#advance()
   }

@@ -7,7 +7,7 @@ import { warn } from '../warnings.ts'
 import type { TrackedMessage } from './offset-progress.ts'
 
 export const stallCheckMs = 500
-/** A slow message must block its partition for this many checks before a warning, as short pauses are normal. */
+/** Warn only once a slow message has blocked its partition for this many checks, because short pauses are normal. */
 const slowChecks = 20
 
 export class StalledKeys {

@@ -17,8 +17,8 @@ export interface DelayConditions {
   /** If true, a pending message with the same `idempotencyKey` is cancelled, instead of this one being rejected. */
   readonly replace?: boolean | undefined
   /**
-   * Holds the message until it is released, for at most this long; then it ends as `expired`. Its delay counts from the
-   * release. It needs an `idempotencyKey`.
+   * Holds the message until it is released, and only then starts its delay. If it is not released within this time, it
+   * ends in the state `expired`. The message needs an `idempotencyKey`.
    */
   readonly hold?: Duration | undefined
   /** The idempotency key of a message to cancel when this one is delivered. The key also selects the partition. */

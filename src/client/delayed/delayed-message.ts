@@ -31,7 +31,7 @@ export interface DelayedContent {
   readonly contentError?: string
 }
 
-/** The state of a delayed message, or of a half message (one that awaits a commit), as the broker reports it. */
+/** What the broker reports about a delayed message, or about a half message (one that awaits a commit). */
 export interface DelayedMessage extends DelayedContent {
   /** The message id, or null if no message has the requested idempotency key. */
   readonly id: string | null

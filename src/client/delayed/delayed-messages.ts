@@ -172,7 +172,7 @@ function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): 
   }
 }
 
-/** Converts one message's entry in a broker response to the public {@link DelayedMessage}. */
+/** Converts what a broker reports about one message to the public {@link DelayedMessage}. */
 export function describe (
   { id, name }: KnownTopic,
   partition: number,

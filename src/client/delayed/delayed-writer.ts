@@ -45,7 +45,7 @@ interface Sent {
 }
 
 interface Stored extends Pick<Sent, 'idPrefix' | 'baseOffset'> {
-  /** Set if the broker rejected some messages. Each message has its error, or else its index in the stored batch. */
+  /** Set if the broker rejected some messages. It holds each message's error, or else its index in the stored batch. */
   readonly results?: ReadonlyArray<BrokerError | number>
 }
 

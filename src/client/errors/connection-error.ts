@@ -1,7 +1,7 @@
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { RingMQError } from './error.ts'
 
-/** The default beanstalkd port. A Kafka request sent there times out, as the broker waits for a line of text. */
+/** The default beanstalkd port. A Kafka request sent there times out, because the broker waits for a line of text. */
 const defaultJobsPort = ':11300'
 const jobsPortAdvice = 'clients of beanstalkd use this port; connect to the Kafka port instead, by default 9092'
 

@@ -47,7 +47,7 @@ function joinedWithin (parts: string[], bytesMax: number): string {
   return parts.join('')
 }
 
-/** Returns the error, its causes and the members of any `AggregateError`, each once because causes may form a cycle. */
+/** Lists the error, its causes and the members of any `AggregateError`. The Set guards against cyclic causes. */
 function chainOf (error: unknown): unknown[] {
   const chain = new Set([error])
   for (const link of chain) {

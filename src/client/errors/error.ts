@@ -96,7 +96,7 @@ export type RingMQErrorCode =
  */
 export class RingMQError extends Error {
   override name = 'RingMQError'
-  /** The cause of the error, as listed in the table of {@link RingMQError}. */
+  /** Identifies the cause of the error. See {@link RingMQError} for the list of codes. */
   readonly code: RingMQErrorCode
   /** Whether the same call may succeed later. If the response was lost, the call may already have taken effect. */
   readonly canRetry: boolean

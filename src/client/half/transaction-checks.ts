@@ -174,7 +174,7 @@ export class TransactionChecks {
     await Promise.all(decisions)
   }
 
-  /** Runs `work`, and reports a failure instead of throwing. No retry is needed, as the broker will ask again. */
+  /** Runs `work`, and reports a failure instead of throwing. No retry is needed, because the broker will ask again. */
   async #attempt (work: () => Promise<unknown>): Promise<void> {
     try {
       await work()

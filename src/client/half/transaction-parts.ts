@@ -45,7 +45,7 @@ export class TransactionParts {
     return await this.#messages.request(decision, parseMessageId(messageId)!)
   }
 
-  /** Answers the brokers' questions about undecided transactions, until the client closes and running checks end. */
+  /** Answers brokers that ask about undecided transactions. Resolves once the client closes and all checks are done. */
   async serveChecks (options: Omit<CheckOptions, 'decide'>): Promise<void> {
     const checks = new TransactionChecks(this.#router.cluster, this.handlers, {
       ...options,

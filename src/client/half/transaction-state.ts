@@ -11,7 +11,7 @@ export type TransactionState = typeof TransactionState[keyof typeof TransactionS
 
 export type Decision = 'commit' | 'rollback'
 
-/** A message whose commit or rollback by its producer is overdue, as it is passed to `checkLocalTransaction`. */
+/** The message passed to `checkLocalTransaction`. Its producer has not committed it or rolled it back in time. */
 export interface CheckedMessage {
   readonly topic: string
   readonly partition: number

@@ -23,7 +23,7 @@ export function flattenFlow<Job extends FlowJob> (
   root: unknown,
   reader: FlowReader<Job>
 ): Array<Job & Pick<JobOptions, 'parent'>> {
-  // Check depth and size during the walk, not after it, as the caller's objects may form a cycle or share children.
+  // Check depth and size during the walk, because cycles or shared children could make the walk endless or huge.
   const { flowDepthMax, flowJobsMax } = jobBounds
   const jobs: Job[] = []
   /** Appends a node's descendants and then its own job to `jobs`, and returns the index of that job. */

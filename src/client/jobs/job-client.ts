@@ -77,7 +77,7 @@ export interface ClaimedJob {
   readonly key: string
   /** Whether the broker will store the job's result if the worker sends one. */
   readonly keepsResult: boolean
-  /** For a job that a schedule created, the schedule's name and the time of the run, as `NAME@TIME`; otherwise ''. */
+  /** If a schedule created the job, `NAME@TIME` with the schedule's name and the time of the run; otherwise ''. */
   readonly runKey: string
   /** The trace context that the job was put with, or ''. */
   readonly trace: string
@@ -128,7 +128,7 @@ export interface JobToFinish {
   /** Why the job is released or buried. */
   readonly error?: string | undefined
   readonly stack?: string | undefined
-  /** Set if the worker finished the job after its reservation ended, so that the deletion counts as a completion. */
+  /** Set if the worker finished the job after its reservation ended. The deleted job still counts as completed. */
   readonly isLate?: boolean | undefined
   /** The job's result if its worker completes it (`to` is `deleted`), or its progress if `to` is `extended`. */
   readonly value?: Uint8Array | undefined
@@ -409,7 +409,7 @@ export class JobClient {
     return (this.#watcher ??= new JobWatcher(this.#cluster, this.#requests)).wait(id, signal)
   }
 
-  /** Returns the children of a job by ascending id, from the first one after `after`, as many as fit a response. */
+  /** Returns one page of a job's children by ascending id. Only ids greater than the `after` argument are included. */
   async childrenPage (parent: number, after: number, limit: number): Promise<{ jobs: JobStatus[], hasMore: boolean }> {
     const request = { parents: [parent], after, limit }
     const { jobs, hasMore } = await this.#requests.send(jobChildren, () => request, { needsLevel: true })

@@ -21,7 +21,7 @@ const rejectionCodes: ReadonlySet<string> = new Set([
   ErrorCode.KAFKA_STORAGE_ERROR
 ].map(errorName))
 const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have taken effect'
-/** Extracts the denied tube from the end of the broker's error message, as a request can name several tubes. */
+/** Extracts the denied tube from the end of the broker's error message, because a request can name several tubes. */
 const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 
 interface StepOptions {

@@ -1,4 +1,4 @@
-/** A job's state, progress and result, as the client reports them. */
+/** The client's view of a job's state, progress and result. */
 import { jobOutcomes, jobStates, type jobStatus } from '../../protocol/jobs.ts'
 import type { ReadOf } from '../../protocol/schema.ts'
 

@@ -14,7 +14,7 @@ import type { JobRequests } from './job-requests.ts'
 import { type JobStatus, statusOf } from './job-status.ts'
 import { JobWaits } from './job-waits.ts'
 
-/** After this long without a request, all awaited job ids are resent, as the leader drops them after twice as long. */
+/** After this long without a request, resend all awaited job ids. The leader forgets them after twice this time. */
 const idleMsMax = 5000
 
 interface Waiter {
@@ -38,7 +38,7 @@ interface Watch {
 export class JobWatcher {
   readonly #cluster: Cluster
   readonly #requests: JobRequests
-  /** The watcher has its own pool, as it may put a connection back with a poll still open, delaying a `reserve`. */
+  /** A separate pool, because a connection may be returned with a long poll still open, which would delay `reserve`. */
   readonly #connections: JobWaits
   readonly #waiters = new Map<number, Set<Waiter>>()
   #watch: Watch | undefined
@@ -163,7 +163,7 @@ export class JobWatcher {
   }
 }
 
-/** Removes from the set, and returns, as many ids as fit into one request. */
+/** Removes one request's worth of ids from the set, and returns them. */
 function takeFrom (ids: Set<number>): number[] {
   const taken = ids.values().take(requestJobsMax).toArray()
   if (taken.length === ids.size) ids.clear()

@@ -17,7 +17,7 @@ export class LevelProbes {
     return this.#inFlight.get(connection)
   }
 
-  /** Fetches the cluster's feature level, unless the cached one is at least `level`. An upgrade may have raised it. */
+  /** Fetches the cluster's feature level if the cached one is too low, because the cluster may have been upgraded. */
   start (connection: Connection, level: number): Promise<void> | undefined {
     if ((this.#levels.get(connection) ?? 0) >= level) return undefined
     const probe = this.#inFlight.get(connection) ??

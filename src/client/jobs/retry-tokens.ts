@@ -12,7 +12,7 @@ let lastSequence = 0
 /** Returns the token to send with each attempt of a call, by which the leader recognizes its retries. */
 export type RetryTokens = (isRetry: boolean) => { sender: string, sequence: number, ageMs: number, timeoutMs: number }
 
-/** Creates the token source for one call. Use it when the call begins, as the tokens' age counts from then. */
+/** Creates the retry tokens for one operation. Call it when the operation begins, because `ageMs` counts from now. */
 export function retryTokens (timeoutMs: number): RetryTokens {
   const sequence = ++lastSequence
   const startMs = systemClock.monotonicMs()

@@ -1,4 +1,4 @@
-/** Repeats job search requests until enough jobs match, as one request examines few jobs and often finds none. */
+/** Repeats a job search until enough jobs match, because one request scans only a few jobs and often finds no match. */
 import type { JobClient, SearchStep, SeenJob } from './job-client.ts'
 
 export interface SearchBounds {

@@ -45,7 +45,7 @@ export interface TopicSlots {
   readonly waiting: Map<number, TimedWaiter[]>
   /** The slots whose partitions the next lookup request will ask for. */
   toRequest: number[]
-  /** The mapping's version when the oldest entry was cached. For an empty cache, it is the lowest one to accept. */
+  /** The routing table's version when the first slot was cached. If none is cached, the lowest version to accept. */
   generation: number
   /** `stale` means that a broker rejected the cached routing. New lookups then wait until no send is in flight. */
   cache: 'empty' | 'filled' | 'stale'
@@ -54,14 +54,14 @@ export interface TopicSlots {
 }
 
 const topicsMax = 1000
-/** The cache entry of a slot whose partition is not known yet. No slot is ever assigned a partition this high. */
+/** Marks a slot whose partition is not known yet. No slot is ever assigned a partition number this high. */
 const unknown = slotPartitionsMax
 
 export class GroupSlots {
   readonly #router: TopicRouter
   /** The cached slots by topic name, oldest first. */
   readonly #topics = new Map<string, TopicSlots>()
-  /** Lookups have their own connection, because one that waits for the controller would hold up all sends behind it. */
+  /** Lookups have their own connection, because a lookup that waits for the controller would block later sends. */
   #connection: Connection | undefined
   #opening: Promise<Connection> | undefined
 
@@ -104,7 +104,7 @@ export class GroupSlots {
     if (slots.toRequest.push(slot) === 1) this.#requestSoon(slots)
   }
 
-  /** Returns the version of the topic's routing table, which batches carry. It is fixed while a send is in flight. */
+  /** Returns the routing table's version, which is sent with each batch. It cannot change while a send is in flight. */
   generationOf (topic: string): number {
     return this.#current(topic)?.generation ?? 0
   }
@@ -132,7 +132,7 @@ export class GroupSlots {
     return slots
   }
 
-  /** Drops the cached slot-to-partition table, because a partition has rejected a batch routed by it as outdated. */
+  /** Drops the cached routing table. Call it when a partition rejects a batch because that table is out of date. */
   outdate (slots: TopicSlots): void {
     if (slots.cache !== 'stale') slots.partitions.fill(unknown)
     slots.cache = 'stale'

@@ -57,7 +57,7 @@ export class OrderedWriter {
     }
   }
 
-  /** Stores a message whose partition is known. `isPart` means that it belongs to a call that was already admitted. */
+  /** Stores a message whose partition is known. Set `isPart` if it belongs to a larger, already accepted call. */
   async #store (message: GroupedMessage, ordinal: number, isPart: boolean): Promise<SentMessage> {
     const slots = this.#slots.enter(message.topic)
     let again: Promise<SentMessage>

@@ -38,7 +38,7 @@ export class HeaderBlock {
     for (const name in headers) {
       const given = headers[name]!
       const all = repeatedHeaders?.[name]
-      // A consumed message may have several values for one header. Send them all, unless the program has replaced it.
+      // A forwarded message may have several values for a header. Send them all, unless the program changed the header.
       const value = Array.isArray(all) && all.at(-1) === given ? all : given
       if (Array.isArray(value)) { for (const each of value) this.add(name, each) }
       else this.add(name, value as Bytes | null)

@@ -110,7 +110,7 @@ export function messageToSendProblem (
 }
 
 function warnOfField (message: object, name: string, fields: readonly string[]): void {
-  // Do not warn about a forwarded message, recognized by its `offset`: its extra fields only say where it was read.
+  // A message with an `offset` was consumed and is being forwarded. Its extra fields are expected, so do not warn.
   if (!isNewWarning(name) || 'offset' in message || message[name as keyof object] === undefined) return
   const hint = conditionFields.includes(name) ? '; it needs producer.send with a delay' : suggestion(name, fields)
   warnOnce(`the field ${name} of a message has no effect in this call${hint}`, name)

@@ -27,7 +27,7 @@ export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
   /** The encoded batch, or undefined until it has been given sequence numbers. */
   records: Buffer | undefined
   sequence = 0
-  /** The time after which the batch is no longer retried. It is undefined while the batch waits for more messages. */
+  /** When to stop retrying the batch. Undefined while the batch still waits for more messages. */
   deadlineMs: number | undefined
   /** The error of the last attempt. */
   failure: unknown
@@ -36,7 +36,7 @@ export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
   /** Whether a failed attempt may have stored the batch. */
   mayBeStored = false
   hasNewEpoch = false
-  /** The promise behind `response`. It is created on demand, as most batches of a large send are never awaited. */
+  /** The promise for `response`, created on demand because most batches of a large send are never awaited. */
   #waiting: PromiseWithResolvers<BatchResponse> | undefined
 
   constructor (batch: BatchBuilder) {

@@ -56,11 +56,11 @@ export interface PartitionWriterOptions {
   /** Receives the number of messages that the topic's deduplication dropped from a batch. */
   readonly onDuplicates?: (count: number) => void
   readonly mark?: MarkBatch | undefined
-  /** Returns the id that the topic had when the partition was chosen. It throws if the topic was since recreated. */
+  /** Returns the topic's id from when the partition was chosen. Throws if the topic has been recreated since then. */
   readonly routedId?: (topic: string) => string | undefined
 }
 
-/** The maximum number of batches in flight. A partition recognises retries of only this many batches per producer. */
+/** The maximum number of batches in flight. A partition detects duplicates only among a producer's last 5 batches. */
 const inFlightMax = 5
 /** Batches are filled only to this fraction of the topic's size limit, because compression can enlarge them. */
 const usableShare = 0.95
@@ -101,19 +101,22 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #route: Route | undefined
   /** Whether the broker has answered with a timeout since this partition last stored a batch. */
   #isStalled = false
-  /** Requests shared with other partitions are limited to one full batch's size, which the broker must take anyway. */
+  /**
+   * The size limit for a request that combines batches for several partitions. It is the size of one full batch,
+   * because the broker must accept requests of that size anyway.
+   */
   #sharedBytesMax = 0
   #hasFailed = false
   /** The number of failed attempts since a batch was last stored. */
   #failures = 0
   #lastFailure: unknown
   #isRunning = false
-  /** The linger timer of the filling batch. It is cleared when the writer goes idle, so that the process can exit. */
+  /** The timer that ends a batch's wait for more messages. An idle writer clears it, so the process can exit. */
   #lingering: NodeJS.Timeout | undefined
   /** The producer id and epoch that this writer got from the session. Only a writer with acks=all has them. */
   #identity: ProducerIdentity | undefined
   readonly #sequence = new ProducerSequence()
-  /** Batch builders kept for reuse. An idle writer keeps only a weak reference, so they can be garbage-collected. */
+  /** Batch builders kept for reuse. While the writer is idle, they move to a WeakRef to allow garbage collection. */
   #spares: BatchBuilder[] | undefined
   #restingSpares: WeakRef<BatchBuilder[]> | undefined
 
@@ -389,8 +392,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const given = new Set(this.#options.stopsAtFailure === true ? this.#batches : batches)
     for (const batch of given) {
       if (!batch.mayBeStored) batch.reject(failure)
-      // A batch that may be stored fails below with OUTCOME_UNKNOWN. Give the access error as its cause, because the
-      // batch's own error may be just a closed connection, as when its user was deleted.
+      // If the broker may have stored the batch, `#renumber` fails it with OUTCOME_UNKNOWN. Report the access error as
+      // the cause. The batch's own error may only say that the connection closed, for example if the user was deleted.
       else if (isShutOut(failure)) batch.failure = failure
     }
     this.#batches = this.#batches.filter(batch => batch.mayBeStored || !given.has(batch))

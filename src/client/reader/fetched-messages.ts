@@ -33,7 +33,7 @@ export interface ReceivedMessage {
 /** The maximum decompressed size of a batch. It is far above what producers send, but safe for a command-line tool. */
 let unpackedBytesMax = 2 ** 30
 
-/** Sets the maximum decompressed batch size for the whole process, to bound memory. Larger ones count as damaged. */
+/** Limits a batch's decompressed size in the whole process, to bound memory. A larger batch is treated as damaged. */
 export function limitUnpackedBytes (bytes: number): void {
   unpackedBytesMax = bytes
 }

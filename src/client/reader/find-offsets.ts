@@ -14,7 +14,7 @@ export type Place = 'earliest' | 'latest' | { readonly time: number }
 /** The special timestamps with which ListOffsets asks for a partition's first offset and its end offset. */
 const [firstOffset, endOffset] = [-2, -1]
 
-/** Returns the offset for each partition. After a leader change or during an outage it retries until the timeout. */
+/** Returns the offset of `place` in each partition. Retries through leader changes and outages until the timeout. */
 export async function findOffsets (
   cluster: Cluster,
   topic: string,
@@ -35,9 +35,9 @@ export async function findOffsets (
 }
 
 /**
- * Whether a position beyond the reported end offset is still valid, because only internal entries that consumers never
- * see lie in between. Earlier versions left consumers at such positions, and a pending delayed message can have such an
- * offset.
+ * Checks an offset that lies past the partition's reported end. The offset is still valid if the gap holds only
+ * internal log entries, which consumers never see. Earlier versions left consumers at such offsets, and a delayed
+ * message that is still waiting can have one too.
  */
 export async function isReached (cluster: Cluster, topic: string, position: FetchPosition): Promise<boolean> {
   const { leader } = (await cluster.topics([topic]))[0]!.partitions[position.partition]!

@@ -35,7 +35,10 @@ export class FollowerReads {
   readonly #cluster: Cluster
   readonly #rack: string
   readonly #isolation: Isolation
-  /** Where each partition is read from. A move replaces the entry, so a late lag check cannot alter the new one. */
+  /**
+   * Where each partition is read from. Switching brokers creates a new `Route`, so that a lag check that is still
+   * running updates only the old object.
+   */
   readonly #routes = new Map<AssignedPartition, Route>()
   #checkAtMs = systemClock.monotonicMs() + checkMs
 
@@ -45,7 +48,7 @@ export class FollowerReads {
     this.#isolation = isolation
   }
 
-  /** Returns the rack to name in a fetch, or '' to stay with the leader. Also checks periodically if followers lag. */
+  /** Returns the rack to send in a fetch, or '' to keep reading from the leader. Starts a lag check if one is due. */
   beginFetch (partitions: readonly AssignedPartition[]): string {
     const nowMs = systemClock.monotonicMs()
     if (nowMs >= this.#checkAtMs) this.#check()
@@ -58,7 +61,7 @@ export class FollowerReads {
     return this.#routes.get(partition)!.isRedirected
   }
 
-  /** Records that the partition is now read from another broker: a follower if `isRedirected`, or else its leader. */
+  /** Records a switch of brokers. The partition is now read from a follower if `isRedirected`, else from the leader. */
   moved (partition: AssignedPartition, isRedirected: boolean): void {
     const before = this.#routes.get(partition)
     const staysUntilMs = before?.isRedirected ? systemClock.monotonicMs() + stayAtLeaderMs : before?.staysUntilMs ?? 0
@@ -71,7 +74,7 @@ export class FollowerReads {
     return isRedirected ? readableEnd < dueEnd : leader !== node
   }
 
-  /** Refreshes the leaders and their end offsets. Errors are ignored, as reads cannot move to an unreachable leader. */
+  /** Looks up the leaders and their end offsets. Errors are ignored: an unreachable leader cannot be read anyway. */
   async #check (): Promise<void> {
     this.#checkAtMs = Infinity
     for (const route of this.#routes.values()) route.dueEnd = route.leaderEnd

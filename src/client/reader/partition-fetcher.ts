@@ -426,7 +426,7 @@ export class PartitionFetcher {
     if (this.#leaderless.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
   }
 
-  /** Moves a partition to a follower or back to its leader if the response calls for it, and returns whether it did. */
+  /** Switches to reading from a follower, or back to the leader, if the response requires it. Returns true if so. */
   #reroutes (source: Source, { node }: Broker, { errorCode, readReplica, readableEnd }: FetchedPartition): boolean {
     const followers = this.#followers
     if (followers === undefined) return false

@@ -42,7 +42,7 @@ export class TopicReading {
   readonly #paused = new Set<number>()
   /** Whether partitions that are added to the topic later start paused, because the whole reader is paused. */
   #pausesAdded = false
-  /** The metadata of the topic that the offsets belong to. Its id is used to detect that the topic was recreated. */
+  /** The metadata of the topic being read. If the topic's id changes, the topic was deleted and recreated. */
   #topic: TopicInfo
   /** The current feed and its dedicated connections, or undefined until the program requests messages. */
   #open: { readonly feed: MessageFeed, readonly cluster: Cluster } | undefined

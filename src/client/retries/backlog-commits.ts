@@ -61,7 +61,7 @@ export class BacklogCommits {
     if (this.#dueAtMs === Infinity) this.startWithin(commitMs)
   }
 
-  /** Schedules a commit within `ms`. It does nothing while a commit is running, so `onChange` must call it again. */
+  /** Schedules a commit within `ms`. The call is ignored while a commit runs, so `onChange` must repeat the call. */
   startWithin (ms: number): void {
     if (this.isRunning || this.#moved.size === 0 || this.#reading.over.aborted) return
     if (ms === 0) return this.#start()
@@ -72,7 +72,7 @@ export class BacklogCommits {
     this.#timer = setTimeout(() => this.startWithin(0), ms)
   }
 
-  /** Commits all partitions except those retrying a failed commit. Errors go to {@link failure} and are not thrown. */
+  /** Commits each partition that is not retrying a failed commit. Never throws; errors are kept in {@link failure}. */
   async flush (): Promise<void> {
     await this.#running
     this.#start()

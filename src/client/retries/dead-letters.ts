@@ -23,7 +23,7 @@ export interface DeadLettersOptions {
 
 /** Selects the dead letters that match all of the given fields. */
 export interface DeadLetterFilter {
-  /** The ids of the letters, as returned by `list`. */
+  /** The ids of the dead letters to select. `list` returns these ids. */
   readonly ids?: readonly string[] | undefined
   /** The key of the message. */
   readonly key?: string | Uint8Array | undefined
@@ -55,7 +55,7 @@ interface Opened {
   readonly handler: FailureHandler
 }
 
-/** Lists, redrives and drops the messages of a topic that a group has given up on. Every failure is a `RingMQError`. */
+/** Lists, resends (redrives) and drops a topic's messages that a group gave up on. All errors are `RingMQError`s. */
 export class DeadLetters {
   readonly #topic: string
   readonly #group: string

@@ -27,7 +27,7 @@ export interface FailedMessage extends ProduceMessage {
   readonly offset: number | bigint
   /** When the message was sent, in milliseconds since 1970. */
   readonly timestamp?: number | undefined
-  /** All values of repeated headers, as this SDK's consumers provide them. */
+  /** Every value of each header that occurs more than once, in the format that this SDK's consumers use. */
   readonly repeatedHeaders?: ConsumedMessage['repeatedHeaders']
 }
 
@@ -46,9 +46,9 @@ export interface RetriedMessage<Key = Buffer, Value = Buffer> extends ConsumedMe
   readonly firstFailure: Date | null
 }
 
-/** A message that its group has given up on, as it was originally sent, with the details of its failures. */
+/** A message that a consumer group has given up on. It holds the original message and the details of its failures. */
 export interface DeadLetter extends ConsumedMessage {
-  /** The letter's position in the dead-letter topic, as `PARTITION-OFFSET`. */
+  /** The message's position in the dead-letter topic, in the form `PARTITION-OFFSET`. */
   readonly id: string
   /** The number of failed attempts. */
   readonly attempts: number

@@ -32,7 +32,7 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
       check(errorCode, errorMessage)
       const [claim, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
       const of = parseClaim(claim ?? '')
-      // Retry topics have `ringmq.retry.of` too. Leave them out: unlike dead-letter topics, they have delays enabled.
+      // Skip retry topics. They also have `ringmq.retry.of`, but differ from dead-letter topics by enabling delays.
       if (of !== undefined && delay !== 'true') found.push({ ...retryNames(of.topic, of.group), deadLetters })
     }
   }

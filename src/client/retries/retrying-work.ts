@@ -57,7 +57,7 @@ interface Sequence {
   last: TakenMessage
 }
 
-/** While only some workers are busy, a commit is delayed for this long, so that it covers more finished messages. */
+/** How long to delay a commit while only some workers are busy, so that one commit covers more finished messages. */
 const gatherMs = 100
 /** A partition with this many uncommitted bytes is paused, because idle workers would read ever further ahead. */
 const backlogBytesMax = 16 * 2 ** 20
@@ -144,7 +144,7 @@ export class RetryingWork implements ReadingWork {
     return backlog
   }
 
-  /** Pauses fetching while a partition's backlog is full, or a message or commit awaits a retry; else resumes it. */
+  /** Pauses the partition if its backlog is full or a message or commit awaits a retry. Otherwise resumes fetching. */
   #pace (backlog: PartitionBacklog): void {
     const { isHeld, messages } = backlog
     if (this.#isFull(backlog) || isHeld || messages[0]?.retry !== undefined) this.#reading.feed.pause(backlog)

@@ -14,7 +14,7 @@ import type { ConsumedMessage } from '../consumer/consumed-message.ts'
  */
 export const noteHeader = 'ringmq-dlq-settled'
 
-/** An inclusive range of offsets whose dead letters were redriven or dropped. It may span offsets without a letter. */
+/** An inclusive range of offsets in which every dead letter was resent or dropped. Not every offset holds one. */
 interface Range {
   readonly first: number
   last: number
@@ -78,7 +78,7 @@ export class SettledLetters {
 
 export const isNote = ({ headers }: ConsumedMessage): boolean => Object.hasOwn(headers, noteHeader)
 
-/** Sorts and merges offset ranges. They can overlap, as a range may span dead letters redriven or dropped earlier. */
+/** Sorts and merges offset ranges. Overlaps occur because a range may include dead letters handled earlier. */
 function merged (ranges: Range[]): Range[] {
   const apart: Range[] = []
   for (const range of ranges.sort((a, b) => a.first - b.first)) {

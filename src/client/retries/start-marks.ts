@@ -94,7 +94,7 @@ export class StartMarks {
     return givenUp
   }
 
-  /** Adds the crash counter to an offset that has not advanced, as the message there may still crash the process. */
+  /** Keeps the crash count in a commit if the offset has not moved, because that message may yet crash the process. */
   keptIn (next: NextOffset): NextOffset {
     const mark = this.#marks.get(partitionName(next))
     return mark?.offset === next.offset ? mark : next

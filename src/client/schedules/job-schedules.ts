@@ -52,7 +52,7 @@ export interface JobSchedule extends Omit<Schedule, 'topic' | 'partition' | 'las
 
 const policies = [undefined, 'fail', 'run'] as const
 
-/** Manages job schedules. A call may omit the tube, but fails with INVALID_ARGUMENT if the name is then ambiguous. */
+/** Manages job schedules. A call without a tube fails with INVALID_ARGUMENT if several tubes use the schedule name. */
 export class JobSchedules {
   readonly #requests: JobRequests
   readonly #cluster: Cluster
@@ -129,7 +129,7 @@ export class JobSchedules {
       if (errorCode === ErrorCode.INVALID_REQUEST && api !== scheduleSet) {
         throw new RingMQError('INVALID_ARGUMENT', errorMessage!)
       }
-      // If the broker's error mentions a schedule, access to another tube was denied, so do not blame `fields.tube`.
+      // An error that mentions a schedule means that access to a different tube was denied, so omit this tube's name.
       const isOwnTube = fields.tube !== '' && errorMessage?.includes('schedule') !== true
       check(errorCode, errorMessage, isOwnTube ? { tube: [right, fields.tube], user } : {})
       return response

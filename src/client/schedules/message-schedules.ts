@@ -134,7 +134,7 @@ export class MessageSchedules {
     )
   }
 
-  /** Asks the schedule's partition, or all of them. Returns the responses of those that have the schedule. */
+  /** Asks the given partition, or all partitions if none is given. Keeps the responses that found the schedule. */
   async #inAll<Page extends SchedulePage> (
     right: Right,
     { topic, name, partition }: ScheduleName,
@@ -153,7 +153,7 @@ export class MessageSchedules {
     return await inEach(partitions, async partition => await this.listPartition(topic, partition))
   }
 
-  /** Returns the given partition, or all of them. The metadata is fetched anew, as partitions may have been added. */
+  /** Returns the given partition, or all if none is given. Fetches fresh metadata in case partitions were added. */
   async #partitions (right: Right, topic: string, partition: number | undefined, creates = false): Promise<number[]> {
     const { partitions } = await this.#router.findFor(right, topic, creates)
     if (partition === undefined) return [...partitions.keys()]

@@ -25,13 +25,13 @@ export interface Schedule {
   readonly bytes: number
   /** True while the schedule is paused. `nextRuns` then has the runs that would follow if it were resumed now. */
   readonly isPaused?: boolean | undefined
-  /** The principal that last set the schedule, if the brokers' security was on. Each run uses its rights and quota. */
+  /** Who last set the schedule, if the brokers' security was on. Each run uses this principal's rights and quota. */
   readonly owner?: string | undefined
   /** Why the schedule is suspended, such as `its owner User:shop was deleted`. It is absent otherwise. */
   readonly suspension?: string | undefined
 }
 
-/** A schedule with the message that it sends, as bytes. */
+/** A schedule together with the message that it sends. The message's key, value and header values are raw bytes. */
 export interface ScheduleWithMessage extends Schedule {
   readonly key: Buffer | null
   readonly value: Buffer | null

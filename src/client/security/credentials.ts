@@ -11,7 +11,7 @@ export class Credentials {
   readonly username: string
   readonly #login: Login
   readonly #waitMs: number
-  /** The pending call of the program's password or token function. Connections that log in concurrently share it. */
+  /** The result of the program's password or token function while it is pending. Concurrent logins share one call. */
   #call: Promise<string> | undefined
   #scram: { readonly password: string, readonly keys: ScramPassword } | undefined
 

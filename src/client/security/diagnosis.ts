@@ -13,7 +13,7 @@ export interface Diagnosis {
 }
 
 const trustRemedy = "set tls.ca to the certificate of the cluster's CA"
-/** The advice covers two causes, as a client cannot tell an unknown root CA from a missing intermediate. */
+/** Suggests two fixes, because a client cannot tell an unknown root CA from a missing intermediate certificate. */
 const chainRemedy = `${trustRemedy}, or if it is that already, add the missing intermediate to the broker's certificate`
 const remedies: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'connect by a name that the certificate lists, or add this one to the certificate',

@@ -149,7 +149,7 @@ function loginOf (sasl: SaslOptions, hasTls: boolean): Login {
   return { mechanism, username, credential }
 }
 
-/** Whether a value can be a user name, a password or a token. SASL messages use the NUL character as a separator. */
+/** Whether a value is a valid user name, password or token. NUL is forbidden because SASL separates fields with it. */
 export const isText = (value: unknown): value is string =>
   typeof value === 'string' && value !== '' && !value.includes('\0')
 

@@ -1,12 +1,12 @@
 /**
- * The contents of a table, with a bound on their memory.
+ * Holds the keys and values of a table, and limits how much memory they use.
  *
  * Keys and values are kept as latin1 strings, one character for each byte. Unlike buffers, strings work as keys of a
  * map, have little overhead, and do not keep the fetch response in memory.
  *
  * A key can occur in several partitions, for example after partitions were added. Brokers compact each partition
- * separately, so the table keeps one entry for each of them, and a tombstone removes only that of its own partition.
- * The contents thus depend neither on the order in which partitions are read, nor on how far they are compacted.
+ * separately, so the table keeps the key's last value from each partition. A deletion record removes only the value
+ * from its own partition. That makes the contents independent of the reading order and of how far compaction has got.
  */
 import { RingMQError } from '../errors/error.ts'
 import type { ReceivedMessage } from '../reader/fetched-messages.ts'
@@ -23,16 +23,16 @@ export interface Entry {
 /** Called when the value of a key has changed. Undefined means that the key is absent. */
 export type EntryListener = (key: string, entry: Entry | undefined, previous: Entry | undefined) => void
 
-/** The estimated number of bytes of memory that an entry uses, excluding its key and value. */
+/** The estimated memory overhead of storing one value, in bytes, on top of the key and value themselves. */
 const entryBytes = 200
 
 export const packed = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 
 export class TableEntries {
-  /** The current entry of each key. If a key occurs in several partitions, the latest timestamp wins. */
+  /** The current value of each key. If a key occurs in several partitions, the latest timestamp wins. */
   readonly newest = new Map<string, Entry>()
-  /** For each key that occurs in several partitions, all its entries except the newest. */
+  /** If a key has values in several partitions, the newest value is in `newest` and the others are kept here. */
   readonly #older = new Map<string, Entry[]>()
   readonly #topic: string
   readonly #bytesMax: number
@@ -59,7 +59,7 @@ export class TableEntries {
     this.set(packed(message.key), partition, entry, onChange)
   }
 
-  /** Replaces or removes a key's entry in one partition. @throws RingMQError  TABLE_FULL */
+  /** Sets a key's value for one partition, or removes it if `added` is undefined. @throws RingMQError  TABLE_FULL */
   set (key: string, partition: number, added: Entry | undefined, onChange: EntryListener | undefined): void {
     const before = this.allOf(key)
     const after = before.filter(entry => entry.partition !== partition)

@@ -1,5 +1,5 @@
 /**
- * Keeps a table current, and lets calls wait for its progress.
+ * Keeps a table up to date with its topic, and lets callers wait until the table has caught up.
  *
  * ```
  *  load -> publish the entries, and report how they differ -> follow
@@ -57,7 +57,7 @@ export class TableFollower {
   readonly #stop: AbortSignal
   readonly #waiters = new Set<Waiter>()
   #entries: TableEntries | undefined
-  /** The reader of the topic that keeps the entries current, or undefined while the table is loading. */
+  /** Reads new messages from the topic into the table. Undefined while the table is loading. */
   #replay: TableReplay | undefined
   /**
    * Whether the table has just been loaded and is reporting the changed keys to `onChange`. The listener may already
@@ -74,7 +74,7 @@ export class TableFollower {
     runOutsideSpans(async () => await this.#run().catch(error => this.#fail(error)))
   }
 
-  /** The entries, or undefined until the first load is complete. @throws the error that stopped the table */
+  /** The table's contents, or undefined until the first load is complete. @throws the error that stopped the table */
   get entries (): TableEntries | undefined {
     this.#throwIfStopped()
     return this.#entries
@@ -173,7 +173,7 @@ export class TableFollower {
 
   async #follow (start: ReplayStart): Promise<never> {
     const replay = new TableReplay(this.#router.cluster, start, this.#options)
-    // Periodically drop keys that retention has removed. Errors are ignored, as `replay` already reports outages.
+    // Periodically drop keys that have expired from the topic. Ignore errors, because `replay` already reports outages.
     const expiring = setInterval(() => {
       if (replay.hasRetention) this.catchUp(this.#stop).catch(() => {})
     }, expiryMs).unref()
@@ -190,9 +190,7 @@ export class TableFollower {
     }
   }
 
-  /**
-   * Replaces all entries with the newly loaded ones in one step, and calls `onChange` for each key whose value differs.
-   */
+  /** Switches the table to the newly loaded contents in one step, then calls `onChange` for each changed key. */
   async #publish (replay: TableReplay): Promise<void> {
     const { onChange } = this.#options
     const [before, after] = [this.#entries?.newest, replay.entries.newest]

@@ -1,13 +1,13 @@
 /**
- * Reads a compacted topic into a table's entries. It starts at the beginning of each partition, and keeps following the
- * topic for as long as the entries are certain to be correct.
+ * Reads a compacted topic into a table. It starts at the beginning of each partition, and keeps reading new messages
+ * for as long as the table's contents are certain to be correct.
  *
- * Compaction continues while the replay reads, which has two consequences wherever offsets are missing:
+ * The broker keeps compacting the topic meanwhile, so a gap in the offsets can mean two things:
  *
- * - A message may have been removed in favour of one further ahead. The entries are complete again only when a fetch
- *   has reached the end of the partition.
- * - A tombstone may have been removed, if the replay is more than `delete.retention.ms` behind. Its key would stay for
- *   ever, so the replay fails.
+ * - A message was removed because a later one has the same key. The table is then incomplete until a fetch reaches the
+ *   end of the partition.
+ * - A deletion record (tombstone) was removed, which is possible if the table is more than `delete.retention.ms`
+ *   behind. The deleted key would stay in the table for ever, so the replay fails.
  */
 import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'
 import { idsOf } from '../cluster/topic-ids.ts'
@@ -45,15 +45,16 @@ export interface ReplayOptions {
 /** How often to check for added partitions and changed settings. */
 const refreshMs = 10_000
 /**
- * A table reloads if it lags by more than `delete.retention.ms`, as it may have missed deletions. That setting counts
- * as at least this much, because even a healthy table is up to one fetch behind and would keep reloading.
+ * A table that lags by more than `delete.retention.ms` may have missed deletions, so it reloads. A lag up to this long
+ * is always allowed, because even a healthy table is up to one fetch behind and would otherwise keep reloading.
  */
 const tombstoneMsMin = 2000
 
 /**
- * Returns a topic and the current offset range of each partition. The ranges include open transactions, because
- * stopping at the first one could miss committed messages: they may follow it, or it may be committed already and only
- * await its commit record. Each leader first confirms that it still leads, as a replaced one lacks the newest writes.
+ * Returns a topic and the current offset range of each partition. The ranges do not stop at an open transaction,
+ * because that could miss committed messages: some may come after the transaction, or the transaction itself may be
+ * committed and only lack its commit record. Each broker first confirms that it still leads the partition, because a
+ * former leader lacks the newest writes.
  */
 export async function findExtent (cluster: Cluster, name: string): Promise<TopicExtent> {
   return await retrying(cluster.timeoutMs, async inTime => {
@@ -85,7 +86,7 @@ async function cleanupOf (cluster: Cluster, name: string): Promise<Cleanup> {
 
 export class TableReplay {
   readonly entries: TableEntries
-  /** The listener for changed keys. It is set only after the load, once the program can see the entries. */
+  /** The listener for changed keys. It is not set until the table has loaded and the program can read it. */
   onChange: EntryListener | undefined
   readonly #topic: TopicInfo
   /** Fetches get their own connections, so that long polls do not block other requests. */
@@ -93,9 +94,9 @@ export class TableReplay {
   readonly #fetcher: PartitionFetcher
   readonly #turns = new EventLoopTurns()
   readonly #refreshing: NodeJS.Timeout
-  /** For each partition, the offset below which the entries reflect every committed message. */
+  /** How far the table has read each partition. Every committed message before this offset has been applied. */
   readonly #positions: number[] = []
-  /** The last known log start offset of each partition. The table holds no entries from below it. */
+  /** The oldest offset that each partition still had when last checked. The table holds nothing older. */
   readonly #starts: number[] = []
   #cleanup: Cleanup
 
@@ -134,8 +135,8 @@ export class TableReplay {
   }
 
   /**
-   * Removes the entries whose messages have expired from the topic, which no deletion record announces. The table must
-   * first have read to the end of `extent`, so that a key with a newer, unread message does not briefly disappear.
+   * Removes values whose messages have expired from the topic; the broker writes no deletion record for those. The
+   * table must first have read to the end of `extent`, or a key with a newer, unread message would briefly vanish.
    */
   async expire (extent: TopicExtent): Promise<void> {
     const moved = [...extent.offsets].filter(([partition, { start }]) => start > (this.#starts[partition] ?? 0))
@@ -143,7 +144,7 @@ export class TableReplay {
     for (const key of this.entries.newest.keys()) {
       if (this.#turns.isDue()) await this.#turns.next()
       if (this.#cluster.closed.aborted) return
-      // Remove a key's oldest entry first, or an older expired value would briefly become the key's current value.
+      // Remove a key's values oldest first. Otherwise an older, expired value would briefly become the current one.
       for (const { partition, offset } of this.entries.allOf(key).reverse()) {
         const start = extent.offsets.get(partition)?.start ?? 0
         if (offset < start) this.entries.set(key, partition, undefined, this.onChange)

@@ -194,7 +194,7 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
     return this.entries()
   }
 
-  /** Iterates over the keys with their values, as a loop over the table does. */
+  /** Iterates over the keys with their values. This is the same as looping over the table itself. */
   entries (): IterableIterator<[Key, Value]> {
     return this.#entries.entries().map(([key, entry]) => [this.#keyOf(key, entry), this.#valueOf(entry) as Value])
   }

@@ -8,7 +8,7 @@ import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.t
 
 /** The event of `ringmq:send`, which traces a send call until its messages are stored or have failed. */
 export interface SendEvent {
-  /** The messages as they are sent, including trace headers. A header that was given as a list is a list here too. */
+  /** The outgoing messages, with trace headers added. If the caller gave a header a list of values, it stays a list. */
   readonly messages: readonly MessageToSend[]
   /** The call's result: where the messages were stored, or the id of a delayed message. */
   readonly result?: SentMessage | readonly SentMessage[] | { readonly id: string }
@@ -26,7 +26,7 @@ export interface ProcessEvent {
 /** The event of `ringmq:commit`, which traces an automatic or manual offset commit of a consumer group. */
 export interface CommitEvent {
   readonly group: string
-  /** The offset of the next message to read in each partition. In a transaction they take effect when it commits. */
+  /** The next offset to read in each partition. Offsets sent in a transaction take effect only when it commits. */
   readonly offsets: readonly NextOffset[]
   readonly error?: unknown
 }

@@ -87,7 +87,7 @@ export async function sendInSpan<M extends RawMessage, R> (
   })
 }
 
-/** Runs a long-lived task, such as a consumer, outside the active span, which is unrelated to the task's later work. */
+/** Runs a long-lived task, such as a consumer, with no active span, so its work is not traced under the caller. */
 export function runOutsideSpans<R> (run: () => R): R {
   if (!hasTracer()) return run()
   const { context, trace } = api!
@@ -241,7 +241,7 @@ async function untilDone<R> (span: Api.Span, work: () => Promise<R>): Promise<R>
   }
 }
 
-/** Reads trace headers as text. Kafka's header values are bytes, and for a repeated header the last value counts. */
+/** Reads trace headers, converting Kafka's bytes to text. If a header occurs several times, the last value is used. */
 const getter: Api.TextMapGetter<Headers> = {
   keys: Object.keys,
   get: (headers, name) => {

@@ -93,7 +93,7 @@ const lostErrors: ReadonlySet<string> = new Set([
 /** The error with which brokers without transactions respond to FindCoordinator. */
 const missingFeatureErrors: ReadonlySet<string> = new Set(['INVALID_REQUEST'])
 
-/** The errors of a commit request which prove that the transaction is not committed, not even by an earlier attempt. */
+/** If a commit fails with one of these errors, the transaction is certainly not committed, even by an earlier try. */
 const undecidedErrors: ReadonlySet<string> = new Set(['TRANSACTION_ABORTABLE', 'INVALID_TXN_STATE'])
 
 const isOneOf = (codes: ReadonlySet<string>, error: unknown): boolean =>
@@ -106,7 +106,7 @@ export class TransactionSession {
   readonly #options: TransactionSessionOptions
   readonly #coordinator: Coordinator
   #identity: TransactionIdentity | undefined
-  /** Whether the producer must initialize again (get a new epoch), as its last transaction's state is unknown. */
+  /** Set when the last transaction's state is unknown. The producer must then initialize again to get a new epoch. */
   #needsNewEpoch = false
   /**
    * When the coordinator last confirmed the producer id and epoch. It uses the wall clock, which keeps running while
@@ -397,8 +397,8 @@ export class TransactionSession {
    */
   async abort (identity: TransactionIdentity, failure: unknown, hasLostBatches: boolean): Promise<unknown> {
     const isLost = isOneOf(lostErrors, failure)
-    // Batches of the aborted transaction may still arrive. A new producer epoch makes the brokers reject them. Only
-    // protocol version 1 has to request one, as version 2 changes the epoch with every transaction.
+    // Batches of the aborted transaction may still be on their way, and a new producer epoch makes brokers reject them.
+    // Protocol version 2 changes the epoch with every transaction, but version 1 has to request the change.
     if (identity.version === 1 && (isLost || hasLostBatches)) this.#needsNewEpoch = true
     try {
       await this.#end(identity, false)

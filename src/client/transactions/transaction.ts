@@ -9,8 +9,8 @@ export interface OffsetToCommit {
   /** The offset of the next message to read, which is the last processed offset plus 1. */
   readonly offset: number | bigint
   /**
-   * The id that the topic had before the message was read, as `admin.getTopicInfo` returns it. If the topic has been
-   * recreated since, the transaction fails with `UNKNOWN_TOPIC_ID`.
+   * The topic's id from `admin.getTopicInfo`, looked up before the message was read. If the topic has been recreated
+   * since then, the transaction fails with `UNKNOWN_TOPIC_ID`.
    */
   readonly topicId?: string | undefined
 }
@@ -29,7 +29,7 @@ export interface GroupMemberName {
 
 /** An open transaction. If any operation in it fails, the whole transaction fails, even if the callback continues. */
 export interface Transaction<Key = Bytes, Value = Bytes> {
-  /** Aborted when the transaction can no longer commit, as after its timeout. Use it to cancel long work. */
+  /** Aborted when the transaction can no longer commit, for example after a timeout. Use it to cancel long work. */
   readonly signal: AbortSignal
   /**
    * Sends a message to any topic. You need not await the result, because the commit waits for it.

@@ -84,7 +84,7 @@ function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
   }
 }
 
-/** Decodes a request body. A byte order mark, as Windows tools write, overrides the charset and is removed. */
+/** Decodes a request body. Windows tools may add a byte order mark, which overrides the charset and is removed. */
 function textOf (bytes: Uint8Array, contentType: string | null): string {
   const marks: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }
   const charset = marks[Buffer.from(bytes.subarray(0, 2)).toString('hex')] ??

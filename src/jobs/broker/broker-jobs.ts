@@ -1,4 +1,4 @@
-/** Converts jobs from the broker client's types to those of `JobStorage`, which omit the fields that do not apply. */
+/** Converts jobs from the broker client's format to the `JobStorage` format, which leaves out unused fields. */
 import { bufferOf } from '../../base/buffers.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { tickOfRunKey } from '../../base/timing/timing.ts'

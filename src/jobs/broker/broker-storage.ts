@@ -81,7 +81,10 @@ export class BrokerStorage implements JobStorage {
   #closing: Promise<void> | undefined
   /** Counts the calls of `close()`, so that `open()` can tell whether the storage was closed while it waited. */
   #closes = 0
-  /** Whether to test if a "job not found" is due to missing permissions. False during a test and after warning once. */
+  /**
+   * Whether the next "job not found" should trigger a check for missing permissions. It is false while a check is
+   * running, and stays false once a warning has been given.
+   */
   #examinesUnknown = true
 
   /** @throws RingMQError  INVALID_ARGUMENT */
@@ -115,7 +118,7 @@ export class BrokerStorage implements JobStorage {
     }
   }
 
-  /** Calls in flight get a second to finish. Then they fail with CLOSED, as waiting claims and later calls do. */
+  /** Gives calls in flight a second to finish. Unfinished calls, waiting claims and later calls fail with CLOSED. */
   async close (): Promise<void> {
     this.#closes++
     const [jobs, cluster] = [this.#jobs, this.#cluster]
@@ -218,7 +221,10 @@ export class BrokerStorage implements JobStorage {
     return status.isGone ? { state: 'unknown' } : storedStatus(status)
   }
 
-  /** Warns if a job's status is `unknown` only for lack of Read permission. `find` can tell, as it needs only Write. */
+  /**
+   * Warns if a job exists, but its status is `unknown` because the user lacks the Read permission. `find` still sees
+   * such a job, because it needs only the Write permission.
+   */
   async #warnIfUnreadable (id: number): Promise<void> {
     if (this.#jobs?.isSecured !== true || !this.#examinesUnknown) return
     this.#examinesUnknown = false
@@ -344,7 +350,7 @@ export class BrokerStorage implements JobStorage {
     return await this.#client(request)
   }
 
-  /** Waits until the queue's leader is first reached. All early calls share this wait, so that they stay in order. */
+  /** Waits for the first contact with the queue's leader. Calls made until then share one promise to stay in order. */
   #reach (client: JobClient): Promise<void> {
     return (this.#reaching ??= client.reach().then(() => {
       this.#isReached = true

@@ -6,7 +6,10 @@ const tokensMax = 1000
 export interface BrokerToken {
   /** The number sent to brokers in place of the token string: 53 bits of its hash, so collisions are negligible. */
   readonly number: number
-  /** The jobs finished with this token. The client must reject a second finish, as brokers take it for a retry. */
+  /**
+   * The ids of the jobs that were finished with this token. The client itself must reject an attempt to finish one
+   * again, because the brokers would mistake that request for a retry.
+   */
   readonly ended: Set<number>
 }
 

@@ -10,7 +10,7 @@ import { sweepStepsMax } from '../schedules/ticking.ts'
 import type { NewFlowJob } from '../storage/storage-features.ts'
 import { bytesOf, type MemoryJobs } from './jobs.ts'
 
-/** A schedule as a heap item. Its `rank` is the time of its next run, or Infinity while it is paused. */
+/** A schedule in the heap. The sort key `rank` is the time of the next run, or Infinity if the schedule is paused. */
 interface Entry extends HeapItem {
   schedule: Schedule
   readonly template: Template

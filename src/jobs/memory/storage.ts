@@ -141,7 +141,7 @@ export class MemoryStorage implements JobStorage {
       for (; left > 0 && (delayed.first?.rank ?? Infinity) <= now; left--) this.#jobs.release(delayed.first!, due)
       for (; left > 0 && (reserved.first?.rank ?? Infinity) <= now; left--) this.#expire(reserved.first!)
     }
-    // Compute the wait in a separate loop, as an expired reservation may have unblocked a job in an earlier topic.
+    // This needs a second loop, because expiring a reservation above may unblock a job in a topic already visited.
     for (const name of names) {
       const topic = topics.get(name)
       if (topic !== undefined) waitMs = Math.min(waitMs, this.#waitMs(topic, now))

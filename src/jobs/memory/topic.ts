@@ -15,13 +15,13 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   debounceId: string
   trace: string
   readonly keepFailedMs: number
-  /** The job's entry in the expiry heap while it is buried with `keepFailedMs`. `rank` is when to cancel it. */
+  /** Set while a job with `keepFailedMs` is buried. This heap item's `rank` is the time to cancel the job. */
   expiry: HeapItem | undefined
   progress: Buffer | undefined
   isResultDropped: boolean
   /** Whether a schedule has put the job. */
   isRun: boolean
-  /** The heap entry that orders finished jobs for eviction, by finish time. It is set once no parent needs the job. */
+  /** The job's place in the heap that evicts finished jobs, oldest first. Set once no parent needs the job. */
   age: HeapItem | undefined
 }
 
@@ -103,7 +103,7 @@ export class MemoryTopic {
     }
   }
 
-  /** Indexes a job by its state. To change its state, rank or counters, {@link remove} it first and add it again. */
+  /** Indexes a job by its state. Before changing a job's state, rank or counters, {@link remove} it; then re-add it. */
   add (row: Row): void {
     if (row.extras === undefined) this.heaps[row.state as JobState].add(row)
     else this.#place(row, row.extras, 1)

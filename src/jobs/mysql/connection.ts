@@ -51,9 +51,9 @@ export interface MySQL2 {
 }
 
 /**
- * With READ COMMITTED, statements lock only the rows that they find, and no gaps. `wait_timeout` ends a silent
- * connection, or a program that hangs while reserving jobs would keep their rows locked for hours. `lock_wait_timeout`
- * is short because a statement that waits for a table lock blocks all later ones. The timeouts are in seconds.
+ * With READ COMMITTED, statements lock only the rows that they find, not the gaps between rows. `wait_timeout` closes a
+ * silent connection. Without it, a program that hangs while reserving jobs would keep them locked for hours.
+ * `lock_wait_timeout` is short because waiting for a table lock blocks all later statements. Timeouts are in seconds.
  */
 const settings = [
   'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED',

@@ -20,7 +20,7 @@ import type { MySQLResults } from './results.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { type NewJob, sweepJobsMax } from '../storage/storage.ts'
 
-/** Newly inserted jobs with debounce ids. They start out blocked, until they replace the earlier job with that id. */
+/** Newly inserted jobs with debounce ids. Each stays blocked until it replaces the earlier job with the same id. */
 interface DebouncedPut {
   readonly jobs: ReadonlyArray<{ readonly id: number, readonly key: Buffer }>
   /** The monotonic time of the put's first attempt. It is set only when the transaction is being retried. */
@@ -48,7 +48,7 @@ export class MySQLDebounces {
       LEFT JOIN ${tables.jobs} AS job ON job.id = job_id WHERE successor_id > 0 AND NOT (state <=> 'reserved')`
   }
 
-  /** Locks the rows of these debounce keys, creating any that are missing. {@link settle} must follow. */
+  /** Locks these keys in the debounce table, inserting any that are missing. Call {@link settle} afterwards. */
   async lock (session: Session, keys: readonly Buffer[]): Promise<void> {
     if (keys.length === 0) return
     await session.run(`INSERT INTO ${this.#tables.debounces} (name) VALUES ? ON DUPLICATE KEY UPDATE job_id = job_id`, [
@@ -98,7 +98,7 @@ export class MySQLDebounces {
     if (cancelled.length > 0) await this.#results.store(session, cancelled, { state: 'cancelled' })
   }
 
-  /** Runs `work` in a transaction that locks these debounce keys first, and brings their rows up to date after. */
+  /** In one transaction, locks these debounce keys, runs `work`, and then updates which jobs each key points to. */
   async change (keys: readonly Buffer[], work?: (session: Session) => Promise<unknown>): Promise<void> {
     if (keys.length === 0) return
     await this.#database.transact(async session => {
@@ -108,7 +108,10 @@ export class MySQLDebounces {
     })
   }
 
-  /** Unblocks debounced jobs that older RingMQ versions left waiting for an ended job. True if any job still waits. */
+  /**
+   * Older RingMQ versions can end a job without unblocking the debounced job that waits for it. This unblocks such
+   * jobs, and returns whether any debounced job is still waiting for another.
+   */
   async repair (): Promise<boolean> {
     const rows = await this.#database.rows(`${this.stuck} LIMIT ${sweepJobsMax}`)
     await this.change(rows.map(row => row['name'] as Buffer))
@@ -116,7 +119,7 @@ export class MySQLDebounces {
     return (await this.#database.rows(sql)).length > 0
   }
 
-  /** Checks a page of debounce rows, and removes stale ones left by older RingMQ versions. True if it found any. */
+  /** Scans the next part of the debounce table for stale keys left by older versions. True if it cleaned up any. */
   async tidy (): Promise<boolean> {
     const { debounces, jobs } = this.#tables
     const rows = await this.#database.rows(

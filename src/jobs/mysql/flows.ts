@@ -1,10 +1,10 @@
 /**
  * Stores flows (trees of jobs) in MySQL. It also finishes jobs, which may affect a flow, a result or a debounce id.
  *
- * Each job of a flow has a row in the table of flows until the whole flow has finished. Every change to a flow first
- * locks the root's row there, then jobs, and then results. Two children that finish together thus see each other, and a
- * cancellation that walks down the tree cannot deadlock with a completion that walks up. Claims and sweeps take no such
- * lock, because they never change whether a job is finished, buried or blocked.
+ * The `flows` table lists every job of a flow until the whole flow has finished. Every change to a flow takes locks in
+ * the same order: the root job in `flows`, then jobs, then results. So two children that finish together see each
+ * other, and a cancellation going down the tree cannot deadlock with a completion going up. Reserving jobs and handling
+ * expired timers need no lock on the root, because they never change whether a job is finished, buried or blocked.
  */
 import { idsOf, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
@@ -217,8 +217,8 @@ export class MySQLFlows {
     if (orphans.size > 0) {
       await session.run(`UPDATE ${jobs} FORCE INDEX (PRIMARY) SET kind = 'orphan' WHERE id IN (?)`, [[...orphans]])
     }
-    // An older RingMQ version may have deleted a job but left its row in the table of flows. Such ids are returned too,
-    // so that cancelling the root job cleans up those rows.
+    // An older RingMQ version may have deleted a job without removing it from the `flows` table. Return the ids of such
+    // jobs too, so that cancelling the root job cleans them up.
     return ids.filter(id => !orphans.has(id))
   }
 

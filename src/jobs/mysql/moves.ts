@@ -14,10 +14,10 @@ export const heldBy = (token: string | undefined): Sql =>
     : [`state = 'reserved' AND token = ? AND sort_key > ${now}`, [Buffer.from(token)]]
 
 /**
- * Deletes rows by primary key without locking others. MySQL may scan a small table's whole index despite the hint, and
- * deadlock with unrelated transactions. An always-true condition on a second column prevents that scan.
+ * Builds a DELETE by primary key that locks only the deleted rows. On a small table, MySQL may scan the whole index
+ * despite FORCE INDEX, and deadlock with other transactions. An always-true test of a second column prevents the scan.
  *
- * @param other  any other column, whose numbers are never negative
+ * @param other  the name of that second column, which must hold numbers that are never negative
  */
 export const deleteStatement = (
   table: string,
@@ -32,7 +32,7 @@ export const unblockStatement = ({ jobs }: MySQLTables, ids: readonly number[]):
   [ids]
 ]
 
-/** Builds the statement that deletes, buries or releases a job. It changes no row unless the condition holds. */
+/** Builds the statement that deletes, buries or releases a job, but only if the job meets the condition. */
 export function moveStatement (
   tables: MySQLTables,
   id: number,
@@ -55,7 +55,7 @@ export function moveStatement (
   if (setsStack) {
     errors.push(...stack === undefined ? [null, null] : [packStack(error, stack), Buffer.byteLength(stack)])
   }
-  // MySQL assigns columns from left to right, so those that depend on the old state must come before `state`.
+  // MySQL applies assignments from left to right, so any that read the old `state` must come before it is set.
   return [
     `UPDATE ${tables.jobs} SET ${tables.set('crashes', "crashes = IF(state = 'buried', 0, crashes)")}
       ${tables.set('kind', 'progress = NULL, last_error = COALESCE(?, last_error)')}

@@ -24,7 +24,7 @@ interface Put {
 
 /** Limits the total size of the jobs in one statement. The SQL text is twice as large, because it uses hex. */
 const statementBytesMax = 2 ** 20
-/** The size of a job without its body, its topic and its trace context. */
+/** The bytes that each job adds to a statement, on top of its body, topic and trace context. */
 const rowBytes = 300
 /**
  * Larger bodies are stored in two parts, because MariaDB's default packet limit cannot hold 16 MiB plus a statement.
@@ -117,9 +117,9 @@ export class MySQLPuts {
   }
 
   /**
-   * Restarts the transaction if a finished job has this idempotency key. Such a job may have moved to the results table
-   * between the duplicate check and the insert, so that the unique index missed it. After the insert, the new row
-   * prevents duplicates.
+   * Restarts the transaction if a finished job has this idempotency key. A job can finish and move to the results table
+   * between the duplicate check and the insert, and the unique index then misses the duplicate. From the insert on, the
+   * new job itself keeps duplicates out.
    */
   async checkNoResult (session: Session, topic: string, uniqueId: string): Promise<void> {
     if (!this.#tables.isUpgraded) return
@@ -132,7 +132,7 @@ export class MySQLPuts {
       WHERE topic = ? AND unique_id = ? AND kept_until_ms > ${now}`
   }
 
-  /** Stores puts in one transaction. After a permanent error, it bisects them until the put at fault fails alone. */
+  /** Stores `put` calls in one transaction. On a permanent error, retries each half to isolate the faulty call. */
   async #putAll (puts: readonly Put[]): Promise<void> {
     try {
       const added = await this.#store(puts.flatMap(({ jobs }) => jobs))
@@ -201,7 +201,7 @@ const isUnique = ({ uniqueId }: NewJob): boolean => uniqueId !== undefined
 const kindOf = ({ kind, keepMs, debounceId }: JobRow): Kind | undefined =>
   kind ?? ((keepMs ?? debounceId) === undefined ? undefined : 'kept')
 
-/** Rejects bodies above the packet limit. The server would just close the connection, which looks like an outage. */
+/** Rejects bodies above MySQL's packet limit. Sending one would drop the connection, which looks like an outage. */
 export function checkBodies (jobs: ReadonlyArray<Pick<NewJob, 'body'>>, packetBytesMax: number): void {
   const job = jobs.find(({ body }) => Math.min(body.length, bodyPartBytesMax) + packetOverheadBytes > packetBytesMax)
   if (job === undefined) return

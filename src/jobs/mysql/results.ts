@@ -1,10 +1,10 @@
 /**
- * Stores the results of finished jobs in their own table, with limits on their number and bytes. Sweeps remove expired
- * results, and so does storing a new one, so the table stays bounded while no worker runs. A result that its flow still
- * needs counts only toward the byte limit, because dropping it would not free its row.
+ * Stores the results of finished jobs in their own table, with limits on their number and bytes. Expired results are
+ * removed periodically, and also when a new result is stored, so the table stays bounded while no worker runs. A result
+ * that its flow still needs counts only toward the byte limit, because its row must stay even if its data is dropped.
  *
- * The running totals are spread over several rows, because one row's lock would serialize all job completions.
- * Concurrent completions do not see each other, so each may exceed the limits by its own result.
+ * The running totals are split over several database rows, or all finishing jobs would queue for one row lock. Jobs
+ * that finish concurrently do not see each other's results, so each may exceed the limits by its own result.
  */
 import { resultsBytesMax, resultsMax } from '../storage/bounds.ts'
 import type { Session } from './connection.ts'
@@ -45,8 +45,8 @@ export class MySQLResults {
   }
 
   /**
-   * Replaces jobs, which the caller has locked, with their results. Call it last in the transaction, because it locks a
-   * row of counters that other workers need too.
+   * Deletes finished jobs and stores their results. The caller must have locked the jobs. Call this last in the
+   * transaction, because it locks shared counters that other workers need too.
    *
    * @param released  the jobs of a flow whose results may expire from now on; undefined if the job is in no flow
    */

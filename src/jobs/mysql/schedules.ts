@@ -1,6 +1,6 @@
 /**
- * Stores schedules in MySQL. For each run, one transaction locks the schedule's row, advances it and inserts the job.
- * Each run thus happens once, however many programs poll, and even if the response to the commit is lost.
+ * Stores schedules in MySQL. For each run, one transaction locks the schedule, sets its next run time and inserts the
+ * job. So each run happens once, however many programs poll, and even if the response to the commit is lost.
  */
 import { afterRun, planTrigger } from '../../base/timing/progression.ts'
 import { schedulesMax } from '../../base/timing/timing.ts'
@@ -39,7 +39,7 @@ const isDueBy = (time: 'due' | 'since'): string =>
   dueRanges(now).filter(range => range[0] === time).map(([, from, to]) => `${time}_ms BETWEEN ${from} AND ${to}`).join(
     ' OR '
   )
-/** The size limit of a new schedule's `rule` column, leaving room for numbers that are added as the schedule runs. */
+/** The size limit of a new schedule's stored `rule`. It leaves room for numbers that later runs add to the rule. */
 const ruleBytesMax = 730
 
 export class MySQLSchedules {
@@ -134,7 +134,7 @@ export class MySQLSchedules {
     })
   }
 
-  /** Runs a page of due schedules, the most overdue first. Returns the milliseconds to wait before the next call. */
+  /** Runs a batch of due schedules, most overdue first. Returns how many milliseconds to wait before the next call. */
   async tick (topics: readonly Buffer[]): Promise<number> {
     const [{ schedules }, scope] = [this.#tables, topics.join()]
     // Select without locking, because a locking read that has to sort would lock all schedules that are due.
@@ -258,7 +258,7 @@ const readOf = (row: Row): Read => ({
   nowMs: Number(row['now_ms'])
 })
 
-/** Returns the SQL values for a schedule's mutable columns, in the order in which `changing` lists them. */
+/** Returns the values for updating a schedule, in the same order as the column names in the `changing` array. */
 function valuesOf (schedule: Schedule): Value[] {
   const { rule, dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks } = rowOf(schedule)
   return [Buffer.from(rule), dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks]

@@ -1,10 +1,10 @@
 /**
- * Limits the total size of stack traces in MySQL. A trace is stored in its job's row, so any RingMQ version deletes it
- * with the job. Older versions update a job's error without its trace, so each trace is prefixed with its error
- * message, and is ignored if the two no longer match.
+ * Limits the total size of stack traces in MySQL. Traces are stored in the jobs table, so any RingMQ version deletes a
+ * trace along with its job. Older versions update a job's error but leave the old trace. To detect that, each trace is
+ * prefixed with its error message, and is ignored if the job's error is now different.
  *
- * Each program measures the total now and then, and adds what it stores meanwhile. Programs may therefore exceed the
- * budget by what the others store within a few seconds.
+ * Each program queries the total size every few seconds, and in between counts only the traces that it stores itself.
+ * The total can therefore exceed the limit by what other programs store in those seconds.
  */
 import { systemClock } from '../../base/clock.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'

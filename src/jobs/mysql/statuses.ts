@@ -18,7 +18,7 @@ export class MySQLStatuses {
     this.#tables = tables
   }
 
-  /** Returns a job's status. Calls in the same event loop turn share queries, as thousands of callers may poll. */
+  /** Returns a job's status. Thousands of callers may poll, so calls in the same event loop turn share queries. */
   async of (id: number): Promise<StoredStatus> {
     return await this.#batch.add(id)
   }
@@ -44,7 +44,7 @@ export class MySQLStatuses {
         )
       )
       const found = await this.#read(session, ids)
-      // A child whose row was deleted by hand is still listed, as `unknown`, so that its parent notices the loss.
+      // If a child job was deleted from the database by hand, list it as `unknown` so that its parent notices the loss.
       return ids.map(id => found.get(id) ?? { id, topic: '', state: 'unknown' })
     })
   }
@@ -78,7 +78,7 @@ export class MySQLStatuses {
       SELECT DISTINCT id FROM failed JOIN ${this.#tables.jobs} USING (id) WHERE topic = ? ORDER BY id LIMIT ?`
   }
 
-  /** Reads the jobs table, then the results table. Jobs move only in that direction, atomically, so none is missed. */
+  /** Reads the jobs table first. A job that finishes meanwhile moves atomically to the results, and is found there. */
   async #read (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Statuses> {
     const found: Statuses = new Map()
     if (ids.length === 0) return found

@@ -57,12 +57,12 @@ export interface MySQLStorageOptions {
   readonly connectionLimit?: number | undefined
   /** TLS settings in the format of mysql2's `ssl` option, such as `{ ca }`. */
   readonly ssl?: object | undefined
-  /** How long a call waits for a response, and tries again, before it fails with `UNAVAILABLE`; `'10s'` by default. */
+  /** How long a call keeps waiting for a response or retrying before failing with `UNAVAILABLE`; `'10s'` by default. */
   readonly timeout?: Duration | undefined
 }
 
 const defaultConnections = 10
-/** A claim on several topics is retried, because other workers may take the jobs between the lookup and the claim. */
+/** How often to try reserving jobs from several topics. Other workers may take the jobs right after they are found. */
 const claimTriesMax = 5
 /** The maximum number of `put` calls that share a transaction. */
 const putCallsMax = 10_000
@@ -339,7 +339,7 @@ export class MySQLStorage implements JobStorage {
       ids.push(...rows.map(row => Number(row['id'])))
     }
     if (ids.length === 0) return []
-    // The index only yields candidates. The rows are authoritative, so check them again and lock them.
+    // The ids from the index are only candidates. Lock the jobs themselves, and check that they are still ready.
     const rows = await session.rows(
       `SELECT * FROM ${this.#jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND state = 'ready' FOR UPDATE`,
       [ids]

@@ -11,7 +11,7 @@ import { expiredText, sweepJobsMax } from '../storage/storage.ts'
 const isTimed = "state IN ('delayed', 'reserved')"
 const isDue = `${isTimed} AND sort_key <= ${now}`
 const isFailureExpired = `state = 'buried' AND sort_key BETWEEN 1 AND ${now}`
-/** How many expired buried jobs a sweep cancels. Each takes a transaction, which delays the program's other calls. */
+/** The most expired buried jobs to cancel in one sweep. Each needs its own transaction, which delays other calls. */
 const expiredFailuresMax = 50
 const tidyPauseMs = 10_000
 /** A clock that is set back by less than this is not detected, so jobs may be late by up to this much. */
@@ -19,7 +19,10 @@ const clockStepMs = 10_000
 const clampJobsMax = 10_000
 const expiredHex = `X'${Buffer.from(expiredText).toString('hex')}'`
 
-/** `now` is the database's time, and `clock` its last saved time, to detect jumps. Absent deadlines are Infinity. */
+/**
+ * `now` is the database's current time. `clock` is a time saved earlier, and comparing the two reveals clock jumps.
+ * Each `next…` field is a deadline, or Infinity if there is none.
+ */
 interface Times {
   readonly now: number
   readonly clock: number
@@ -117,8 +120,9 @@ export class MySQLSweeps {
     const tables = this.#tables
     const isOrphan = tables.has('kind') ? "kind <=> 'orphan'" : 'FALSE'
     const key = tables.hasControl ? 'debounce_key' : 'NULL'
-    // For a job whose parent was cancelled, or a reserved debounced job, the flow or debounce id must be locked before
-    // any job row. This transaction locks job rows first, so such jobs are handled after it.
+    // Some jobs need another lock before their own: a job whose parent was cancelled needs its flow locked, and a
+    // reserved debounced job needs its debounce id locked. The transaction below locks jobs first, so it leaves these
+    // jobs to be handled afterwards.
     const needsLock = `(${isOrphan} OR (state = 'reserved' AND ${key} IS NOT NULL))`
     const leftOut = await this.#database.transact(async session => {
       const ids = idsOf(
@@ -161,8 +165,8 @@ export class MySQLSweeps {
   }
 
   /**
-   * Repairs what older RingMQ versions leave behind, a page of rows per call: debounce ids without jobs, and buried
-   * jobs whose `keepFailed` period has not begun. It also cancels expired buried jobs in topics that have no worker.
+   * Repairs what older RingMQ versions leave behind, a batch at a time: debounce ids without jobs, and buried jobs
+   * whose `keepFailed` timer was never started. It also cancels expired buried jobs in topics that have no worker.
    *
    * @returns whether it has repaired anything
    */

@@ -1,10 +1,10 @@
 /**
- * Creates the tables of jobs in MySQL, and adds the columns that tables of older versions lack. Older versions ignore
- * those columns, so they can share the tables. Other programs may do the same steps at the same time.
+ * Creates the job queue's tables in MySQL, or adds missing columns to tables that an older RingMQ created. Older
+ * versions ignore the new columns, so old and new programs can share the tables. Programs may run this concurrently.
  *
- * Results, flows and schedules need schema version 2, because an older program would delete their jobs unnoticed. Their
- * first use upgrades the tables. The "control" features, such as pauses and debouncing, add columns and two tables
- * without a new version, because programs that know version 2 can ignore them.
+ * Results, flows and schedules need schema version 2, because an older program would silently delete jobs that use
+ * them. The schema is upgraded when one of these features is first used. The "control" features, such as pauses and
+ * debouncing, add columns and two tables but keep the version, because version 2 programs can ignore the additions.
  */
 import { RingMQError } from '../../client/errors/error.ts'
 import type { MySQLDatabase } from './database.ts'
@@ -87,8 +87,8 @@ export class MySQLTables {
   }
 
   /**
-   * Creates or upgrades the tables. If a column cannot be added, for lack of privileges or during a backup, it only
-   * warns, because the program has worked without that column so far.
+   * Creates or upgrades the tables. Adding a column can fail for lack of privileges or during a backup. That causes
+   * only a warning, because the program has worked without the column so far.
    *
    * @throws RingMQError  STORAGE_FAILED if a newer version has created the tables
    */
@@ -127,7 +127,7 @@ export class MySQLTables {
   }
 
   /**
-   * Adds the schema for pauses and debouncing. The columns come last, so whoever sees them also finds the tables.
+   * Adds the schema for pauses and debouncing. The new columns are added last, so if they exist, the new tables do too.
    *
    * @throws RingMQError  if the tables cannot be changed now; the message names the required privileges
    */
@@ -243,7 +243,7 @@ export class MySQLTables {
     }
   }
 
-  /** Inserts the version row last, so that a program that finds this row also finds all tables. */
+  /** Creates the tables. The schema version is written last, so a program that finds it can rely on all tables. */
   async #create (): Promise<number> {
     await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.jobs} (
       id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,

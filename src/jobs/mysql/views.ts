@@ -9,7 +9,7 @@ import { matching } from '../storage/search-step.ts'
 import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
 import { type JobState, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
 
-/** How many body sizes a search asks for in one query. It is small because LENGTH makes the server read the body. */
+/** How many job bodies a search measures per query. Kept small, because LENGTH makes MySQL read each body. */
 const measuredJobsMax = 50
 
 export class MySQLViews {
@@ -25,7 +25,7 @@ export class MySQLViews {
     return ids.length === 0 ? [] : await this.#see('WHERE id IN (?)', [ids])
   }
 
-  /** Returns the jobs whose ids a query finds. They are sorted here, as MySQL would need sort memory for the bodies. */
+  /** Runs a query for ids and returns those jobs. Sorts in JavaScript to keep the bodies out of MySQL's sort memory. */
   async byQuery (query: string, values: readonly Value[]): Promise<JobInfo[]> {
     return (await this.#see(`JOIN (${query}) AS chosen USING (id)`, values)).sort((a, b) => a.id - b.id)
   }
@@ -34,7 +34,8 @@ export class MySQLViews {
     const inState = `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}'`
     const values = [Buffer.from(topic), count]
     if (state !== 'buried') return await this.#see(`${inState} ORDER BY sort_key, id LIMIT ?`, values)
-    // Query in two parts: the index has jobs that never expire (`sort_key` 0) in id order, so only the rest is sorted.
+    // Query the jobs that never expire (`sort_key` 0) separately. The index already has them in id order, so MySQL
+    // needs to sort only the jobs that do expire.
     const heads = ['= 0', '> 0'].map(key =>
       `(SELECT id FROM ${this.#tables.jobs} ${inState} AND sort_key ${key} ORDER BY id LIMIT ?)`
     )

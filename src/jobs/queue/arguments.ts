@@ -183,7 +183,7 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
   return ms
 }
 
-/** Builds the error. It suggests seconds for a string of digits, which usually comes from a `Retry-After` header. */
+/** Builds the error. A string of digits usually comes from a `Retry-After` header, so the error suggests seconds. */
 function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
   return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
     ? rejection(`${name}: a text needs a unit, such as '${duration}s' for seconds`)

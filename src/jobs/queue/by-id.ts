@@ -1,4 +1,4 @@
-/** The calls that name a job by its id, and so must first find out in which state it is and who holds it. */
+/** The operations that take only a job's id. Each must first look up the job's state, and who has reserved the job. */
 import { RingMQError } from '../../client/errors/error.ts'
 import { checkedId } from './arguments.ts'
 import type { Job } from '../job.ts'

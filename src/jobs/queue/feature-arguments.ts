@@ -31,8 +31,8 @@ export interface FlowChild extends Omit<JobToPut, 'idempotencyKey' | 'uniqueId' 
 /** A tree of jobs for `queue.putFlow`: at most 10,000 jobs, 24 MiB and 100 levels. */
 export interface Flow extends FlowChild, Pick<JobToPut, 'idempotencyKey' | 'uniqueId'> {
   /**
-   * The effect of burying a job below the root. With `'fail'`, the default, its ancestors wait and count as
-   * failed until it is kicked. With `'run'`, it has failed for good, and its parent runs without its result.
+   * What happens when a job other than the root is buried. With `'fail'`, the default, its ancestors wait and count as
+   * failed until the job is kicked. With `'run'`, the job fails for good, and its parent runs without the result.
    */
   readonly onChildFailure?: ChildFailurePolicy | undefined
 }

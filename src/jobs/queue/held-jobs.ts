@@ -1,4 +1,4 @@
-/** Tracks the jobs that a queue's workers have reserved and the running handlers, so that closing can wait for them. */
+/** Tracks a queue's reserved jobs and running handlers, so that `close` can wait for both. */
 import { systemClock } from '../../base/clock.ts'
 import { startTimer } from '../../client/timers.ts'
 import type { Job } from '../job.ts'
@@ -8,7 +8,7 @@ export interface Hold {
   readonly job: Job
   /** When the reservation ends, by the monotonic clock. */
   deadlineMs: number
-  /** Whether a task's handler is working on the job. If so, the task watches the deadline and removes this entry. */
+  /** Whether a task's handler is working on the job. If so, the task watches the deadline and removes this `Hold`. */
   hasHandler: boolean
   /** Whether user code got the job through `reserve` or `touch`, rather than through a task's handler. */
   isTaken: boolean
@@ -26,7 +26,7 @@ export class HeldJobs {
   readonly #holds = new Map<number, Hold>()
   /** The ids of jobs from `reserve` whose reservations have expired. Their workers may still complete them late. */
   readonly #lapsed = new Set<number>()
-  /** The number of running handlers. It is counted separately, as a handler may run on after completing its job. */
+  /** The number of running handlers. `#holds` cannot tell, because a handler may keep running after its job ends. */
   #handlers = 0
   /** When `#holds` reaches this size, the expired reservations of jobs that were never finished are removed. */
   #cleanAt = cleanAtMin

@@ -37,7 +37,7 @@ export class QueueCore {
   readonly #draining = new AbortController()
   readonly #cutting = new AbortController()
   readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
-  /** Set once closing has finished or abandoned the work in flight. The storage gets no further calls after that. */
+  /** Set once `close` has stopped waiting for the work in flight. The storage gets no further calls after that. */
   #isClosed = false
   #started: Promise<void> | undefined
   #isStarted = false
@@ -104,7 +104,7 @@ export class QueueCore {
     return this.call(storage => request(withFeature(storage, feature)))
   }
 
-  /** Checks that the storage supports the jobs' options, runs the request that stores them, and wakes the workers. */
+  /** Checks that the storage supports the jobs' options, calls `request` to store the jobs, and wakes the workers. */
   async admit<T> (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, request: () => Promise<T>): Promise<T> {
     let bytes = 0
     for (const job of jobs) {
@@ -227,7 +227,7 @@ export class QueueCore {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
     if (!this.held.isIdle) {
       await within(reactMsMax, this.held.idle())
-      // Jobs that the program took with `reserve` stay reserved, as it may still finish them, even in another process.
+      // Do not release jobs taken with `reserve`. The program may still finish them, even from another process.
       for (const { job, hasHandler, outcome } of this.held.all()) {
         if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
       }

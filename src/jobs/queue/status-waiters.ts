@@ -14,13 +14,13 @@ import type { StoredStatus } from '../storage/storage-features.ts'
 import { withFeature } from './support.ts'
 
 const waitersMax = 10_000
-/** After `waitFor` times out, it reads the status once more. This limits that read, which an outage could prolong. */
+/** After `waitFor` times out, it reads the status one last time. This is that read's timeout, in case of an outage. */
 const lastReadMsMax = 3000
 
 class Waiter implements StatusWatcher {
   readonly id: number
   readonly result = Promise.withResolvers<StoredStatus>()
-  /** `expired` means that the time is up, so the next status or error ends the wait. `left` means that it has ended. */
+  /** `expired`: the time is up, so the next status or error ends the wait. `left`: the wait has ended. */
   state: 'waiting' | 'expired' | 'left' = 'waiting'
   readonly #onProgress: WaitForOptions['onProgress']
   #shown: Buffer | undefined

@@ -1,4 +1,4 @@
-/** A sweep makes due jobs ready and runs schedules. Idle workers do that; this module does it while they are busy. */
+/** A sweep makes due jobs ready and runs schedules. Idle workers sweep; this module takes over while they are busy. */
 import type { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { HeldJobs } from './held-jobs.ts'

@@ -27,7 +27,7 @@ import { noteSweepFailure } from './sweeps.ts'
 export interface WaitOptions {
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
-  /** Whether an aborted call waits for its request in flight, so that no job is reserved for it after it returns. */
+  /** If true, an aborted call waits for its pending request, so that no job gets reserved after the call returns. */
   readonly awaitsClaim?: boolean
 }
 
@@ -217,7 +217,7 @@ export class WaitingWorkers {
     }
   }
 
-  /** Asks the storage once for jobs for these workers. Returns the milliseconds until asking again may find a job. */
+  /** Tries once to reserve jobs for these workers. Returns how many milliseconds to wait before trying again. */
   async #round (line: Line): Promise<number> {
     const groups = [...Map.groupBy(line.workers, worker => worker.group).values()]
     if (this.#storage.canWait === true) {
@@ -253,7 +253,7 @@ export class WaitingWorkers {
         if (!line.workers.has(worker)) continue
         const jobs = found.slice(given, given += worker.count)
         if (jobs.length > 0) this.#remove(line, worker, () => worker.resolve(jobs))
-        // This worker got no job and is about to time out. Ask again, as a storage may return only some ready jobs.
+        // This worker got no job and is about to time out. Ask again: the storage may not have returned all ready jobs.
         else if (found.length > 0 && (worker.isExpired || worker.isImmediate) && worker.end === undefined) {
           line.mustRetry = true
         } else if (!mayHaveMore) {

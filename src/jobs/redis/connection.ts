@@ -14,7 +14,7 @@ import { isCertificateProblem, messageOf } from '../storage/connection-problems.
 import { keyNames } from './lua.ts'
 import { scripts } from './scripts.ts'
 
-/** The part of ioredis that is used. Users install ioredis themselves, so other storages must not need its types. */
+/** The ioredis methods that RingMQ calls. Declared here so that users of other storages need not install ioredis. */
 export interface Commands {
   info(section: string): Promise<string>
   incrby(key: string, count: number): Promise<number>
@@ -75,7 +75,7 @@ export class RedisConnection {
   readonly #inFlight = new Set<Request>()
   /** The last error event of ioredis. It explains failed requests, which say only that the connection is closed. */
   #problem: Error | undefined
-  /** The cluster's nodes at the last connect. A reconnect tries them too, because the node in the URL may be gone. */
+  /** The cluster nodes seen when last connecting. Reconnecting tries them too, in case the node in the URL is gone. */
   #nodes: readonly NodeAddress[] = []
 
   private constructor (options: RedisConnectionOptions, ioredis: IORedis) {

@@ -24,11 +24,11 @@ import { resultsMax } from '../storage/bounds.ts'
 import { finishing } from './flows.ts'
 import { removing, script } from './lua.ts'
 
-/** How many entries of a hash or set one script checks for staleness. It picks them at random, as Redis does. */
+/** How many random members of a hash or set a script checks for stale data. Redis expires keys by sampling too. */
 const sampleSize = 50
 const expiredFailuresMax = 100
 
-/** The Lua functions that cancel and debounce jobs. A script must include `removing` and `finishing` before them. */
+/** Lua functions that cancel and debounce jobs. In a script, the fragments `removing` and `finishing` go first. */
 export const controlling = `
 local function cancel (at, id, job)
   if job.keep then finish(at, id, job, 'cancelled', '', true) else remove(at, id, job) end

@@ -19,7 +19,7 @@
 import { systemClock } from '../../base/clock.ts'
 import type { RedisConnection } from './connection.ts'
 
-/** How long a put keeps its topic registered. This far exceeds the time between registering and storing the jobs. */
+/** How long a topic stays registered after a `put` call. This leaves the call ample time to store its jobs. */
 const leaseMs = 60_000
 const renewalMs = 10_000
 
@@ -70,7 +70,7 @@ export class RedisRegistry {
     return this.#run(listing, [this.#set], topics).catch(() => {})
   }
 
-  /** Keeps a topic in use registered. It renews the lease in the background, once per `renewalMs` period at most. */
+  /** Renews the topic's lease in the background, so that it stays registered. Acts at most once per `renewalMs`. */
   renew (topic: string): void {
     const nowMs = systemClock.monotonicMs()
     if (nowMs > this.#renewedSinceMs + renewalMs) {

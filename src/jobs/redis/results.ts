@@ -20,7 +20,7 @@ const visitPauseMsMin = 10_000
 /** Lengthens the pause between background cleanups, so that they cover about 100 topics a second on average. */
 const visitPauseMsPerTopic = 10
 const knownTopicsMax = 10_000
-/** The most script calls in one cleanup of a topic. It needs a limit, as older RingMQ versions may keep adding work. */
+/** Limits the script calls per cleanup of a topic, because older RingMQ versions could keep adding work forever. */
 const tidyStepsMax = 2000
 
 type Tidied = readonly [count: number, bytes: number, stackBytes: number, hasJobs: number, hasMore: number]

@@ -115,7 +115,10 @@ return { now, found }
 
   advanceSchedule: script('allow-oom', comparing, 'return advance()'),
 
-  /** Adds a schedule's job or flow, and advances it. ARGV[6..] is as for `putFlow`, but ARGV[6] is '' for one job. */
+  /**
+   * Puts a schedule's job or flow, and advances the schedule to its next run. From ARGV[6] on, the arguments are those
+   * of `putFlow`. To put a single job instead of a flow, pass '' in ARGV[6].
+   */
   runSchedule: script(
     '',
     comparing,
@@ -150,7 +153,7 @@ return redis.call('HDEL', base .. 'schedules', ARGV[1])
 `
   ),
 
-  /** Finds the schedules named ARGV[1] in all topics, as pairs of id and topic. It returns at most ARGV[2] + 1. */
+  /** Returns the id and topic of each schedule named ARGV[1], in any topic, up to ARGV[2] + 1 schedules. */
   namedSchedules: script(
     'no-writes',
     `

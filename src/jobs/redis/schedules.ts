@@ -1,9 +1,9 @@
 /**
  * Sets, controls and runs the schedules of a Redis storage.
  *
- * A schedule exists while it has both a record in its topic and an entry in the directory (the index by name). No
- * script can change both, so the entry is made first and removed last. After writing a record, `set` renews the entry's
- * version stamp, so that a concurrent deletion cannot remove the entry of the new record.
+ * A schedule is stored in two places: a record under its topic, and an entry in the index by name (the directory). It
+ * exists only while it has both. No script can change both, so the index entry is added first and removed last. After
+ * writing a record, `set` gives the index entry a new version, so that a concurrent deletion cannot remove it.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { afterRun, type Plan, planTrigger } from '../../base/timing/progression.ts'
@@ -52,7 +52,7 @@ interface Read extends Schedule {
 
 type Place = Pick<Schedule, 'id' | 'topic'>
 
-/** The limit on compare-and-set attempts. Each conflict has a winner, so it suffices for this many writers at once. */
+/** The most compare-and-set attempts. One writer wins each conflict, so this many concurrent writers all succeed. */
 const triesMax = 1000
 
 export class RedisSchedules {
@@ -140,7 +140,7 @@ export class RedisSchedules {
     try {
       const changes = await Promise.all(schedules.map(async schedule => await this.#step(schedule)))
       const pauseMs = this.ticking.turnPage(topic, changes)
-      // If no schedule was due, another process has run them already. Return 0 to look up the next due time at once.
+      // If no schedule was due, another process got there first. Return 0 to look up the next due time at once.
       return pauseMs === Infinity ? 0 : pauseMs
     } catch (error) {
       return this.ticking.failed(error)
@@ -250,7 +250,7 @@ export class RedisSchedules {
   }
 }
 
-/** Returns the arguments of the script that compare-and-sets a schedule. `more` holds the schedule's static fields. */
+/** Builds the script arguments to store `after` if Redis still has `before`. `more` has extra fields to store. */
 function wordsOf (before: Read | undefined, after: Schedule, more?: object): Argument[] {
   const { id, topic, rule, lastRun, droppedTicks, ...position } = rowOf(after)
   const record = { name: id, rule, position, lastRun, lastTopic: topic, droppedTicks, ...more }

@@ -247,7 +247,10 @@ return (see(ids, math.huge))
 `
   ),
 
-  /** Takes an `HSCAN` cursor and the last page's unread ids. Returns the new cursor, unread ids and a page of jobs. */
+  /**
+   * Reads the next page of a topic's jobs. Returns an `HSCAN` cursor, the ids of the jobs that did not fit into the
+   * page, and the page. Pass that cursor and those ids to the next call.
+   */
   seeNext: script(
     'no-writes',
     seeing,

@@ -51,7 +51,7 @@ export interface RedisStorageOptions {
   readonly timeout?: Duration | undefined
 }
 
-/** A claim on several topics is retried, because other workers may take the jobs between the lookup and the claim. */
+/** Reserving from several topics may take retries, because other workers can take the jobs that were just found. */
 const claimTriesMax = 5
 const versionMin = 7
 
@@ -77,7 +77,7 @@ export class RedisStorage implements JobStorage {
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
   readonly #statuses = new TurnBatch((jobs: PolledJob[]) => this.#results.statuses(jobs))
   #connection: RedisConnection | undefined
-  /** The latest `put`'s pending request for job ids. A later reserve waits for it, so as not to overtake the put. */
+  /** The latest `put` call's request for job ids. Reserving waits for this request, to avoid overtaking that call. */
   #drawing: Promise<unknown> | undefined
   // `open` creates these.
   #topics!: RedisTopics

@@ -55,7 +55,7 @@ export class RedisTopics {
     return this.#connection.isCluster ? [...Map.groupBy(items, topicOf).values()] : [items]
   }
 
-  /** Returns the topics of jobs or results. It searches every topic, because there is no index of ids across them. */
+  /** Finds the topic of each job id. No index maps ids to topics, so this searches every topic's jobs and results. */
   async locate (ids: readonly number[]): Promise<Map<number, string>> {
     const found = new Map<number, string>()
     const topics = await this.registry.list()

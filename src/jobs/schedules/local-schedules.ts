@@ -34,7 +34,7 @@ export interface ScheduleStore {
    * schedule that uses the plain name as its id.
    */
   named(name: string, topic?: string): Schedule[]
-  /** Returns one page of the ids of due schedules, including those to be replanned because the clock was set back. */
+  /** Returns a page of ids of schedules that are due, or that need a new run time because the clock was set back. */
   due(offset: number): string[]
   /** Returns the job that the schedule puts. Its body is a copy, which the caller may keep. */
   template(schedule: Schedule): Template

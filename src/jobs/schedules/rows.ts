@@ -31,7 +31,10 @@ export interface ScheduleRow extends Position {
 export const shiftMs = 1e15
 const timingFields = 7
 
-/** Returns inclusive time ranges, as SQL or Lua, that find schedules which are due or whose clock was set back. */
+/**
+ * Returns the time ranges to query for schedules that are due, or that need a new run time because the clock was set
+ * back. The bounds are inclusive, and are expressions that work in both SQL and Lua.
+ */
 export const dueRanges = (now: string): Array<readonly [time: 'due' | 'since', from: string, to: string]> =>
   [shiftMs, 0].flatMap(shift => [
     ['due', `${shift}`, `${now} + ${shift}`] as const,

@@ -14,7 +14,7 @@ export interface Schedule extends Progression {
   readonly name: string
   readonly topic: string
   readonly table: Timetable
-  /** Whether the stored body encodes whole jobs with their options, as a flow or `keepFailedMs` requires. */
+  /** Whether the stored body is an encoded list of jobs with their options. Flows and `keepFailedMs` need this. */
   readonly isPacked: boolean
 }
 

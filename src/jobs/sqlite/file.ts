@@ -92,7 +92,7 @@ export class SQLiteFile {
   }
 
   /**
-   * Rejects names with a NUL character if Node would cut them off there when it reads them, as 22.15 does.
+   * Throws if a name contains a NUL character and this Node version (such as 22.15) would read it back truncated.
    * @throws RingMQError  NOT_SUPPORTED
    */
   checkNames (...names: ReadonlyArray<string | undefined>): void {
@@ -161,7 +161,7 @@ export class SQLiteFile {
     if (this.#isPlanned) setImmediate(async () => await this.#commit())
   }
 
-  /** Runs calls in one transaction. If SQLite rejects it, retries each half separately to isolate the failing call. */
+  /** Runs the calls in one transaction. If SQLite rejects it, retries the calls in halves to find the one at fault. */
   async #runTogether (calls: readonly Call[]): Promise<void> {
     try {
       if (this.#schema !== undefined) this.#followSchema(this.#schema)
@@ -185,8 +185,8 @@ export class SQLiteFile {
     try {
       this.#database?.exec('ROLLBACK')
     } catch (error) {
-      // ROLLBACK fails if SQLite has already rolled back by itself, as on a full disk. Node 22.15 offers no way to
-      // check for that first, so ignore the error.
+      // After some errors, such as a full disk, SQLite rolls back by itself and our ROLLBACK fails. Node 22.15 cannot
+      // tell us whether that has happened, so ignore the error.
       if (codeOf(error) !== sqliteError) throw error
     }
   }

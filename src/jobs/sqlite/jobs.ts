@@ -61,7 +61,7 @@ export interface Head {
 
 const hasDeadline = "state IN ('delayed', 'reserved')"
 const isUnfinished = "state IN ('delayed', 'ready', 'keyed', 'reserved', 'buried', 'blocked')"
-/** One page of a search scans at most this many rows, including the jobs of other topics. */
+/** The most jobs that a search scans for one page of results. Jobs of other topics count too. */
 const passedJobsMax = 20_000
 const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank ${limit}`
 const reserving = `
@@ -78,7 +78,7 @@ export class SQLiteJobs {
   nowMs = 0
   readonly #file: SQLiteFile
   readonly #clock: Clock
-  /** The most stack traces to store: their byte limit divided by the largest size, as counting them is cheap. */
+  /** The most stack traces to store. Counting is cheap, so their byte limit is enforced as a worst-case count. */
   readonly #stacksMax: number
 
   constructor (file: SQLiteFile, clock: Clock, bytesMax: number) {
@@ -227,7 +227,7 @@ export class SQLiteJobs {
     return this.#file.hasFeatures ? this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row)) : []
   }
 
-  /** Returns one page of a search. It scans by id, as any other order could miss a job that changes its state. */
+  /** Returns one page of a search. Scans in id order, because any other order could miss a job that changes state. */
   search (topic: string, search: JobSearch): SearchPage {
     const afterId = Number(search.cursor ?? 0)
     const last = this.#file.get<Head>(

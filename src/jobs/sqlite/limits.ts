@@ -94,7 +94,7 @@ export class SQLiteLimits {
     }, Infinity)
   }
 
-  /** Updates a fairness key's row after its ready jobs have changed. The key keeps its round-robin position. */
+  /** Updates `ringmq_lanes` after a fairness key's ready jobs have changed. The key keeps its round-robin position. */
   updateLane (topic: string, key: string): void {
     const head = this.#head(topic, key)
     if (head === undefined) return this.#removeLane(topic, key)
@@ -139,7 +139,7 @@ export class SQLiteLimits {
     return this.#file.get(sql, topic, key)
   }
 
-  /** Counts the reserved jobs per fairness key. Recounting each time is cheap, as only running jobs are read. */
+  /** Counts the reserved jobs per fairness key. Only running jobs are read, so recounting each time is cheap. */
   #reservedByKey (topic: string): Map<string, number> {
     const sql = `
       SELECT coalesce(key, '') AS key, count(*) AS count FROM {jobs} WHERE topic = ? AND state = 'reserved' GROUP BY 1`

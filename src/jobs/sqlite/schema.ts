@@ -24,7 +24,7 @@ interface Database {
   prepare(sql: string): { all(...values: string[]): Array<Record<string, unknown>> }
 }
 
-/** The schema version rises only for changes that break older RingMQ versions. Added columns do not. */
+/** Raise the schema version only for changes that break older RingMQ versions. Adding a column breaks nothing. */
 const plainVersion = 1
 export const featuresVersion = 2
 const featuresJobs = 'ringmq_jobs_2'

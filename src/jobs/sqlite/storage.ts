@@ -152,7 +152,7 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => this.#jobs.extend(id, token, progress))
   }
 
-  /** Handles the expired deadlines of all topics, not only of `topics`, because a single statement covers them all. */
+  /** Handles expired deadlines in every topic, whatever `topics` lists, because one SQL statement covers all topics. */
   async sweep (topics: readonly string[] = []): Promise<number> {
     return await this.#transact(() => {
       const count = this.#jobs.sweep()

@@ -114,7 +114,7 @@ export interface Limited {
   readonly limits: StoredLimits
   readonly tokens: number
   readonly atMs: number
-  /** When recent jobs started. A rate limit without `burst` uses this sliding window instead of the token bucket. */
+  /** The start times of recent jobs. A rate limit without `burst` counts these instead of using the token bucket. */
   readonly starts?: RecentStarts | undefined
 }
 
@@ -145,7 +145,7 @@ export function withLimits (before: Limited, limits: StoredLimits, nowMs: number
 
 export const hasLimits = (limits: StoredLimits): boolean => Object.values(limits).some(limit => limit !== undefined)
 
-/** The minimum wait while the rate limit is not used up, so that workers blocked by another limit poll less often. */
+/** The minimum wait if the rate limit still has room. It keeps workers that another limit blocks from polling fast. */
 const unusedTokensMsMin = 10
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Decides how deleting, burying or releasing a job affects its stored result and the other jobs of its flow (a tree of
- * jobs). Only the memory and SQLite storages use it, as its counters of children need synchronous, atomic changes. A
- * lone job whose result is kept (`keep`) is treated as a flow of one job.
+ * jobs). Each parent counts its children, which takes synchronous, atomic updates, so only the memory and SQLite
+ * storages use this module. A lone job whose result is kept (`keep`) is treated as a flow of one job.
  */
 import { tickOfRunKey } from '../../base/timing/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
@@ -40,7 +40,7 @@ export interface JobNodes<Node extends JobNode> {
   content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
   move(job: Node, outcome: Move): void
   remove(job: Node): void
-  /** Marks the job as finished, and keeps it at least until `unpin`. A cancelled job gives up its idempotency key. */
+  /** Marks the job finished. It stays stored at least until `unpin` is called. Cancelling frees its idempotency key. */
   finish(job: Node, ending: Ending, outcome: Outcome): void
   /** Allows a finished job to be removed once its result expires. It is safe to call more than once. */
   unpin(job: Node): void

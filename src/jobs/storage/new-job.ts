@@ -1,4 +1,4 @@
-/** A new job, as the queue passes it to its storage. */
+/** The description of a new job that the queue passes to its storage. */
 export interface NewJob {
   readonly topic: string
   readonly body: Buffer

@@ -6,7 +6,7 @@ import type { JobSearch, SearchPage } from './storage-control.ts'
 
 const foundBytesMax = 64 * 2 ** 20
 
-/** Reads the pages of a search until it has found `limit` jobs or `foundBytesMax`, and returns them sorted by id. */
+/** Reads search pages until it has `limit` jobs or `foundBytesMax` bytes of bodies. Returns the jobs sorted by id. */
 export async function searchAll (limit: number, step: (cursor?: string) => Promise<SearchPage>): Promise<JobInfo[]> {
   const found = new Map<number, JobInfo>()
   let bytes = 0

@@ -20,7 +20,7 @@ import type { NewJob } from './new-job.ts'
  */
 export type StatusState = 'pending' | 'done' | 'buried' | 'failed' | 'cancelled' | 'unknown'
 
-/** The status of a job, as a storage returns it. */
+/** The status that a storage reports for a job. */
 export interface StoredStatus {
   readonly state: StatusState
   /** The result of a `done` job. It is omitted if it is empty or was dropped. */
@@ -72,7 +72,7 @@ export interface NewFlowJob extends NewJob {
   readonly parent?: number | undefined
 }
 
-/** The status of a child, as a storage returns it. */
+/** The status that a storage reports for a child job in a flow. */
 export interface StoredChild extends StoredStatus {
   readonly id: number
   readonly topic: string
@@ -148,7 +148,7 @@ export interface LimitStorage {
   limits(topic: string): Promise<StoredLimits>
 }
 
-/** A schedule, as the queue passes it to its storage. */
+/** The description of a schedule that the queue passes to its storage. */
 export interface NewSchedule {
   /** The schedule's name, which is unique within the topic of its job. */
   readonly name: string
@@ -167,12 +167,12 @@ export interface NewSchedule {
 /** @prefer JobScheduleInfo */
 export type SeenSchedule = JobScheduleInfo
 
-/** A schedule, as a storage lists it. */
+/** The information that a storage returns about each schedule. */
 export interface JobScheduleInfo {
   readonly name: string
   readonly topic: string
   readonly timing: Timing
-  /** The next run's time, in milliseconds since 1970. For a paused schedule, it is computed as if it resumed now. */
+  /** When the schedule runs next, in milliseconds since 1970. If paused, when it would run if it were resumed now. */
   readonly nextTickMs: number
   /** How many scheduled runs were skipped, because they were too late or the previous run had not ended. */
   readonly droppedTicks: number
@@ -180,7 +180,7 @@ export interface JobScheduleInfo {
   readonly lastRun?: { readonly jobId: number, readonly tickMs?: number | undefined } | undefined
   /** True while the schedule is paused. */
   readonly isPaused?: boolean | undefined
-  /** The principal that last set the schedule, if broker security was on. Its rights and quota apply to each run. */
+  /** The user who last set the schedule, if broker security was on. Each run uses that user's rights and quota. */
   readonly owner?: string | undefined
   /** Why the schedule is suspended, such as `its owner User:shop was deleted`. It is absent otherwise. */
   readonly suspension?: string | undefined

@@ -102,7 +102,7 @@ export interface JobStorage
    * @throws RingMQError  if the storage cannot be used
    */
   open(): Promise<void>
-  /** Closes the storage promptly. Calls are in flight only if closing the queue timed out, and they may then fail. */
+  /** Closes the storage promptly. If the queue's `close` timed out, other calls may still be running, and may fail. */
   close(): Promise<void>
 
   /**
@@ -123,7 +123,7 @@ export interface JobStorage
    */
   claim(topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]>
   /**
-   * Deletes, buries or releases a job, as the outcome says. This ends the job's reservation if it has one.
+   * Deletes, buries or releases a job, depending on `outcome`. If the job is reserved, the reservation ends.
    *
    * @param token  the token of the reservation, or undefined if the job must not be reserved
    * @returns false if nothing has changed, because the reservation has ended or the job is reserved, finished
@@ -160,7 +160,7 @@ export interface JobStorage
   counts(topic?: string): Promise<Map<string, JobCounts>>
 }
 
-/** The most overdue jobs that one call of `sweep` handles, because it blocks the storage's other users meanwhile. */
+/** The most overdue jobs that one `sweep` call handles. All other users of the storage must wait during that call. */
 export const sweepJobsMax = 1000
 
 /** The last error of a job whose reservation has expired. */

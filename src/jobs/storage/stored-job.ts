@@ -1,4 +1,4 @@
-/** Jobs, as a storage returns them. */
+/** The types that describe stored jobs. */
 import type { JobTick } from '../../base/timing/timing.ts'
 
 /**
@@ -14,7 +14,7 @@ export interface JobKey {
   readonly topic: string
 }
 
-/** A job, as a storage returns it. */
+/** A job that was read from a storage. */
 export interface StoredJob extends JobKey {
   readonly body: Buffer
   readonly priority: number

@@ -1,4 +1,4 @@
-/** Gives a handler the results of its job's children, and keeps it from mistaking a lost result for an empty one. */
+/** Gives a handler the results of its job's children, and ensures that a lost result is not taken for an empty one. */
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
 import { parsed, parsedStatus, type TaskChildStatus } from '../job-status.ts'
@@ -6,7 +6,7 @@ import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
-/** Maps each task to its topic. It is not a property of `Task`, as a user's subclass may define its own `topic`. */
+/** The topic of each task. A `topic` property on `Task` could clash with one that a user's subclass defines. */
 export const taskTopics = new WeakMap<object, string>()
 
 export class ChildResults {

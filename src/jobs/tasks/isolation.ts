@@ -33,7 +33,10 @@ export class Isolation {
   #stalledWorker: symbol | undefined
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
-  /** How long stalled jobs have blocked all others. Once it reaches `phaseMsMax`, no stalled job runs for as long. */
+  /**
+   * The total time for which workers were paused so that stalled jobs could run alone. Once it reaches `phaseMsMax`,
+   * stalled jobs must wait for the same length of time, to let the other jobs run.
+   */
   #closedMs = 0
   #restEndMs = -Infinity
 
@@ -56,7 +59,7 @@ export class Isolation {
     await unlessAborted(signal, async () => await (this.#opening ??= Promise.withResolvers()).promise).catch(() => {})
   }
 
-  /** Registers a worker that is about to reserve a job. Call {@link leave} when it is idle or awaits another job. */
+  /** Registers a worker that is about to reserve a job. Call {@link leave} once the worker idles or awaits a job. */
   enter (): symbol {
     const worker = Symbol('worker')
     this.#workers.add(worker)

@@ -27,7 +27,7 @@ interface Progress {
 
 export class Reservation implements StatusWatcher {
   readonly job: Job
-  /** Settles when the handler returns. It is set after a failure, as the handler may then still be running. */
+  /** Set after a failure, because the handler may still be running. The promise settles when the handler ends. */
   unfinished: Promise<unknown> | undefined
   readonly #queue: QueueCore
   readonly #hold: Hold
@@ -46,11 +46,11 @@ export class Reservation implements StatusWatcher {
   #deadlineMs = 0
   /** The latest progress. It is sent again with every TTR renewal, because a broker forgets it in a failover. */
   #progress: Progress | undefined
-  /** Whether the storage has rejected progress, as older brokers do. TTR renewals then continue without it. */
+  /** Set if the storage rejected a progress report (older brokers do). Later TTR renewals then omit the progress. */
   #isProgressRejected = false
   #hasInvalidProgress = false
   #touchedMs = -Infinity
-  /** Whether the reservation is being or about to be renewed. If so, a progress update schedules no extra renewal. */
+  /** True if a renewal of the reservation is running or due soon, so a progress update need not schedule one. */
   #isTouchNear = false
 
   /** Must be followed by {@link close}. */
@@ -78,7 +78,7 @@ export class Reservation implements StatusWatcher {
     return this.#isCancelled
   }
 
-  /** Aborted when the handler should end: it has timed out, closing has timed out, or the job is cancelled or lost. */
+  /** Tells the handler to stop: it timed out, `close` timed out, the job was cancelled or the reservation was lost. */
   get signal (): AbortSignal {
     return this.#aborting.signal
   }
@@ -161,7 +161,8 @@ export class Reservation implements StatusWatcher {
         await this.#queue.finish(this.job, earlier ?? outcome)
       } catch (error) {
         const { code, canRetry } = error as RingMQError
-        // Ignore these two errors: either an earlier attempt has probably finished the job, or closing has released it.
+        // NOT_RESERVED on a retry probably means that an earlier request did finish the job. CLOSED means that the
+        // queue has closed and released the job. Neither is worth reporting.
         if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
         if (code === 'NOT_RESERVED' && await this.#wasCancelled()) return
         if (!canRetry || this.#isCut) throw error

@@ -30,8 +30,8 @@ export interface TaskRun<Progress = unknown> {
    */
   readonly postpone: (delay: Duration) => Promise<void>
   /**
-   * Reports how far the job has come, as any JSON value of up to 1 KiB. The latest value is sent in the background, at
-   * most ten times a second. A value that cannot be sent does not fail the job; `onError` gets the first such error.
+   * Reports the job's progress, which can be any JSON value of up to 1 KiB. The latest value is sent in the background,
+   * at most ten times a second. A value that cannot be sent does not fail the job; `onError` gets the first such error.
    */
   readonly progress: (progress: Progress) => void
   /** Returns what has become of the job's children in a flow, in the order in which they were put. */
@@ -54,7 +54,7 @@ export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
   readonly children: (<Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>) & TaskRun['children']
 }
 
-/** The part of a task from which a handler's `results(task)` infers the type of the results. */
+/** A task that a handler passes to `results(task)`. TypeScript uses it to infer the type of the results. */
 export interface ResultSource<Result> {
   /** Returns what has become of one of the task's jobs. */
   status(id: number): Promise<TaskStatus<Result>>
@@ -157,7 +157,7 @@ export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): T
 
 const checkedRetries = (name: string, count: unknown): number => count === 0 ? 0 : checkedCount(name, count, 1000)
 
-/** The default serializer. JSON cannot express `undefined`, the value of a `Task<void>`, so that is an empty body. */
+/** The default serializer. A `Task<void>` has the value `undefined`, which JSON lacks, so it gets an empty body. */
 export const json: Serializer<unknown> = {
   serialize: value => value === undefined ? '' : JSON.stringify(value),
   deserialize: body => body.length === 0 ? undefined : JSON.parse(String(body))

@@ -184,7 +184,8 @@ export class TaskWorkers {
       if (reservation.isCancelled) return givenBack
       children.check()
       if (signal.aborted && !reservation.hasOutcome) {
-        // If `close` aborted the handler, its work may be unfinished. Throw, to rerun the job without using a retry.
+        // `close` aborted the handler, so its work may be unfinished. Throwing makes the job run again, without using
+        // up one of its retries.
         if (reservation.isCut) throw signal.reason
         if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOnce(returnedLate)
       }
@@ -209,7 +210,7 @@ export class TaskWorkers {
     }
   }
 
-  /** Returns the outcome that completes a job. An unstorable result is dropped, as failing would rerun the job. */
+  /** Builds a successful job's outcome. Drops a result that cannot be stored, because failing would rerun the job. */
   #completion (job: Job, result: unknown): Outcome {
     try {
       return { to: 'deleted', result: checkedContent('result', JSON.stringify(result) ?? '') }
@@ -235,7 +236,7 @@ export class TaskWorkers {
     }
   }
 
-  /** Implements `postpone`. Awaiting it is optional: a bad delay throws at once, and a failed request is retried. */
+  /** Handlers need not await `postpone`: an invalid delay throws synchronously, and a failed request is retried. */
   #postpone (job: Job, delay: Duration): Promise<void> {
     const delayMs = checkedDuration('delay', delay, 0) ?? 0
     warnIfSeconds('postpone', delay)
@@ -244,7 +245,7 @@ export class TaskWorkers {
     return postponing
   }
 
-  /** Calls `onError`. An error from `onError` itself is printed, because it must not end the worker or the process. */
+  /** Calls `onError`. If that callback throws, its error is only printed, so that the worker and process survive. */
   #report (error: unknown, job: Job | undefined): void {
     guarded(this.#settings.onError ?? print, failure => print(failure, job))(error, job)
   }

@@ -69,13 +69,13 @@ export class Task<T, Result = unknown, Progress = unknown> {
     return await this.#queue.addFlow(this.#jobOf(value, options))
   }
 
-  /** Describes a job for this value, as one of the `children` of a flow. It puts nothing. */
+  /** Returns a description of a job for this value, to list in a flow's `children`. Nothing is stored yet. */
   child (value: T, options: Omit<FlowChild, 'topic' | 'body'> = {}): FlowChild {
     return this.#jobOf(value, options)
   }
 
   /**
-   * Creates or replaces a schedule that puts a job for this value, as `queue.setSchedule` does.
+   * Creates or replaces a schedule that puts a job for this value. It works like `queue.setSchedule`.
    *
    * @example await reports.setSchedule('nightly', { format: 'pdf' }, { cron: '0 3 * * *', timeZone: 'Europe/Berlin' })
    */
@@ -89,7 +89,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
   }
 
   /**
-   * Cancels a job of this task by its id or idempotency key, as `queue.cancel` does.
+   * Cancels a job of this task by its id or idempotency key. It works like `queue.cancel`.
    *
    * @returns false if the job has finished already
    * @throws RingMQError  NOT_FOUND, also for an unfinished job of another topic

@@ -28,7 +28,7 @@ import { SegmentCopy } from './segment-copy.ts'
 
 /** The longest single sleep of a throttled compaction, so that it soon notices a request to stop. */
 const sleepMsMax = 50
-/** The throttle lets delays add up to at least this before it sleeps, as each sleep leaves the CPU caches cold. */
+/** Throttled compaction sleeps only once it is this far ahead of its rate, because sleeping cools the CPU caches. */
 const sleepMsMin = 100
 /** The burst size: unused throttle budget accumulates for at most this long. */
 const savedMs = 100

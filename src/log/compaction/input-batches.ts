@@ -18,7 +18,7 @@ import { type Input, Interruption } from './round.ts'
 import { segmentPath } from '../segments/segment.ts'
 
 const readBytes = 1 << 20
-/** A batch above this size gets its own file read. In a fixed-size read it could be cut off, and then be read twice. */
+/** Larger batches are read from the file one by one. A fixed-size read might end mid-batch and force a second read. */
 const largeBatchBytes = readBytes / 16
 
 /** Throttles compaction after counting the bytes read or written. @throws Interruption to stop the round */

@@ -16,13 +16,11 @@ import type { KeyedRecords } from '../../record/keyed-records.ts'
 const headerWords = 2
 const loadMax = 0.75
 /**
- * The initial size limit of the entries array, in 4-byte words. It is small because most rounds have few keys. The
- * array grows only once, to its full size, to avoid large copies.
+ * The largest initial size of the array that stores the keys and their offsets, in 4-byte words. It is small because
+ * most rounds have few keys. The array grows only once, to its full size, to avoid large copies.
  */
 const firstWordsMax = 1 << 18
-/**
- * The largest distance between two offsets in the map. An entry stores its offset relative to the first, in 32 bits.
- */
+/** How far apart the map's offsets may be. Each is stored in 32 bits, relative to the map's first offset. */
 const spanMax = 2 ** 31 - 1
 
 export class KeyMap {
@@ -93,8 +91,8 @@ export class KeyMap {
   }
 
   /**
-   * Loads the slots and entries of a batch's keys into the processor's cache, and changes nothing. A lookup in a large
-   * map waits for two cache misses in a row, whereas the misses of these short loops overlap.
+   * Warms the CPU cache for looking up a batch's keys, without changing the map. In a large map, each lookup would wait
+   * for two cache misses, one after the other. These short loops let the CPU wait for many misses at once.
    */
   prefetch (records: KeyedRecords): void {
     const { view, count } = records

@@ -63,7 +63,7 @@ interface Running {
   readonly stop: StopFlag
   readonly startedMs: number
   turn: CleanerTurn | undefined
-  /** The offset (exclusive) up to which this compaction collects keys. It is lowered if the key map fills up. */
+  /** Where this round stops collecting keys (exclusive). The offset is lowered if the key map fills up. */
   end: Offset
   isPartial: boolean
   keys: number
@@ -106,7 +106,7 @@ export class LogCompaction {
     this.#onRound = options.onRound
   }
 
-  /** How far this replica has compacted its log, as saved in the file `cleaned`. */
+  /** How far this replica has compacted its log. The value is saved in the file `cleaned`. */
   get cleaned (): Cleaned {
     return this.#files.cleaned
   }
@@ -140,7 +140,7 @@ export class LogCompaction {
     return isKnown
   }
 
-  /** Whether compaction can start now, and has new data to compact or tombstones or transaction markers to remove. */
+  /** Whether a round can start now and has work: new data, or deletion, commit or abort records to remove. */
   hasWork (bounds: Bounds): boolean {
     if (this.isRunning || !this.#log.canSave()) return false
     if (this.#damaged !== undefined && this.#files.segments.includes(this.#damaged)) return false
@@ -181,7 +181,7 @@ export class LogCompaction {
     this.#running?.stop.fill(1)
   }
 
-  /** Frees a running round's key map and removes its unfinished copy, when the log closes. No job may be in flight. */
+  /** Frees a running round's key map and deletes its unfinished copy. The log's background jobs must have ended. */
   async close (): Promise<void> {
     if (this.#running !== undefined) await this.#release(this.#running)
   }
@@ -207,7 +207,7 @@ export class LogCompaction {
     return 'none'
   }
 
-  /** Returns the offset below which this compaction pass may rewrite or remove batches. */
+  /** Returns the round's end offset. The round may rewrite or remove only the batches before it. */
   #endOf ({ cleanTo, limit }: Bounds): Offset {
     const { segments, writing, highWatermark, keptFrom } = this.#files
     const bound = Math.min(limit, writing.base, highWatermark, keptFrom)
@@ -389,7 +389,7 @@ const freeBytesMin = (round: Round): number => Math.max(round.freeBytesMin, clea
 
 const failure = (error: unknown): RoundOutcome => isDiskFull(error) ? { state: 'full' } : { state: 'failed', error }
 
-/** Returns the cleaner of a log that is used without a broker. It runs on the calling thread, without a throttle. */
+/** Runs compaction on the calling thread, without a throttle. This is for logs that are used outside a broker. */
 function inlineCleaner ({ disk, clock }: LogOptions): Cleaner {
   return async stop =>
     new Cleaning(

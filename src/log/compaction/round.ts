@@ -1,4 +1,4 @@
-/** The plain data of a compaction round: what the log's owner requests, the steps of the cleaner, and the outcome. */
+/** The types that describe one run of log compaction (a round): its parameters, its steps and its outcome. */
 import type { Offset } from '../../base/ids.ts'
 import type { Cleaned } from './cleaned-file.ts'
 import type { LogDamage } from '../recovery/recovery.ts'
@@ -22,8 +22,8 @@ export interface Round {
   /** The (base, end) pairs of the offset ranges whose aborted transactions are in `.aborted` files. */
   readonly filed: readonly number[]
   /**
-   * For each known producer, the last offsets of the batches and commit or abort records from which its state is
-   * rebuilt. Compaction keeps each of these, or a placeholder with its sequence numbers.
+   * The batches and commit or abort records that are needed to rebuild each known producer's state, identified by their
+   * last offsets. Compaction keeps each one, or leaves a placeholder with its sequence numbers.
    */
   readonly producers: ReadonlyMap<number, readonly number[]>
   /**
@@ -92,7 +92,7 @@ export interface MapRequest extends Pick<Round, 'producers' | 'purgeBelow' | 'fr
 
 export interface Mapped {
   readonly state: 'mapped'
-  /** The offset up to which keys were mapped: the request's `to`, or less if the key map became full. */
+  /** How far the keys were collected. This is `MapRequest.to`, or a lower offset if the key map filled up. */
   readonly end: Offset
   readonly keys: number
 }
@@ -114,7 +114,7 @@ export interface Copied extends Left {
  */
 export type Interrupted = Extract<RoundOutcome, { state: 'stopped' | 'full' | 'damaged' }>
 
-/** Is thrown inside a compaction step to end it early. The step catches it and returns its `outcome`. */
+/** Thrown to end a compaction step early. The step catches this error and returns the `outcome` field. */
 export class Interruption extends Error {
   readonly outcome: Interrupted
 

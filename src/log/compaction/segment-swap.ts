@@ -5,8 +5,8 @@
  * ```
  *  remove the first input's indexes | sync | rename the copy over it | sync | remove the others | sync | write indexes
  * ```
- * Recovery can finish this without a journal. It scans each segment that lacks indexes, as that may be a renamed copy.
- * If it ends exactly where a later segment begins, it has replaced the segments in between, which are then deleted.
+ * Recovery can finish an interrupted swap without a journal. A segment without indexes may be a renamed copy, so
+ * recovery scans it. If that segment ends exactly where a later one begins, recovery deletes the segments in between.
  */
 import type { Offset } from '../../base/ids.ts'
 import { type Disk, isDiskFull } from '../../disk/disk.ts'

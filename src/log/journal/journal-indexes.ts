@@ -9,9 +9,9 @@ interface Found<Groups> {
   readonly problem: string | undefined
 }
 
-/** One log's writes in a journal, as triples: position in the journal file, length, and position in the segment. */
+/** Locates one log's writes in a journal. Each has three numbers: journal file position, length, segment position. */
 export type TicketGroups = Found<readonly number[]>
-/** All writes in a journal, grouped by the log segment that they belong to. The key is the segment's ticket number. */
+/** All writes in a journal, by log segment. The key is the number that the segment got when it joined the journal. */
 type JournalIndex = Found<ReadonlyMap<number, readonly number[]>>
 
 export type FindGroups = (ticket: TicketName) => Promise<TicketGroups>

@@ -18,7 +18,7 @@ const recordBytesMax = 1 << 20
 
 /** What the journal needs from a log that uses it. */
 export interface TicketHolder {
-  /** Returns the offset below which the log's own files are synced, so that it does not need the journal's copy. */
+  /** Returns how far the log has synced its own files. The journal's copy of earlier writes is no longer needed. */
   syncedEnd(): Offset
   sync(): Promise<void>
   /** Called when the journal accepts no more writes. The log must then sync its segment and stop using the journal. */
@@ -35,7 +35,7 @@ export class Ticket implements TicketName {
   readonly segmentBase: Offset
   readonly journalId: string
   readonly number: number
-  /** The offset up to which the journal has this log's writes. `ends[i % filesMax]` is the same for journal file i. */
+  /** The end offset of this log's writes in the journal. `ends[i % filesMax]` is their end in journal file i. */
   end = 0
   readonly ends = new Array<number>(filesMax).fill(0)
   /** The value of {@link end} at the last check for idle logs. If it is still the same, the log is idle. */
@@ -77,7 +77,7 @@ export class Journal {
   /** The next journal record, which is still collecting writes, and the tickets of the logs that wait for it. */
   #next: RecordBuilder
   #waiting: Ticket[] = []
-  /** The journal record being written and the logs awaiting it. They swap with `#next` and `#waiting` at each write. */
+  /** The journal record being written, and the logs that wait for it. Each write swaps `#previous` and `#next`. */
   #previous: RecordBuilder
   #writing: Ticket[] = []
   /** Whether a record is in flight or about to start. */
@@ -89,7 +89,7 @@ export class Journal {
   /** The seconds since a log last added a write. `ThreadJournals` counts them to close an unused journal. */
   unusedTicks = 0
   hasEnded = false
-  /** Whether a closed log still needs this journal: it left a `.ticket` file, so it replays the journal on opening. */
+  /** Whether a log has closed and left its `.ticket` file behind. That log will replay this journal when reopened. */
   hasOrphans = false
 
   constructor (options: JournalOptions) {
@@ -193,7 +193,7 @@ export class Journal {
     this.#whenIdle = undefined
   }
 
-  /** Switches to the next journal file if `bytes` do not fit into this one. Returns false if it is not ready yet. */
+  /** Moves to the next journal file if `bytes` do not fit in this one. Returns false if the next file is not ready. */
   #makeRoom (bytes: number): boolean {
     const { fileBytes } = this.#options
     if (this.#position + bytes > fileBytes && this.#spare !== undefined) {
@@ -205,7 +205,7 @@ export class Journal {
       this.#position = 0
       this.#inBackground(async () => await full.close())
     }
-    // Prepare the next file in advance. The first time, wait until this one is half full, as it may never fill up.
+    // Prepare the next file in advance. A journal may never fill its first file, so wait until that one is half full.
     if (!this.#isSpareRequested && (this.#index > 0 || this.#position + bytes > fileBytes / 2)) {
       this.#isSpareRequested = true
       const index = this.#index + 1

@@ -18,7 +18,7 @@ export const journalPace = {
   fileBytes: 8 << 20,
   /** The journal is used once this many logs sync at the same time. With fewer, separate syncs are faster. */
   logsMin: 3,
-  /** A log joins the shared journal only after this many writes that would benefit, as it costs two folder syncs. */
+  /** Joining the journal costs two folder syncs, so a log joins only after this many writes that would have gained. */
   groupsBeforeTicket: 8,
   idleTicks: 5,
   /** A journal is closed after this many seconds without a write, so that it does not take disk space for ever. */
@@ -26,8 +26,8 @@ export const journalPace = {
   retryTicks: 30
 }
 /**
- * The journal pays off only if several logs sync at once. Logs stop using it after this many writes in a row with too
- * few others syncing. One is no evidence, because the first write after each shared sync is always alone.
+ * Logs stop using the journal after this many consecutive writes with too few other logs syncing to make sharing pay. A
+ * single such write proves nothing, because the first write after each shared sync is always alone.
  */
 const loneGroupsMax = 8
 const sweepTicksMax = 300
@@ -61,7 +61,7 @@ export class ThreadJournals {
   #loneGroups = loneGroupsMax
   #ticks = 0
   #createAtTick = 0
-  /** When to search next for journals to delete. The first search finds those left by a crashed process or thread. */
+  /** When to look for unneeded journals again. The first search finds any that a crashed process or thread left. */
   #sweepAtTick = 0
   #sweepTicks = 1
   /** The creation or deletion of a journal that is in progress, if any. */

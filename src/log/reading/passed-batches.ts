@@ -1,4 +1,4 @@
-/** Tracks the internal and aborted batches that a read skips, so that a fetch advances even if it finds only those. */
+/** Tracks the internal and aborted batches that a read skips, so that a consumer advances even without records. */
 import {
   batchBytesOf,
   isHidden,
@@ -30,7 +30,10 @@ export class PassedBatches implements Passed {
   bytes = 0
   /** The file position after the last skipped batch. */
   endPosition = 0
-  /** These four fields describe the last aborted batch skipped, to build an abort record that moves clients past it. */
+  /**
+   * These four fields describe the last aborted batch that the read skipped. They are used to build an abort record,
+   * which makes the client continue after that batch.
+   */
   #producerId = -1
   #epoch = 0
   #abortedTerm = 0

@@ -78,8 +78,8 @@ export function planRead (
     indexed: exact || segment.index !== undefined,
     version: segment.version,
     bytes: segment.writtenSize - position,
-    // The cached bytes in `memory` may begin after `offset`, as broker-only batches are skipped. Advance the offset to
-    // match, because a reader that finds a later offset than planned concludes that the file was replaced.
+    // Broker-only batches are skipped, so the cached bytes in `memory` may begin after `offset`. Advance the offset to
+    // match. Otherwise the reader would find a later offset than planned, and conclude that the file was replaced.
     offset: exact ? Math.max(offset, baseOffsetOf(memory, 0)) as Offset : offset,
     endOffset,
     highWatermark,

@@ -31,7 +31,10 @@ export interface ReadThrottleOptions {
 export class ReadThrottle {
   readonly #options: ReadThrottleOptions
   #waiting: Waiting[] = []
-  /** Tells whether the first queued read may start. The rest reserve no bandwidth yet, so other threads get some. */
+  /**
+   * Returns true once the first read in the queue may start. Only that read has reserved bandwidth, so that a long
+   * queue on this thread cannot starve the other threads.
+   */
   #isDue: (() => boolean) | undefined
   #stop: (() => void) | undefined
 

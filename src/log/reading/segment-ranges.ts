@@ -37,11 +37,11 @@ export const rangeBytesMin = 64 * 1024
  */
 const averageBatchBytesMin = 8 * 1024
 const smallBatchesMax = 4
-/** To find its end, a read jumps to a nearby index entry and then scans at most this many more batches. */
+/** The most batches to scan for the end of a range, after jumping close to that end with the offset index. */
 const endBatchesMax = 8
 /** The distance between probes that test if a range is in the page cache. The kernel caches in large chunks. */
 const sampleBytes = 256 * 1024
-/** If `sendfile` stalls, bytes are copied instead: up to 64 KiB for an uncached file, or 1 KiB for a full socket. */
+/** How much to copy when `sendfile` cannot proceed: 64 KiB if the data is not cached, 1 KiB if the socket is full. */
 const pieceBytesMax = 64 * 1024
 const waitingPieceBytes = 1024
 
@@ -63,7 +63,7 @@ interface LastBatch {
 export interface RangeParts {
   readonly cache: CachedFiles
   readonly buffers: ReadBuffers
-  /** The limit on files kept open for `sendfile`. Without it, clients that stop reading could use up descriptors. */
+  /** The most files kept open for `sendfile`, so that clients that stop reading cannot use up the file descriptors. */
   readonly filesMax: number
   /** Drops a range's reference to its open file, so that the file can be closed. */
   unuse(open: OpenFile): void
@@ -93,7 +93,7 @@ export class SegmentRanges {
     const { fd } = open.file
     const end = plan.position + plan.bytes
     if (fd === undefined || end - position < rangeBytesMin || maxBytes < rangeBytesMin) return undefined
-    // The kernel may read the file after `sendfile` returns, so use it only for committed batches, which never change.
+    // Send only committed batches, which never change: the kernel may still read the file after `sendfile` returns.
     if (!plan.visibleOnly || plan.endOffset > plan.highWatermark) return undefined
     const lent = this.#lent.get(open) ?? 0
     if (lent === 0 && this.#lent.size >= this.parts.filesMax) return undefined
@@ -155,7 +155,7 @@ function landmarkOf (open: OpenFile, plan: ReadPlan, positionEnd: number): numbe
   return plan.indexed ? plan.landmark : open.index!.landmark(positionEnd, plan.endOffset)
 }
 
-/** Whole batches in a segment file, which stays open until `release`. Implements the network layer's `FileRange`. */
+/** A `FileRange` of whole batches for the network layer to send. The file stays open until `release` is called. */
 export class SegmentRange {
   readonly position: number
   readonly length: number
@@ -195,7 +195,7 @@ export class SegmentRange {
     return this.#ranges.parts.cache.send(this.#open.file.fd!, socket, this.position + at, bytes)
   }
 
-  /** Reads some bytes from `at` on into a buffer, as a fallback for `sendTo`. `done` may be called synchronously. */
+  /** The fallback for `sendTo`: copies a chunk, starting at position `at`. It may call `done` synchronously. */
   read (at: number, done: (piece: ReadLease | Error) => void): void {
     const { buffers } = this.#ranges.parts
     const { file } = this.#open

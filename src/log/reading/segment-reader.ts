@@ -242,7 +242,7 @@ export class SegmentReader {
     this.#usesAtSweep = this.#uses
   }
 
-  /** Closes all files, once no new reads are started. A file that is still being read closes when that read ends. */
+  /** Closes all files. Start no more reads after calling this. A file that is being read closes when the read ends. */
   async close (): Promise<void> {
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening.values())
     await Promise.all([...this.#files.values()].map(open => this.#evict(open)))
@@ -417,7 +417,7 @@ function readNow (file: DiskFile, position: number, into: Uint8Array): void {
   try {
     file.readNow(into, position)
   } catch {
-    // Ignore the error. The unread bytes stay 0, which the caller checks for, as after an asynchronous read.
+    // Ignore the error. The unread bytes stay 0, and the caller checks for that.
   }
 }
 

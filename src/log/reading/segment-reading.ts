@@ -52,7 +52,7 @@ export interface OpenFile extends Paced {
   /** The aborted transactions, loaded on demand from the `.aborted` file. `abortedVersion` shows if they are stale. */
   aborted: AbortedRanges | undefined
   abortedVersion: number
-  /** The number of reads that use the file or are about to. The descriptor stays open for them even after eviction. */
+  /** How many reads are using the file or are about to. The file stays open for them even if the cache evicts it. */
   users: number
   /** The reader's use counter at this file's last use. The file with the lowest value is evicted first. */
   lastUse: number
@@ -160,8 +160,7 @@ export class Reading {
         const left = this.#end - this.#position - at
         if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finish(undefined)
         if (this.#passed !== undefined) this.#searchedBytes += count
-        // Continue at the next header. While skipping large batches, read only a little, as their bodies are not
-        // needed.
+        // Continue at the next header. When skipping large batches, only their headers matter, so read just a little.
         return this.#again(
           at,
           Math.min(at > count && this.#passed !== undefined ? slackBytes : this.#maxBytes + slackBytes, left),

@@ -33,7 +33,7 @@ const requiredBytes = 116
 const visibleAt = 128
 const usedBytes = 172
 
-/** A point in the log: an exclusive end offset, the segment in which it lies, and that segment's size at that point. */
+/** A point in the log, given by its exclusive end offset, its segment, and its byte position in that segment. */
 export interface LogPoint {
   readonly offset: Offset
   readonly segmentBase: Offset
@@ -64,7 +64,7 @@ export interface CheckpointState {
    * Checkpoints of older versions lack this.
    */
   readonly visible?: { readonly start: Offset, readonly end: Offset } | undefined
-  /** The longest range of internal batches that clients never see, so fetches can skip it. It requires `visible`. */
+  /** The longest stretch of broker-only batches, saved so that fetches can skip it. Set only along with `visible`. */
   readonly longestRun?: HiddenRun | undefined
 }
 
@@ -179,8 +179,8 @@ export interface FoundCheckpoint {
   readonly state: CheckpointState
   readonly sequence: number
   /**
-   * The point up to which recovery may trust the log. It is `state.written` if every write was synced and there was no
-   * reboot since, or else `state.durable`. Unsynced data is never trusted, as the kernel may have failed to write it.
+   * How far recovery may trust the log: `state.written` if every write was synced and the machine has not rebooted
+   * since, otherwise `state.durable`. Unsynced data is never trusted, because the kernel may have failed to write it.
    */
   readonly trusted: LogPoint
   readonly sameBoot: boolean

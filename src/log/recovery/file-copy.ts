@@ -57,7 +57,8 @@ export async function copyRange (
       await writeAt(to, [piece], position + at - start, at === start && at + piece.length < end)
     }
     await syncFile(to)
-    // If a block that was copied as zeros is readable now, the error was temporary. Fail, so that a retry copies it.
+    // Unreadable blocks were replaced by zeros in the copy. If the first of them can be read now, the error was
+    // temporary, so throw and let the next attempt copy the real data.
     if (lostAt !== undefined && await tryRead(from, buffer.subarray(0, 1), lostAt)) throw readError(fromPath, lostAt)
     await disk.setModified(toPath, modifiedMs)
   } finally {
@@ -65,7 +66,7 @@ export async function copyRange (
   }
 }
 
-/** Reads block by block, and leaves zeros for those that fail. Returns the position of the first of them, if any. */
+/** Reads block by block, filling unreadable blocks with zeros. Returns the first unreadable position, if any. */
 async function readBlocks (file: DiskFile, into: Uint8Array, position: number): Promise<number | undefined> {
   let firstFailed: number | undefined
   for (let at = 0; at < into.length; at += blockBytes) {

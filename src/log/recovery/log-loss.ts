@@ -28,7 +28,7 @@ export type OnLoss = (loss: LogLoss | undefined) => Promise<void>
 export interface LossOptions {
   readonly disk: Disk
   readonly directory: string
-  /** After a failed sync, the offset up to which writes had been acknowledged (0 if unknown). Otherwise undefined. */
+  /** How far writes had been acknowledged when a sync failed, or 0 if that is unknown. Undefined if no sync failed. */
   readonly markedEnd: number | undefined
   readonly onLoss: OnLoss | undefined
 }

@@ -35,8 +35,8 @@ export interface LogOptions {
   readonly onGroup?: OnGroup
   readonly onExpired?: OnExpired
   /**
-   * Returns the offset from which segment files must be kept, even if they lie below the log's start offset. It is
-   * called whenever segments could be deleted or compacted.
+   * Returns the lowest offset that the log's owner still needs. Segments are kept from there on, even below the log's
+   * start offset. The log calls this whenever it could delete or compact segments.
    */
   readonly keptFrom?: () => number
   /** Runs the scans of whole segments. By default they run on this thread, a chunk at a time. */
@@ -48,7 +48,7 @@ export interface LogOptions {
   readonly onLoss?: OnLoss
   /** Called when recovery has replaced the files whose sync had failed. */
   readonly onRepaired?: () => void
-  /** The folders of logs that need a repair after a failed sync, but could not save that fact: {@link SegmentSyncs}. */
+  /** The log folders where a sync failed and no `.suspect` file could be created; see {@link SegmentSyncs}. */
   readonly unmarked?: Set<string>
 }
 

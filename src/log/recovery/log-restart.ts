@@ -1,8 +1,8 @@
 /**
- * The intent file that makes a log reset atomic. It is written durably first and removed last, and a start that finds
- * it repeats the whole reset. A crash therefore leaves either the old log or the new one. Anything less would be
- * unsafe: a replica that forgot acknowledged entries or its group's members could help to elect a leader that lacks
- * committed entries.
+ * Makes a log reset atomic. A file that describes the reset is written durably first and removed last. If startup finds
+ * that file, it repeats the whole reset, so a crash leaves either the old log or the new one. A partial reset would be
+ * unsafe: a replica that forgot acknowledged log entries or its Raft group's members could help to elect a leader that
+ * lacks committed data.
  *
  * `restart` is a checksummed file: offset f64 | term of the entry before it u32 | the owner's state snapshot …
  */
@@ -22,11 +22,11 @@ const formatVersion = 1
 const fixedBytes = 12
 
 export interface LogRestart {
-  /** The new start of the log. All entries below it are committed on other replicas. */
+  /** The log's new start offset. Everything before this offset is committed on other replicas. */
   readonly offset: Offset
   /** The term of the entry before `offset`. */
   readonly previousTerm: Term
-  /** A snapshot of the state that the log's owner has built from the entries below `offset`. */
+  /** A snapshot of the state that the log's owner has built from all batches before `offset`. */
   readonly states: Uint8Array
   /**
    * The end of the last client-visible batch below `offset`; by default `offset`. The `restart` file stores it only
@@ -76,10 +76,7 @@ export async function restartDone (disk: Disk, directory: string): Promise<void>
   await disk.syncFolder(directory)
 }
 
-/**
- * Removes the files of all segments, including any left by a failed roll, and the files that describe them: `.rows` and
- * `cleaned`.
- */
+/** Removes all segment files, even half-created ones, along with the `.rows` snapshots and the file `cleaned`. */
 export async function removeAllSegments (disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) {
     if (['log', 'index', 'timeindex', 'aborted', 'rows'].some(ending => offsetOfName(name, ending) !== undefined)) {

@@ -214,9 +214,9 @@ async function readEpochs (
  * Returns the segments for which the leader epoch list may be wrong: the first segment whose first batch contradicts
  * the list, the segment before it, and all later ones.
  *
- * Earlier versions left wrong lists in two ways. After a truncation at the start of a segment, the old entry stayed
- * when batches of an older term arrived there. And rebuilding the lost index of a closed segment dropped the terms of
- * the following segments. Terms only grow, so checking the first and last segment of each listed term detects both.
+ * Older RingMQ versions had two bugs that left wrong lists. If a log was truncated at the start of a segment and then
+ * got batches of an older term, the list kept the truncated term. And rebuilding a closed segment's lost index dropped
+ * the terms of all later segments. Terms only grow, so checking each listed term's first and last segment detects both.
  */
 async function contradicted (
   { disk, directory }: RecoveryOptions,
@@ -317,9 +317,9 @@ async function createLog (options: RecoveryOptions, checkpoint: FoundCheckpoint 
 }
 
 /**
- * Whether the indexes of a closed segment are complete. Closing a segment writes a final time entry, so the time index
- * then has one entry more than the offset index. Incomplete indexes are rebuilt, because a search by time would miss
- * the records after their end.
+ * Whether a closed segment's index files are complete. Closing a segment adds one extra entry to its time index, so
+ * that index must be one entry longer than the offset index. Incomplete indexes are rebuilt, because a search by time
+ * would miss the records that they do not cover.
  */
 async function hasIndexes (disk: Disk, directory: string, base: Offset): Promise<boolean> {
   const [offsets, times] = await Promise.all(

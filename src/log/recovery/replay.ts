@@ -1,4 +1,4 @@
-/** Replays a log to its owner when it is opened: the newest snapshot, then every batch after it. */
+/** Rebuilds the owner's state when a log opens, by passing the owner the newest snapshot and every later batch. */
 import type { Offset } from '../../base/ids.ts'
 import { batchBytesOf, nextOffsetOf } from '../../record/record-batch.ts'
 import type { Disk } from '../../disk/disk.ts'

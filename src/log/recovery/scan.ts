@@ -59,8 +59,8 @@ export interface ScanResult {
   /** Whether a valid batch lies `proofDistance` or more past the invalid bytes, ruling out an interrupted write. */
   readonly batchAfterFault: boolean
   /**
-   * Index entries about every `indexIntervalBytes`, as a flat array of (offset, position, largest timestamp so far,
-   * that timestamp's offset).
+   * The data for the segment's indexes. About every `indexIntervalBytes`, the scan adds four numbers: the offset, the
+   * file position, the largest timestamp so far, and that timestamp's offset.
    */
   readonly index: readonly number[]
   /** The first offset of each term in the scanned range. */
@@ -69,7 +69,7 @@ export interface ScanResult {
   readonly maxTimestampOffset: Offset
 }
 
-/** The fields of a scan result from which a segment builds its indexes. */
+/** The parts of a scan result that are needed to build a segment's indexes. */
 export type ScannedIndex = Pick<ScanResult, 'endPosition' | 'index' | 'maxTimestamp' | 'maxTimestampOffset'>
 
 /** Verifies a segment's batches. By default this runs on the calling thread, in chunks between other work. */
@@ -219,7 +219,7 @@ export async function endOfBatchesAfter (disk: Disk, path: string, from: number,
   }
 }
 
-/** Returns the first position from `from` on with a valid batch whose offset could follow `offset`; otherwise -1. */
+/** Searches from position `from` for a valid batch that could come after `offset`. Returns its position, or -1. */
 async function findValidBatch (window: Window, from: number, offset: Offset, end: number): Promise<number> {
   for (let position = from; position + batchHeaderBytes <= end; position++) {
     if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return -1

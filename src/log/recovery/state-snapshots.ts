@@ -66,8 +66,8 @@ export class StateSnapshots {
   }
 
   /**
-   * Removes the snapshots above `end`, which cover truncated entries. The removal is synced, because the log may grow
-   * past their offsets again.
+   * Removes the snapshots past `end`, because they reflect batches that were truncated. The removal is synced, because
+   * the log may later grow past their offsets again.
    */
   async truncate (end: Offset): Promise<void> {
     const gone = this.#offsets.filter(offset => offset > end)

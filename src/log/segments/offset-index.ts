@@ -9,9 +9,7 @@ import { assert } from '../../base/assert.ts'
 import { copied } from '../../base/collections/index-heap.ts'
 
 export const offsetEntryBytes = 8
-/**
- * The limit on a segment's offsets and on its bytes, so that relative offsets and positions fit into an index entry.
- */
+/** The most offsets, and the most bytes, in one segment. The index stores both kinds of number in 32 bits. */
 export const segmentSpanMax = 2 ** 31 - 1
 
 export class OffsetIndex {
@@ -48,10 +46,7 @@ export class OffsetIndex {
     this.#count++
   }
 
-  /**
-   * Returns the index of the last entry at or below `offset`. If there is none it returns -1, and the search begins at
-   * position 0.
-   */
+  /** Finds the last indexed batch that starts at or before `offset`. Returns its number in this index, or -1. */
   floor (offset: Offset): number {
     const relative = offset - this.base
     let low = 0
@@ -82,7 +77,7 @@ export class OffsetIndex {
       if (this.positionAt(middle) <= positionEnd) low = middle + 1
       else high = middle
     }
-    // Entry `low - 1` is the last within both limits, but its batch may extend past them, so use the entry before it.
+    // Indexed batch `low - 1` is the last to start within both limits. It may end beyond them, so use the one before.
     return low < 2 ? 0 : this.positionAt(low - 2)
   }
 
@@ -104,8 +99,8 @@ export class OffsetIndex {
   }
 
   /**
-   * Decodes a file's entries. It stops at the first entry that is out of order or at or after `positionEnd`, because
-   * the rest cannot be trusted.
+   * Decodes an index file. Stops at the first index entry that is out of order or points at or past `positionEnd`,
+   * because the rest of the file cannot be trusted.
    */
   static decode (base: Offset, bytes: Uint8Array, positionEnd: number): OffsetIndex {
     assert(positionEnd <= segmentSpanMax, 'segment within its span')

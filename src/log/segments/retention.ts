@@ -130,8 +130,8 @@ export class Retention {
   }
 
   /**
-   * Returns the offset below which everything has expired, if anything has. If timestamps must be read first, it starts
-   * a job instead, whose result the log passes to {@link expired}.
+   * Returns the end offset of the expired data, or undefined if nothing has expired. If timestamps must first be read
+   * from disk, it starts a background job instead, and the log later passes that job's result to {@link expired}.
    */
   check (config: LogConfig, moment: RetentionMoment, out: EffectSink): Offset | undefined {
     const closed = this.#closed

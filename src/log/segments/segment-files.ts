@@ -81,10 +81,7 @@ export async function saveIndexes (disk: Disk, directory: string, segment: Segme
   segment.indexSaved = segment.index!.count
 }
 
-/**
- * Appends the index entries `[indexSaved, count)` to the files without a sync, since recovery rebuilds any that are
- * lost.
- */
+/** Appends index entries `[indexSaved, count)` to the files. No sync is needed, because recovery can rebuild them. */
 export async function appendIndexes (disk: Disk, directory: string, segment: Segment, count: number): Promise<void> {
   const from = segment.indexSaved
   const entries = { index: segment.index!.encode(from), timeindex: segment.timeIndex!.encode(from) }
@@ -116,7 +113,7 @@ export async function loadTimes (disk: Disk, directory: string, segment: Segment
   if (segment.version === version) segment.writtenMs = writtenMs ?? segment.firstMs
 }
 
-/** Loads the largest timestamp of a closed segment from the end of its time index; -1 if the index has no entry. */
+/** Loads a closed segment's largest timestamp from the end of its time index. An empty index gives -1. */
 async function loadMaxTimestamp (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const index = await readTimeIndex(disk, directory, segment.base)
   segment.maxTimestamp = index.lastTimestamp
@@ -160,7 +157,7 @@ export async function cutFile (disk: Disk, path: string, size: number): Promise<
   }
 }
 
-/** Drops the index entries from `count` on, because they point at truncated bytes that other batches may replace. */
+/** Cuts both index files to `count` entries. The rest point at truncated data, which new batches may overwrite. */
 export async function cutIndexes (disk: Disk, directory: string, segment: Segment, count: number): Promise<void> {
   for (const [kind, entryBytes] of [['index', offsetEntryBytes], ['timeindex', timeEntryBytes]] as const) {
     const path = segmentPath(directory, segment.base, kind)
@@ -175,7 +172,7 @@ export async function removeSegments (disk: Disk, directory: string, segments: r
     const { file } = segment
     segment.file = undefined
     await file?.close()
-    // Remove the `.aborted` file first. If a crash left it without its segment, nothing would ever delete it.
+    // Remove the `.aborted` file first, because nothing would clean it up if a crash left it without its segment.
     for (const kind of ['aborted', 'log', 'index', 'timeindex'] as const) {
       await disk.remove(segmentPath(directory, segment.base, kind))
     }

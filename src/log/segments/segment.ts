@@ -1,7 +1,6 @@
 /**
- * One segment of a log: a file of batches that is named after its first offset, and its in-memory metadata. The newest
- * segment keeps its sparse indexes in memory. A closed segment has them only in its files, from which readers load
- * them.
+ * One segment of a log: a file of batches, named after its first offset, plus metadata in memory. Only the newest
+ * segment keeps its sparse indexes in memory. For closed segments, readers load the indexes from disk.
  */
 import { sep } from 'node:path'
 import type { Offset } from '../../base/ids.ts'
@@ -79,7 +78,7 @@ export class Segment {
   timeIndex: TimeIndex | undefined
   /** Whether the segment's `.aborted` file was written since the log was opened. */
   hasAborted = false
-  /** How many entries of the offset index, and equally of the time index, have been written to the index files. */
+  /** How many index entries are saved to disk. The number is the same for the offset index and the time index. */
   indexSaved = 0
   /** The file, open for writing. Undefined for a closed segment and for one that has not been created yet. */
   file: DiskFile | undefined
@@ -101,7 +100,7 @@ export class Segment {
     this.timeIndex = new TimeIndex(base)
   }
 
-  /** Records an appended batch of `bytes`, and indexes it if the last index entry is at least `intervalBytes` back. */
+  /** Accounts for an appended batch. Indexes it if it starts at least `intervalBytes` after the last indexed batch. */
   add (baseOffset: Offset, bytes: number, maxTimestamp: number, intervalBytes: number): void {
     if (this.size - this.#indexedPosition >= intervalBytes) {
       this.index!.add(baseOffset, this.size)
@@ -116,8 +115,8 @@ export class Segment {
   }
 
   /**
-   * Adopts the trusted entries from the segment's index files. The caller then adds the rest of the segment with
-   * {@link addScanned}, or calls {@link endAt} if no scan was needed.
+   * Takes over the indexes that were loaded from the segment's files, as far as they are trusted. The caller then adds
+   * the rest of the segment with {@link addScanned}, or calls {@link endAt} if no scan was needed.
    */
   adopt (index: OffsetIndex, timeIndex: TimeIndex): void {
     if (timeIndex.count > 0) {
@@ -152,7 +151,7 @@ export class Segment {
     this.#indexedPosition = this.index!.lastPosition
   }
 
-  /** Marks the segment as closed and drops its indexes from memory, since they are in its files. */
+  /** Marks the segment as closed. Its indexes are on disk by now, so the copies in memory are dropped. */
   close (size: number): void {
     this.size = this.writtenSize = size
     this.index = undefined

@@ -1,7 +1,7 @@
 /**
- * The sparse time index of one segment. For each entry of the offset index it holds the largest timestamp so far and
- * the offset of the batch with that timestamp, so both values ascend. A search for a timestamp can begin at the last
- * entry below it, because no earlier batch has a timestamp that large.
+ * The sparse time index of one segment. For each batch in the offset index, it holds the largest timestamp so far and
+ * the offset of the batch with that timestamp, so both values ascend. A search for time T can begin at the last indexed
+ * timestamp below T, because no earlier batch reaches T.
  *
  * The file `<base>.timeindex` is big-endian, with 12 bytes per entry: timestamp i64 | offset minus the segment's base
  * u32. When the segment or the log is closed, an extra entry holds the segment's largest timestamp.
@@ -46,7 +46,7 @@ export class TimeIndex {
     this.#count++
   }
 
-  /** The offset from which a search for the first record at or after `timestamp` must begin. */
+  /** Returns where to start scanning for the first record whose time is `timestamp` or later. */
   searchStart (timestamp: number): Offset {
     let low = 0
     let high = this.#count
@@ -74,7 +74,7 @@ export class TimeIndex {
     return bytes
   }
 
-  /** Decodes a file's entries. It stops at the first entry that is out of order or at or after `offsetEnd`. */
+  /** Decodes a time index file, up to the first index entry that is out of order or points at or past `offsetEnd`. */
   static decode (base: Offset, bytes: Uint8Array, offsetEnd: Offset): TimeIndex {
     const index = new TimeIndex(base)
     const count = Math.floor(bytes.length / timeEntryBytes)

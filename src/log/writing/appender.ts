@@ -27,7 +27,7 @@ import {
 } from '../../record/record-batch.ts'
 import type { Block, BlockHolder, BlockPool } from './block-pool.ts'
 
-/** The most blocks that one log keeps as a read cache after writing them to disk. Other logs may reclaim them. */
+/** The most already written blocks that a log keeps as a read cache. The pool may reclaim them for other logs. */
 const tailBlocksMax = 16
 /** How many bytes a consumer may trail another and still reuse its position instead of searching the whole block. */
 const trailBytes = 4096
@@ -48,7 +48,7 @@ export class Appender implements BlockHolder {
   /** The last block of the write in flight, and the position in that block at which the write ends. */
   #groupLast: Block | undefined
   #groupUsed = 0
-  /** Whether the write used the caller's buffer directly, so that some blocks lack their data and must not be used. */
+  /** True if data went to disk straight from the caller's buffer. Its blocks were never filled and must not be read. */
   #isHollow = false
   #hasLoan = false
   /** The position where the last read ended, which is where the next one most likely begins. */
@@ -135,7 +135,7 @@ export class Appender implements BlockHolder {
     }
   }
 
-  /** Copies the unwritten bytes that {@link append} left in the caller's buffer, so that the caller may reuse it. */
+  /** Copies any unwritten bytes that {@link append} left in the caller's buffer, so that the buffer can be reused. */
   copyLent (): void {
     if (!this.#hasLoan) return
     this.#hasLoan = false
@@ -245,14 +245,13 @@ export class Appender implements BlockHolder {
   }
 
   /**
-   * Returns whole batches, from the one that contains `offset` up to `endOffset`, as a view that is valid for this
-   * event loop turn. Returns undefined if they are not contiguous in memory.
+   * Returns whole batches, from the one that contains `offset` up to `endOffset`, or undefined if the batches are not
+   * contiguous in memory. The result is a view, valid only during this event loop turn.
    *
    * @param endOffset    exclusive; a batch boundary above `offset`
    * @param maxBytes     the size limit, although at least one whole batch is returned
    * @param always       whether to return batches even if a read of the file would return more
-   * @param visibleOnly  whether to omit broker-only control batches: leading ones are skipped, and the next ends the
-   *   read
+   * @param visibleOnly whether to skip broker-only batches at the start, and stop before any later broker-only batch
    */
   read (
     offset: Offset,

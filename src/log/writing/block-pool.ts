@@ -21,7 +21,7 @@ export interface BlockHolder {
 
 export class Block {
   readonly bytes: Uint8Array<ArrayBuffer>
-  /** Bytes for this block that are still in the caller's buffer. If they go to disk first, they are never copied. */
+  /** Data not yet copied here from the caller's buffer. The copy is skipped if the data is written to disk first. */
   uncopied: Uint8Array | undefined
   /** The number of bytes in use, counted from the start. */
   used = 0
@@ -44,7 +44,7 @@ export class Block {
   older: Block | undefined
   younger: Block | undefined
   retired = false
-  /** The last event loop turn in which a reader got views of this block. The block is not reused during that turn. */
+  /** The event loop turn when a reader last got a view of this block. The block is not reused until that turn ends. */
   lentIn = -1
 
   constructor (bytes: number) {
@@ -86,7 +86,7 @@ export class BlockPool {
     return this.#blocks * this.blockBytes
   }
 
-  /** Returns an empty block, beyond the pool's limit if need be. It is not reclaimed until its data is in the file. */
+  /** Returns an empty block, even if the pool is at its limit. The holder keeps it at least until it is written out. */
   take (holder: BlockHolder): Block {
     let block = this.#free.pop() ?? this.#takeOldest()
     if (block === undefined) {

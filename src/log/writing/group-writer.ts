@@ -78,7 +78,7 @@ export class GroupWriter {
   /** Set if the current write must also be copied to the shared journal. `#parts` holds the bytes to copy. */
   #ticket: Ticket | undefined
   #parts: readonly Uint8Array[] = []
-  /** Counts writes that could have shared an fsync with other logs. After enough, the log asks to use the journal. */
+  /** How many writes could have shared an fsync with other logs. Once there are enough, the log joins the journal. */
   #sharableGroups = 0
 
   constructor (appender: Appender, files: LogFiles, { clock, journals, onGroup = () => {} }: GroupWriterOptions) {
@@ -171,7 +171,7 @@ export class GroupWriter {
     if (!this.#addToJournal(error)) this.#complete(this.#clock.monotonicMs())
   }
 
-  /** Copies a successful write to the shared journal, if used. Returns true if the journal will report completion. */
+  /** Copies a successful write to the journal, if the log uses one. Returns true if `#onRecorded` will be called. */
   #addToJournal (error: unknown): boolean {
     this.#message.error = error
     const ticket = this.#ticket

@@ -16,7 +16,7 @@ export const paddingPace = {
    */
   unitMsMax: 100
 }
-/** A write longer than this many times `unitBytes` is not padded, as the kernel caches it in large chunks anyway. */
+/** Writes of more than this many `unitBytes` need no padding, because the kernel caches them in large chunks anyway. */
 const writeUnitsMax = 4
 
 const roundedUp = (size: number): number => Math.ceil(size / paddingPace.unitBytes) * paddingPace.unitBytes

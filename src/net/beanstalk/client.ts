@@ -31,7 +31,7 @@ const claimMsMax = 300_000
 /** The most tubes that a client may watch. Each request for a job lists all of them. */
 const watchedMax = 1000
 
-/** Command kinds, as bits. The kind decides which commands may be in flight together. */
+/** One bit for each kind of command. The kinds decide which commands may run concurrently. */
 const put = 1
 const ownDelete = 2
 const other = 4
@@ -146,7 +146,7 @@ export class Client implements JobRequester {
     this.respondNow(responses.jobTooBig)
   }
 
-  /** Sends a put to the leader. The body is at the start of `memory`, a pool buffer that this object must release. */
+  /** Sends a new job to the leader. Its body is at the start of `memory`, which this object must return to the pool. */
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void {
     const { pool, isDraining } = this.#host
     if (!isEnded || isDraining) {
@@ -497,5 +497,5 @@ export class Client implements JobRequester {
 
 const isReserve = ({ name }: Command): boolean => name === 'reserve' || name === 'reserve-with-timeout'
 const isClaim = (command: Command): boolean => isReserve(command) || command.name === 'reserve-job'
-/** For requests whose reply is not needed. They are not sent as one-way messages, because those are never retried. */
+/** Discards a reply. Sending a request and ignoring its reply gives retries, which a one-way message would not get. */
 const ignoreReply: JobRequester = { onReply: () => {} }

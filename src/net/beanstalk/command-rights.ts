@@ -102,7 +102,7 @@ export class CommandRights {
   }
 }
 
-/** Returns the request's tube, or '' if it names a job id or lists all tubes. For '', the leader checks the rights. */
+/** Returns the request's tube. Requests by job id or for all tubes give '', and the leader checks their rights. */
 const tubeOf = (request: JobRequestBody): string =>
   request.kind === 'put-jobs' ? request.jobs[0]!.tube : (request as { readonly tube: string }).tube
 

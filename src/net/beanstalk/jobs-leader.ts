@@ -57,13 +57,13 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   #makeTopicAtMs = -Infinity
   /** Why the last attempt to create the topic failed. It is kept so that the same reason is not logged again. */
   #problem: string | null = null
-  /** The rejected requests and those that arrived after them, in the order in which they will be sent. */
+  /** Rejected requests that await a retry, and newer requests queued behind them to keep the order. */
   #waiting: JobAttempt[] = []
   /** The requests in flight to another broker, by correlation id. */
   readonly #remote = new NumberMap<JobAttempt>()
   readonly #watcher: TimeWaiter = { timeUp: () => this.#watch() }
   #isWatching = false
-  /** The leader's term at the last check and at the one before. Requests sent in still older terms are abandoned. */
+  /** The leader's Raft term at each of the last two checks. Requests sent in a term older than both are abandoned. */
   #watchedTerm = 0
   #movedTerm = 0
   #attempts = 0

@@ -11,7 +11,8 @@ export type JobNotice = Exclude<JobMessage, JobRequest>
 export interface JobRequester {
   /**
    * @param part   the number that the requester gave the request
-   * @param reply valid only during the call, as are its bytes; undefined if no leader replied (outcome unknown)
+   * @param reply undefined if no leader replied, so the outcome is unknown. The reply and its bytes are valid only
+   *   during the call.
    */
   onReply(part: number, reply: Reply | undefined): void
 }

@@ -77,7 +77,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   readonly #sockets: ClientSockets | undefined
   readonly #admit: Admit | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
-  /** `Connection` requires a buffer for merging small writes. Sessions write one buffer at a time, so it has size 0. */
+  /** `Connection` requires a buffer for merging small writes. Sessions have nothing to merge, so this one is empty. */
   readonly #joiner = new WriteJoiner(0)
   readonly #sessions = new Map<Session, Client>()
   #next = 1

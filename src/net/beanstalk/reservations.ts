@@ -54,7 +54,8 @@ export class Reservations {
   /** Returns the time until one of the client's reservations is about to expire; 0 or less if one already is. */
   waitMs (now: number): number {
     if (this.#byId.size === 0) this.#soonestMs = Infinity
-    // `#soonestMs` is only a lower bound. The exact value takes a scan, so it is computed only when the bound is near.
+    // `#soonestMs` may be earlier than the real next expiry. Finding that means scanning all reservations, so do it
+    // only when `#soonestMs` is near.
     else if (this.#soonestMs - marginMs <= now) {
       this.#soonestMs = Infinity
       for (const { endsMs } of this.#byId.values()) {

@@ -196,7 +196,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 }
 
-/** Whether the line is a `put`. Two bytes are enough, as no other command begins with "pu". */
+/** Whether the line is a `put` command. No other command begins with "pu", so checking two bytes is enough. */
 const isPut = (bytes: Uint8Array, start: number): boolean => bytes[start] === 112 && bytes[start + 1] === 117
 
 /** Whether the line is a peek or reserve command. No other commands begin with "pe" or "res". */

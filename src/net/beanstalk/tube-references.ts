@@ -47,7 +47,7 @@ export class TubeReferences {
     if (this.#port.now - this.#sentMs >= this.#counts.size / tubesPerMs) this.tell()
   }
 
-  /** Sends the counts to the leader if they have changed. Call it before a request whose reply depends on them. */
+  /** Sends the counts to the leader if they have changed. Call this before any request that needs current counts. */
   tell (): void {
     if (this.#hasChanged) this.resend()
   }

@@ -59,7 +59,7 @@ function lapseOf (topic: Topic, gateway: Secured): string | undefined {
     : `its owner ${owner.principal} ${problem}`
 }
 
-/** Returns the user who declared this a topic for failed messages. Without security, the setting may be any text. */
+/** Returns the user who set the topic's claim. Parses defensively: with security off, any text can be stored. */
 function ownerIn ({ config }: Topic): ClaimOwner | undefined {
   try {
     const owner = JSON.parse(config[claimOwnerKey] ?? '{}')

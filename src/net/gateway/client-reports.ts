@@ -1,11 +1,11 @@
-/** The messages by which one thread lists or closes the connections of the others, and reads their audit entries. */
+/** Messages that let a thread list or close other threads' connections, and read their recent audit log entries. */
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Audit } from '../../security/audit.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection } from '../connection.ts'
 import type { TrafficMeter } from '../traffic-meter.ts'
 
-/** A connection, as its protocol's server knows it. */
+/** A client connection of any protocol, with the details shown in a list of connections. */
 export interface ConnectedClient {
   readonly protocol: 'kafka' | 'http' | 'beanstalk' | 'console'
   readonly connection: Connection
@@ -85,7 +85,7 @@ export function respondAboutClients (
   return { kind: 'connections-listed', correlation, total: rows.length, connections }
 }
 
-/** Returns a connection's id for the admin API. It includes the start time, as numbers are reused after a restart. */
+/** Returns a connection's admin API id. Connection numbers repeat after a restart, so the start time is added. */
 const idOf = ({ protocol, connection, meter }: ConnectedClient): string =>
   `${protocol === 'beanstalk' ? 'b' : 'k'}${connection.id}.${Math.floor(meter.startedAtMs).toString(36)}`
 

@@ -39,7 +39,7 @@ export class CoordinatorTopic {
     return broker?.fenced === false ? broker : undefined
   }
 
-  /** Returns the local actor of the key's partition, or {@link noActor} if the coordinator is certainly not here. */
+  /** Returns the actor of the key's partition, or {@link noActor} if this broker cannot be the key's coordinator. */
   actorOf (key: string): ActorId {
     return this.#partitionOf(key)?.actor ?? noActor
   }

@@ -66,10 +66,10 @@ export class Coordinators {
   }
 
   /**
-   * Whether this broker coordinates all groups in memory, as one broker does until an upgrade has moved them into
-   * `__consumer_offsets`. During the move it is false after a restart, as the topic may have offsets that the memory
-   * lacks. It is also false if this broker counts as down or knows no controller, as the others may then give up on it
-   * and recreate the topic at any time.
+   * Whether this is the one broker that coordinates all groups in memory until an upgrade moves them into the topic
+   * `__consumer_offsets`. During that move, the broker gives up the role in two cases. If it has restarted, the topic
+   * may have offsets that are missing from memory. If it counts as down or knows no controller, the other brokers may
+   * stop waiting for it and recreate the topic at any time.
    */
   get #runsAll (): boolean {
     const { cluster, firstLevel } = this.#metadata

@@ -55,7 +55,7 @@ const sweepMs = 5000
  * queue to another thread, and in the buffer that holds requests while a partition changes threads.
  */
 export const bytesInFlightMax = 16 * 1024 * 1024
-/** One client request can cause many internal ones, so it is accepted only while there is room for this many more. */
+/** A client request can fan out to many actors, so it must wait until there is room for this many actor requests. */
 const requestsPerFrame = 2048
 
 export interface GatewayOptions {
@@ -146,7 +146,7 @@ export class Gateway implements Actor {
   quotas: Quotas | undefined
   /** Tells the job queue's leader which tubes this thread's clients use. Undefined until the first job client. */
   reportTubes: ((done: () => void) => void) | undefined
-  /** Counts which threads get the current client's requests. Set only if its connection can move to another thread. */
+  /** Counts the current client's requests by target thread. Set only if the connection can move between threads. */
   tally: RequestTally | undefined
   /** Answers queries about the metrics history and the alerts. Set only on thread 0, and only if monitoring is on. */
   monitor: { respond(query: MonitorQuery): Promise<object> } | undefined
@@ -269,13 +269,13 @@ export class Gateway implements Actor {
     }
   }
 
-  /** Closes all connections. Responses not yet encoded are dropped, as the actor may have crashed encoding one. */
+  /** Closes all connections. Responses not yet encoded are dropped, in case encoding one is what crashed the actor. */
   async close (): Promise<void> {
     for (const server of this.#servers) server.end()
   }
 
   #subscribe (): void {
-    // The controller starts after this actor. Wait for it, so that early requests are not counted as refused messages.
+    // The controller starts after this actor. Subscribing before then would inflate the count of refused messages.
     if (this.#runtime.stateOf(this.controller) !== ActorState.running) {
       this.#out.timer(resubscribeMs, resubscribe)
       return
@@ -360,7 +360,7 @@ export class Gateway implements Actor {
     return this.request({ handleResponse: (_part, reply) => callback(reply) }, 0, target, request, 0, deadlineMs)
   }
 
-  /** The promise form of {@link call}. The reply must contain no buffers, as they are reused before the caller runs. */
+  /** Promise form of {@link call}. Not for replies with buffers: their memory is reused before the caller resumes. */
   async callAsync (target: ActorId, request: ActorRequest, deadlineMs: number): Promise<Reply> {
     return await new Promise(resolve => this.call(target, request, deadlineMs, resolve))
   }
@@ -470,7 +470,7 @@ export class Gateway implements Actor {
     this.#out.turnEnd()
   }
 
-  /** Requests {@link ProtocolServer.turnEnded} at the end of this event loop turn, waking the thread if it is idle. */
+  /** Schedules a call of {@link ProtocolServer.turnEnded} for the end of this event loop turn. Wakes an idle thread. */
   turnEnd (): void {
     this.#out.turnEnd()
   }

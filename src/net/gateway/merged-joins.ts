@@ -1,6 +1,6 @@
 /**
- * Merges the requests with which this thread's partitions join a transaction. A produce request with many partitions
- * makes each of them ask at once, and the coordinator would write a log entry for each.
+ * Before a partition takes part in a transaction, it registers with the transaction's coordinator. One produce request
+ * can make many partitions do so at once. Merging their requests saves the coordinator a log write per partition.
  */
 import type { JoinTransaction } from '../../actors/transactions/messages.ts'
 import type { TopicId } from '../../base/ids.ts'

@@ -115,7 +115,7 @@ export class MetadataCache {
   }
 }
 
-/** Returns a partition that clients may write and read, or undefined. {@link noPartition} then gives the error code. */
+/** Returns a partition, or undefined if it is missing or internal. Use {@link noPartition} to get the error code. */
 export function openPartition (topic: TopicImage | undefined, index: number): PartitionImage | undefined {
   return topic === undefined || isInternal(topic) ? undefined : topic.partitions[index]
 }

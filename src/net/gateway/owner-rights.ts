@@ -1,4 +1,4 @@
-/** Applies ACLs and quotas to the user who owns stored work, such as a schedule, which runs without a connection. */
+/** Stored work, such as a schedule, runs without a client connection. This applies its owner's ACLs and quotas. */
 import type { Owner } from '../../domain/owner.ts'
 import { adminPrincipal, type Caller, principalOf } from '../../security/caller.ts'
 import { clientIdLengthMax, clientLimits } from '../../security/quota-limits.ts'

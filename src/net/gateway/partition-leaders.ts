@@ -4,7 +4,7 @@ import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../b
 import type { MetadataCache } from './metadata-cache.ts'
 import type { ActorRequest } from './actor-request.ts'
 
-/** The address of a partition's leader: its actor if it is on this broker, or else its broker and Raft group. */
+/** Where to reach a partition's leader: an actor id if the leader is local, otherwise a broker and a Raft group. */
 export type Leader = ActorId | { readonly to: MemberId, readonly group: RaftGroupKey }
 
 /** Returns undefined if the partition has no leader or does not exist. */

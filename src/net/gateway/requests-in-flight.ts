@@ -38,7 +38,7 @@ export class RequestsInFlight {
   readonly #parts: number[] = []
   readonly #targets: ActorId[] = []
   readonly #bytes: number[] = []
-  /** Each slot's use count and the gateway's restart count. Correlation ids include both, to detect stale replies. */
+  /** Per slot, its reuse count packed with the gateway's restart count. A reply whose id does not match is stale. */
   readonly #uses = new Uint16Array(slotsMax)
   readonly #free = new Mailbox<number>(slotsMax, restingSlots * 2)
   readonly #incarnation: number

@@ -38,7 +38,7 @@ export class Rights {
     return this.#isEnforced && !this.isSuperUser(client)
   }
 
-  /** Whether the client has the right, enforced or not. A denial is not audited, as another right may be enough. */
+  /** Whether the client has the right, in any security mode. Logs no denial, because another right may suffice. */
   holds (client: AuditedClient, operation: Operation, type: ResourceType, name: string): boolean {
     return this.isSuperUser(client) || this.#security.authorizer.allows(client, operation, type, name)
   }
@@ -51,7 +51,7 @@ export class Rights {
     return this.holds(client, operation, type, name) || this.#deny(client, api, operation, type, name, this.#isEnforced)
   }
 
-  /** Like {@link allows}, but enforced even in the log-only mode `migrate`. It protects changes to users and ACLs. */
+  /** Like {@link allows}, but denies even in the log-only mode `migrate`. Used for changes to users and ACLs. */
   allowsStrictly (client: AuditedClient, api: string, operation: Operation, type: ResourceType, name: string): boolean {
     return this.holds(client, operation, type, name) || this.#deny(client, api, operation, type, name, true)
   }
@@ -62,12 +62,12 @@ export class Rights {
       this.#deny(client, api, operation, type, wildcard, this.#isEnforced)
   }
 
-  /** Whether the client may see the resource in a listing. It audits no denial, as the client did not ask for it. */
+  /** Whether a listing may show the resource. Logs no denial, because the client did not ask for it by name. */
   shows (client: AuditedClient, operation: Operation, type: ResourceType, name: string): boolean {
     return !this.#isEnforced || this.holds(client, operation, type, name)
   }
 
-  /** Returns the operations that {@link allows} allows, each as the bit `1 << operation`. Other bits may be set too. */
+  /** Returns a bit mask with `1 << operation` set for each allowed operation. Unused bits may be set too. */
   operations (client: AuditedClient, type: ResourceType, name: string): number {
     return this.restricts(client) ? this.#security.authorizer.operations(client, type, name) : allOperations
   }

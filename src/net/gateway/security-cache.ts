@@ -40,14 +40,14 @@ export class SecurityCache {
   /** The highest version that the controller has announced. */
   #announced = 0
   #isSyncing = false
-  /** Whether the users and ACLs stored on this broker are loaded, even if outdated. Listeners open only after that. */
+  /** Whether this broker's stored users and ACLs, possibly outdated, are loaded. Client ports open only after that. */
   isLoaded = false
   /**
    * Whether the active controller has confirmed that the cache holds everything that was committed before this broker
    * started. It stays true during a later outage of the controller.
    */
   isCurrent = false
-  /** The metadata log offset that the cache reflects, or -1. Between security changes it moves every few seconds. */
+  /** How far this cache has applied the metadata log, or -1. Updated on security changes and every few seconds. */
   appliedOffset = -1
 
   /** @param onCurrent  called when {@link isCurrent} becomes true */
@@ -66,7 +66,7 @@ export class SecurityCache {
     return this.#tables
   }
 
-  /** Returns a user's SCRAM verifier. The built-in administrator has none here, as it is in the security folder. */
+  /** Returns a user's SCRAM verifier. The built-in administrator's verifier is in the security folder instead. */
   credential (user: string, mechanism: ScramMechanism): ScramVerifier | undefined {
     return this.#tables.users.get(user)?.credentials[mechanism]
   }

@@ -9,7 +9,7 @@ export interface ReportSecurity extends Request {
 
 export interface SecurityReported extends Reply, Findings {
   readonly kind: 'security-reported'
-  /** The offset in the metadata log up to which the thread's users and ACLs are current, or -1. */
+  /** How far the thread has applied the metadata log to its copy of the users and ACLs: an offset, or -1. */
   readonly appliedOffset: number
   readonly warnings: readonly string[]
 }

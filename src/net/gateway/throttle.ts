@@ -75,7 +75,7 @@ export class Throttle {
     if (remainingMs > 0) this.#untilMs = this.#host.nowMs() + remainingMs
   }
 
-  /** Looks up the quotas for this user and a request's client id, for later calls to use. Returns whether any apply. */
+  /** Selects the quotas that later calls will use, by this user and `clientId`. Returns whether there are any. */
   select (clientId: string): boolean {
     const { revision, stored } = this.#host
     if (this.#principal !== undefined && (revision !== this.#revision || clientId !== this.#clientId)) {
@@ -173,7 +173,7 @@ export class Throttle {
     return this.#hold !== undefined && this.#host.nowMs() - this.#hold.sinceMs >= throttleMsMax
   }
 
-  /** Starts timing a request for the `request_percentage` quota. Returns the start time, or 0 without that quota. */
+  /** Returns the start time to pass to {@link endWork}, or 0 if the client has no `request_percentage` quota. */
   beginWork (): number {
     return this.#limits.has('request_percentage') ? this.#host.nowMs() : 0
   }

@@ -10,11 +10,11 @@ import type { Connection, Receiver } from '../connection.ts'
 
 /** The size limit for HTTP headers. It is high, because access tokens and company-wide cookies can take tens of KiB. */
 export const headerBytesMax = 64 * 1024
-/** The limit for the raw bytes up to the end of a request's headers. It is higher, as Node does not count them all. */
+/** The raw size limit for a request line plus headers. Node leaves some of these bytes out of `headerBytesMax`. */
 const headBytesMax = 2 * headerBytesMax
 /** The most bytes that the parser gets at once. */
 const sliceBytes = 16 * 1024
-/** The idle timeout. It exceeds the minute for which load balancers reuse a connection, so that they close first. */
+/** The idle timeout. Load balancers keep idle connections for a minute, and should be the side that closes first. */
 const idleMsMax = 75_000
 /** The connection is closed if the client reads nothing of a response for this long. */
 const stalledMsMax = 60_000
@@ -24,7 +24,7 @@ export interface HttpClient {
   readonly listener: ListenerConfig
   /** Records who the client is, and cancels the deadline by which it had to log in. */
   readonly admit?: ((caller: Caller) => void) | undefined
-  /** Whether this connection exceeds a connection limit, in which case the API serves only the administrator on it. */
+  /** Whether this connection is over a connection limit. If so, only the administrator may use it for the API. */
   readonly isSurplus?: boolean
 }
 
@@ -102,7 +102,7 @@ export class ConnectionStream extends Duplex implements Receiver {
     this.#resume()
   }
 
-  /** Ends the connection after this response. Input is read and discarded, as unread bytes would cause a TCP reset. */
+  /** Ends the connection after this response. Discards further input, because unread bytes would cause a TCP reset. */
   dropInput (): void {
     this.#dropsInput = true
     this.#backlog.length = 0

@@ -90,7 +90,7 @@ export class HttpServer {
     this.#pathPrefix = pathPrefix
   }
 
-  /** Takes over a connection as HTTP. `first` holds the bytes already read, and is valid only during the call. */
+  /** Switches a connection to HTTP. `first` holds the bytes already read, and is valid only during the call. */
   serve (
     connection: Connection,
     first: Uint8Array,
@@ -131,7 +131,7 @@ export class HttpServer {
     if (/^\/(ui|api)(\/|$)/.test(path) || (isVisit && hasConsole)) {
       return hasConsole ? await this.#serveConsole(exchange) : respondWithProblem(exchange, noConsole)
     }
-    // Ignore pipelined requests: the connection closes after a monitoring page, and rendering more would cost memory.
+    // The connection closes after one monitoring page, so ignore pipelined requests. Their pages would waste memory.
     stream.dropInput()
     if (exchange.expectsContinue) response.writeContinue()
     await this.#respond(request, response, hasConsole)

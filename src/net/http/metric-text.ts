@@ -1,4 +1,4 @@
-/** Helpers for metrics with thousands of lines. These bypass prom-client, which would block the thread for too long. */
+/** Formats metrics that have thousands of lines by hand, because prom-client would block the thread for too long. */
 import type { Gauge } from '../../base/metrics/series.ts'
 
 export const metricHead = (name: string, help: string, type: 'gauge' | 'counter' = 'gauge'): string =>

@@ -24,7 +24,7 @@ const joinedBytesMax = 16 * 1024
 /** A client that sends nothing for this long in the middle of a frame is disconnected. */
 const midFrameMsMax = 60_000
 
-/** `connectionsMax` limits the total over all threads. It is not split, as all clients may need the same thread. */
+/** All threads share `connectionsMax`. There is no per-thread limit, because all clients may need the same thread. */
 export interface ConnectionOptions extends ConnectionCapacity {
   /** Returns the sum of a gauge over the other threads. */
   readonly elsewhere: (metric: Metric) => number
@@ -121,7 +121,7 @@ export class ClientConnections {
     else if (thread === undefined && !isTls && delegated === undefined) this.moves?.watch(session)
   }
 
-  /** Returns why a new connection must be rejected, if so. Concurrent accepts on other threads may exceed the limit. */
+  /** Returns a reason to reject a new connection, or undefined. Threads accepting at once can overshoot the limit. */
   #findPlace (handle: unknown): string | undefined {
     const { elsewhere } = this.#options
     const count = this.#placesTaken

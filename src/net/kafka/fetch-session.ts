@@ -33,7 +33,7 @@ export interface FetchTarget {
 /** Returns each partition once, in order of first occurrence. If a partition is repeated, its last values count. */
 export const fetchTargets = (topics: Request['topics']): Map<string, FetchTarget> => byKey(listTargets(topics))
 
-/** Lists the distinct partitions of a sessionless fetch. For a single one, it skips the cost of building map keys. */
+/** Lists a sessionless fetch's partitions without duplicates. A lone partition skips the costly duplicate check. */
 export function sessionlessTargets (topics: Request['topics']): FetchTarget[] {
   const targets = listTargets(topics)
   return targets.length < 2 ? targets : [...byKey(targets).values()]

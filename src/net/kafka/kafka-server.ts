@@ -55,7 +55,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   readonly reader: FetchReader
   readonly metrics: MetricRow
   readonly connections: ClientConnections
-  /** Counts produce and fetch requests. A stopping broker watches it to see whether clients still use this broker. */
+  /** The number of produce and fetch requests so far. During shutdown, it shows whether clients are still active. */
   recordRequests = 0
 
   readonly #routes: Routes

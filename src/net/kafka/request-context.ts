@@ -40,7 +40,7 @@ export interface RequestOptions {
   readonly autoCreateTopics: boolean
   /** The settings that a new topic gets unless the client that creates it sets them. */
   readonly topicDefaults?: Readonly<Record<string, string>>
-  /** Returns a batch compressed for a topic with this `compression.type`. If absent, batches are stored unchanged. */
+  /** Compresses a batch according to its topic's `compression.type`. If absent, batches are stored unchanged. */
   readonly compress?: (batch: Uint8Array, type: string) => Uint8Array
   /** The broker's settings by name, for DescribeConfigs. They are also the defaults of topics. */
   readonly brokerSettings: ReadonlyMap<string, DescribedSetting>
@@ -49,7 +49,7 @@ export interface RequestOptions {
   /** The log level of all threads. If absent, clients see no loggers. */
   readonly logLevel?: Pick<SharedLevel, 'get' | 'set'> | undefined
   readonly topicMetrics?: TopicMetrics
-  /** The threads' own addresses, which clients see as additional brokers. If absent, only brokers are advertised. */
+  /** An address for each thread, advertised to clients as an extra broker. If absent, threads are not advertised. */
   readonly threads?: ThreadAddresses | undefined
   /** The folder of a partition's log. */
   readonly partitionDirectory: (topic: TopicId, index: number) => string
@@ -74,6 +74,6 @@ export interface RequestContext {
   nextFetchSessionId(): number
   countLatency(histogram: Metric, exchange: Exchange): void
   countError(errorCode: number): void
-  /** Logs why a client gets no records from an internal topic, because a fetch response has no field for a reason. */
+  /** Logs that a client tried to read an internal topic. The fetch response has no field to say why it is empty. */
   noteInternalFetch(session: Session, topic: string): void
 }

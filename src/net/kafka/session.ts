@@ -43,13 +43,16 @@ export interface SessionHost {
 export interface SavedLogin {
   /** The monotonic time at which the login expires. From then on, the client may only log in again. */
   readonly expiresAt: number
-  /** A value that changes when the user's access is revoked. The new thread uses it to detect that after the move. */
+  /** Changes when the user's access is revoked, so the new thread can detect a revocation made during the move. */
   readonly epoch: string | number | undefined
 }
 
 /** Authenticates the client of one connection. Sessions have none if security is off. */
 export interface SessionLogin {
-  /** Screens each request. Returns true if the login handled it, false to retry it later, or undefined to serve it. */
+  /**
+   * Sees each request before its handler does. Returns undefined if the request should be served normally, true if the
+   * login code has dealt with it, or false if it must be offered again later.
+   */
   intercept(bytes: Uint8Array, start: number, end: number): boolean | undefined
   /** Shortens a long poll, so that it ends when the login expires. */
   limitWait(request: { maxWaitMs?: number }): void
@@ -74,7 +77,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   #stalled = false
   #fetches = 0
   #largeResponse = false
-  /** Set while the session finishes its requests before moving to another thread. Called after responses are sent. */
+  /** Called after responses are sent. Set only while the session finishes its requests to move to another thread. */
   #onProgress: (() => void) | undefined
   /** Tracks which thread would serve this connection best. Undefined if it cannot move to another thread. */
   affinity: Affinity | undefined
@@ -97,7 +100,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
    * Set if the client connected to this thread's own address. It is then redirected for partitions on other threads.
    */
   thread: ThreadAddresses | undefined
-  /** Whether the gateway has paused this session, because too much is in flight to a partition or from this thread. */
+  /** Whether the session is paused because a partition, or this whole thread, has too much work in flight. */
   waitsToBegin = false
 
   /**
@@ -165,7 +168,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     return false
   }
 
-  /** Counts a fetch until {@link fetchEnded}. At the limit it returns false, and the connection is resumed later. */
+  /** Takes a fetch slot until {@link fetchEnded}. Returns false if none is free; the connection is resumed later. */
   beginFetch (): boolean {
     if (this.#fetches === fetchesMax) {
       this.#stalled = true
@@ -197,7 +200,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     const { connection, meter, caller, clientId, openedAt: openedAtMs, openExchanges: requestsInFlight } = this
     const protocol = this.#speaksHttp ? 'http' : connection.channel.delegated === undefined ? 'kafka' : 'console'
     const throttleMs = this.throttle?.remainingMs ?? 0
-    // The web console connects on behalf of a user (`delegated`). With security off, `caller` is not set to that user.
+    // For a web console connection, show the user that the console acts for (`delegated`). `caller` is not enough,
+    // because it does not name that user when security is off.
     return {
       protocol,
       connection,
@@ -226,7 +230,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.advance()
   }
 
-  /** Called when a request is done. If the oldest one is, its response is sent at the end of this event loop turn. */
+  /** Call when a request completes. If the oldest request is done, schedules a flush for the end of this loop turn. */
   advance (): void {
     if (this.#exchanges.peek()?.done === true) this.handleDirty()
   }
@@ -246,11 +250,12 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     }
     const written = this.#writer.finish()
     for (let i = 0; i < written.length; i++) connection.write(written[i]!)
-    // Clear the flag first: the calls below can let waiting requests run, whose responses must schedule another flush.
+    // Clear the flag first. The calls below can start waiting requests, and their responses must be able to schedule
+    // another flush.
     this.#dirty = false
     // No request is queued behind one with a large response, so an empty queue means that it has been written.
     if (this.#exchanges.count === 0) this.#largeResponse = false
-    // If the kernel accepts all bytes at once, as it usually does, reuse their buffers for the next responses.
+    // The kernel usually accepts all bytes at once. In that case, reuse the buffers for the next responses.
     if (connection.flush()) this.#writer.takeBack(written)
     throttle?.endWork(startedMs!)
     this.#resume()
@@ -262,7 +267,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     this.connection.end(reason)
   }
 
-  /** Drains the session: no request begins until {@link carryOn}. Calls `onProgress` whenever responses are sent. */
+  /** Holds back new requests until {@link carryOn}. Meanwhile, calls `onProgress` whenever responses are sent. */
   settle (onProgress: () => void): void {
     this.#onProgress = onProgress
   }
@@ -299,7 +304,7 @@ export interface Work extends Lender {
   stopWaiting?(): void
   /** Returns the resources that a long poll waits for, so that they can be checked again when the ACLs change. */
   polled?(): Polled
-  /** Ends a long poll at once with the data that it has, because its client has lost a permission that it needs. */
+  /** Called when the client loses a permission that its long poll needs. The poll must respond with its data so far. */
   interrupt?(): void
 }
 
@@ -321,7 +326,7 @@ export class Exchange {
   work: Work | undefined
   /** Whether the request, or an entry of it, was denied. */
   isDenied = false
-  /** How many entries of the request, nested ones included, were denied. Too many close the connection. */
+  /** The number of denied items, such as topics and their partitions. If it gets too high, the connection closes. */
   deniedElements = 0
   /** Whether the request is completed even if the client disconnects, because the audit log needs its outcome. */
   outlivesClient = false

@@ -76,7 +76,7 @@ export function throttleResponse (throttle: Throttle, exchange: Throttled): void
   if (throttleTimeMs > 0) exchange.response = { ...exchange.response as object, throttleTimeMs }
 }
 
-/** Whether a request reads message or job bodies repeatably, as a fetch does, so that the consumer quota applies. */
+/** Whether a request lets a client read the same message or job bodies repeatedly, so the consumer quota applies. */
 function asksForContent (api: AnyApi, request: unknown): boolean {
   if (api === apis.delayedQuery) return (request as RequestOf<typeof apis.delayedQuery>).withContent
   if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck) return true

@@ -212,7 +212,7 @@ export class Logins {
       : this.#parts.users.epochOf(principal.slice(principalOf('').length))
   }
 
-  /** Returns a string that changes when the user gets a new password or is disconnected. All brokers agree on it. */
+  /** Returns a string, equal on all brokers, that changes when the user gets a new password or is disconnected. */
   stampOf (caller: Caller): string {
     if (!usesPassword(caller.mechanism)) return ''
     const user = caller.principal.slice(principalOf('').length)
@@ -305,7 +305,7 @@ export class Logins {
 
   // ---- decisions
 
-  /** Starts the credential `check` synchronously, then applies restrictions, audits the login, and delays a failure. */
+  /** Runs a login: calls `check` synchronously, applies restrictions, audits the result, and delays any rejection. */
   async #decide (attempt: Attempt, check: () => Verdict | Promise<Verdict>): Promise<LoginResult> {
     const startMs = this.#clock.monotonicMs()
     let verdict: Verdict

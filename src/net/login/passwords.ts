@@ -106,7 +106,10 @@ export class Passwords {
     return this.#files.current.adminVerifiers?.map(parseVerifier).find(one => one?.mechanism === mechanism)?.verifier
   }
 
-  /** Fakes a verifier. Its salt derives from a secret, to be the same across brokers and restarts like a real one. */
+  /**
+   * Fakes a verifier for an unknown user. A real salt is the same on all brokers and after a restart, so the fake salt
+   * is derived from a secret and the user name.
+   */
   #invent (user: string, mechanism: ScramMechanism): ScramVerifier {
     const { clusterSecrets, tls } = this.#files.current
     const secret = clusterSecrets?.[0] ?? (tls === undefined ? this.#key : bytesOf(tls.key))

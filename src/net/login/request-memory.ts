@@ -6,7 +6,7 @@ import { type FrameMemory, FramePool, type FrameWaiter } from '../frame-pool.ts'
 
 const strangerBytesMax = 4 * 1024 * 1024
 const strangerIdleBytesMax = 64 * 1024
-/** Buffers up to this size bypass the pool. It fits a typical OAuth token, which Go clients send in several parts. */
+/** Buffers up to this size bypass the pool. A typical OAuth token fits; Go clients send theirs in several parts. */
 const ownBytes = 8 * 1024
 
 /**

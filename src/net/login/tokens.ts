@@ -122,7 +122,7 @@ async function verify (
   }
 }
 
-/** Says why a token was rejected. Only jose's messages about claims are used, as others may quote the token. */
+/** Says why a token was rejected. The jose library's messages may quote the token, so only claim errors use them. */
 function problemOf ({ errors }: typeof Jose, error: unknown): string {
   if (error instanceof errors.JWTExpired) return 'it has expired'
   if (error instanceof errors.JWTClaimValidationFailed) return error.message

@@ -38,7 +38,7 @@ export const lengthBytes = 4
 export const headerBytes = 8
 /** The size of the length and the header. */
 export const prefixBytes = lengthBytes + headerBytes
-/** The maximum frame size, without the length, until the handshake of a connection (hello and welcome) is complete. */
+/** The frame size limit, excluding the length prefix, until the handshake (hello and welcome) is complete. */
 export const openingBytesMax = 64 * 1024
 /** The maximum size of a response to a broker that is not a peer yet. */
 export const responseBytesMax = 4 * 1024 * 1024

@@ -14,7 +14,7 @@ import { TlsSocket } from '../tls-socket.ts'
 import { type Accept, Acceptor, type AcceptorParts, type TlsPort } from '../tls/acceptor.ts'
 import { secureOptions } from '../tls/server-options.ts'
 
-/** The cipher uses SHA-256, as OpenSSL requires for a key from `pskCallback`. The empty `ca` trusts no certificate. */
+/** OpenSSL requires a SHA-256 cipher for keys from `pskCallback`. The empty `ca` means no certificate is trusted. */
 export const contextOptions: tls.SecureContextOptions = {
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256',
@@ -35,7 +35,7 @@ export interface LinkParts extends AcceptorParts {
 }
 
 export class LinkSecurity implements TlsPort {
-  /** Whether to accept plaintext links, and to fall back to them if TLS fails. Brokers with security off need this. */
+  /** Whether to accept plaintext links, and use plaintext if TLS fails. Needed to talk to brokers with security off. */
   readonly allowsPlaintext: boolean
   readonly #audit: LinkParts['audit']
   readonly #acceptor: Acceptor

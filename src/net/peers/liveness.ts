@@ -84,7 +84,7 @@ export class Liveness {
     this.#set(member, peer, true)
   }
 
-  /** Marks a peer as down without waiting for the timeout, because a connection attempt showed that it is not there. */
+  /** Marks a peer as down without waiting for the timeout. Called when a connection attempt finds the peer absent. */
   gone (member: MemberId): void {
     const peer = this.#peers.get(member)
     if (peer !== undefined && peer.up !== false) this.#set(member, peer, false)

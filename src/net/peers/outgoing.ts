@@ -48,7 +48,7 @@ const stableMs = 1000
 const unacknowledgedHellosMax = 30
 
 export interface OutgoingHost {
-  /** The monotonic time in milliseconds, as read in this event loop turn or the previous one. */
+  /** The monotonic time in milliseconds, cached during this event loop turn or the previous one. */
   readonly now: number
   readonly pool: FramePool
   readonly sendLimits: SendLimits
@@ -171,7 +171,7 @@ export class Outgoing {
   }
 }
 
-/** One connection of an {@link Outgoing}, from connect to close. Its frames are ignored once the link abandons it. */
+/** One connection of an {@link Outgoing} link, from connect to close. Once abandoned, it ignores incoming frames. */
 class Attempt implements FrameHandler {
   readonly #queue: SendQueue
   readonly #link: Outgoing

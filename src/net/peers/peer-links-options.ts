@@ -10,7 +10,7 @@ import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
 
 export interface PeerLimits {
-  /** The maximum size of a frame (one Raft message with its batches, or a controller message), without its length. */
+  /** The size limit of a frame (a Raft message with its batches, or a controller message), less the length prefix. */
   readonly frameBytesMax: number
   /** The limits for unsent frames, per peer. */
   readonly send: SendLimits
@@ -22,7 +22,7 @@ export interface PeerLimits {
   readonly connectionsMax: number
 }
 
-/** The upper bound for the frame size. Frames may be passed between threads, where messages must be under 128 MiB. */
+/** The hard limit on frame size. A frame may be passed to another thread, and such messages must be under 128 MiB. */
 const frameBytesCeiling = 127 * 1024 * 1024
 
 /** @param batchBytesMax  the largest batch that can be appended; a leader sends at least one whole batch at a time */
@@ -42,9 +42,9 @@ export interface PeerLinksOptions {
   /** The `PeerLinks` actors of all threads, indexed by thread. */
   readonly links: readonly ActorId[]
   readonly controller: ActorId
-  /** Where this thread listens for peers. Undefined if another thread does, as the platform cannot share a port. */
+  /** Where to listen for peers. Undefined if the platform cannot share a port and another thread listens instead. */
   readonly listen: ListenAt | undefined
-  /** Returns this broker's identity, as the response to `discover` from a broker that looks for a cluster. */
+  /** Returns this broker's identity, to answer a `discover` request from a broker that is looking for a cluster. */
   readonly discovered: () => object
   /** Parses the registration of a joining broker before the controller gets it. @throws Error  if it is invalid */
   readonly readJoin?: (body: object) => object

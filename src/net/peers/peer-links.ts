@@ -229,7 +229,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     return true
   }
 
-  /** Returns the open link for a frame of `bytes`. If the frame cannot be sent, counts a drop and returns undefined. */
+  /** Returns the link to a member if it can take a frame of this size. Otherwise counts the frame as dropped. */
   #linkTo (member: MemberId, bytes: number): Outgoing | undefined {
     const link = this.#peers.linkTo(member)
     if (link === undefined) {

@@ -48,7 +48,7 @@ export class RaftGroups {
     before.next = group.next
   }
 
-  /** Returns the actor of the group whose bytes begin at `start`, or undefined if the group is not on this broker. */
+  /** Finds a Raft group's actor by the encoded key at `start`. Returns undefined if this broker lacks the group. */
   actorAt (bytes: Uint8Array, start: number): ActorId | undefined {
     let group = this.#byHash.get(hashAt(bytes, start))
     while (group !== undefined && !isAt(group.bytes, bytes, start)) group = group.next

@@ -63,9 +63,9 @@ export interface Identity {
 export interface ReceptionHost {
   /** Undefined if this broker belongs to no cluster yet. */
   readonly identity: Identity | undefined
-  /** The monotonic time in milliseconds, as read in this event loop turn or the previous one. */
+  /** The monotonic time in milliseconds, cached during this event loop turn or the previous one. */
   readonly now: number
-  /** Returns this broker's identity, as the response to `discover` from a broker that looks for a cluster. */
+  /** Returns this broker's identity, to answer a `discover` request from a broker that is looking for a cluster. */
   discovered(): object
   /** Forwards a request to join the cluster to the controller. The outcome goes to `from.joined` or `from.reject`. */
   join(from: Incoming, correlation: number, body: object): void
@@ -150,11 +150,11 @@ export class Incoming implements FrameHandler {
   /** The peer's handshake frame, which identifies it. Set once this broker has accepted the handshake. */
   #hello: Hello | undefined
   #version = 0
-  /** When the connection's timeout started. A request or join response clears it, and the next `sweep` restarts it. */
+  /** When the timeout began. Cleared when a request arrives or a join is answered; the next `sweep` sets it again. */
   #since: number | undefined
   #waitMsMax = helloMsMax
   #requestCount = 0
-  /** The heartbeat response, reused while the correlation id is the same. It is immutable, so a socket may keep it. */
+  /** The last heartbeat response, reused for the same correlation id. It is never modified, so sockets may keep it. */
   #beatResponse = noResponse
   #beatCorrelation: number | undefined
   /** Whether the connection is closed or closing. Nothing more is read or written. */

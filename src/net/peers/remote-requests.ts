@@ -40,9 +40,9 @@ export interface RemoteRequestsHost {
 
 export class RemoteRequests {
   readonly #host: RemoteRequestsHost
-  /** The sender of each request in flight, by the correlation id under which it was passed to the local partition. */
+  /** Who sent each request in flight. The key is the correlation id used to forward it to the local partition. */
   readonly #open = new Map<number, Origin>()
-  /** Maps each sender's random id to the highest message number seen from it. The least recently seen comes first. */
+  /** The highest message number from each sender, by the sender's random id. The longest-silent sender is first. */
   readonly #highestSeen = new Map<number, number>()
 
   constructor (host: RemoteRequestsHost) {
@@ -83,7 +83,7 @@ export class RemoteRequests {
 
   #respond ({ from, life, number, thread }: Origin, reply: Message): void {
     const pack = (reply: Message): Uint8Array => encode({ life, number, thread, reply } satisfies RemoteReply)
-    // If the reply cannot be sent, a short failure reply may still fit. Otherwise the request times out at the sender.
+    // If the reply cannot be sent, try a short failure reply. If that fails too, the sender's request times out.
     if (!this.#host.respond(from, pack(reply)) && reply !== failureReply) this.#host.respond(from, pack(failureReply))
   }
 
@@ -97,5 +97,5 @@ export class RemoteRequests {
   }
 }
 
-/** The reply to a failed request. No request expects this kind of reply, so the sender reports it as undeliverable. */
+/** Sent back when a request fails. The requesting broker treats any unexpected kind of reply as undeliverable. */
 const failureReply: Message = { kind: 'undeliverable' }

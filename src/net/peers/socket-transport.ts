@@ -25,7 +25,7 @@ const lingerMs = 2000
 /** TCP keep-alive detects a peer whose machine disappeared while nothing is being sent to it. */
 const keepAliveMs = 10_000
 
-/** The limit for unused frame buffers kept for reuse. It fits a few frames, as only large batches exceed 1 MiB. */
+/** The most bytes of idle frame buffers kept for reuse. A few frames fit, because only large batches exceed 1 MiB. */
 const assemblyIdleBytesMax = 4 * 1024 * 1024
 
 /** The record type and major version with which a TLS alert and a handshake begin. */
@@ -102,7 +102,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
   readonly remote: string
   handler!: FrameHandler
   #socket!: NodeSocket
-  /** Hands an incoming connection to the Kafka server. Undefined for a plaintext one if brokers are set to use TLS. */
+  /** Hands an incoming connection to the Kafka server. Unset if the connection is plaintext but brokers use TLS. */
   #handover: SocketHandover | undefined
   /** Runs if an outgoing connection closes during its TLS handshake. Cleared if this side closes it on purpose. */
   #afterFailedHandshake: (() => void) | undefined

@@ -33,9 +33,9 @@ const helloBytes = new Uint8Array(4096)
 
 /** The TLS policy of one port. A method that returns a string instead of a channel rejects with that reason. */
 export interface TlsPort {
-  /** Returns the TLS server that performs a new handshake. It is handed accepted sockets, and never listens itself. */
+  /** Returns the TLS server to use for a new handshake. The server never listens; it is given accepted sockets. */
   server(): tls.Server
-  /** Decides on a connection without TLS. `first` is its first byte, or undefined if it sent nothing in time. */
+  /** Accepts or rejects a plaintext connection. `first` is the first byte, or undefined if none arrived in time. */
   plaintext(first: number | undefined): Channel | string
   secured(socket: tls.TLSSocket, host: string): Channel | string
   /** Returns the cause of a failed handshake, for the log. */
@@ -58,8 +58,9 @@ export class Acceptor {
   readonly #limits: typeof acceptorLimits
   readonly #warnings: RateLimitedLogger
   /**
-   * The pending connections, ordered by their last progress. Those accepted while file descriptors were short use a
-   * reserve of descriptors. They have their own set, as evicting an ordinary connection frees none of the reserve.
+   * The pending connections, ordered by when they last made progress. A connection accepted during a shortage of file
+   * descriptors uses a reserved descriptor. Such connections have their own set, because evicting an ordinary
+   * connection would not free a reserved descriptor.
    */
   readonly #ordinary = new ByAddress<Arrival>()
   readonly #reserved = new ByAddress<Arrival>()
@@ -78,7 +79,7 @@ export class Acceptor {
     return this.#arrivals.size
   }
 
-  /** Takes a raw handle, from which nothing has been read. */
+  /** Takes over a new connection. `handle` is its raw TCP handle, and must not have been read from yet. */
   accept (handle: unknown, remote: string, port: TlsPort, accept: Accept): void {
     const { connectionsMax, openMsMax } = this.#limits
     const { fd } = handle as { readonly fd?: number }
@@ -164,7 +165,7 @@ function watched (server: tls.Server): tls.Server {
     .on('tlsClientError', (error, socket) => arrivalOf(socket)?.failed(error))
 }
 
-/** A new connection, from its accept until it is handed to its protocol or closed. */
+/** Tracks a newly accepted connection until it is passed to the protocol's handler or closed. */
 class Arrival implements Handshake {
   readonly host: string
   cancelTimer!: () => void
@@ -202,7 +203,7 @@ class Arrival implements Handshake {
     return this.#hello.length < helloBytes.length
   }
 
-  /** Hands the connection on without TLS if the port allows it. Otherwise closes it, logging `rejection` if given. */
+  /** Passes the connection on unencrypted, or closes it if the port forbids that. `rejection` is the reason to log. */
   #passPlaintext (rejection?: string): void {
     const { handle, fd, remote, port, accept } = this.#accepted
     const first = this.#first

@@ -114,7 +114,7 @@ export class ClientPorts {
     }
   }
 
-  /** Audits a rejected certificate. The returned reason omits its details, so that repeated log lines can be merged. */
+  /** Writes a rejected certificate to the audit log. Returns a generic reason, so repeated log lines can be merged. */
   #refused (certificate: X509Certificate, origin: Origin, code: string): string {
     const cause = `the client's certificate is invalid (${code})`
     const names = `serial ${certificate.serialNumber} from ${String(certificate.issuer).split('\n').reverse().join()}`

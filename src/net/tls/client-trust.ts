@@ -68,7 +68,7 @@ function expiryOf (chain: readonly X509Certificate[], anchors: readonly X509Cert
   while (reached.length > 0) {
     const { certificate: issuer, untilMs } = reached.sort((a, b) => a.untilMs - b.untilMs).pop()!
     if (issuer.raw.equals(leaf)) return untilMs
-    // Only a CA may issue certificates. Trust anchors are exempt, as an old root may lack the extension for CAs.
+    // Only a CA may issue certificates. Trust anchors skip this check, because old roots may lack the CA flag.
     if (!issuer.ca && !anchors.includes(issuer)) continue
     for (const certificate of left) {
       if (!hasSigned(issuer, certificate)) continue

@@ -13,9 +13,9 @@ import { ByAddress } from '../by-address.ts'
 const timeShare = 1 / 4
 /** After an idle period, handshakes may run for this long before the limit on their share of time applies. */
 const burstMs = 10
-/** The start of a handshake counts as at least this much of the time budget, as some of its work is unmeasurable. */
+/** Starting a handshake uses at least this much of the time budget, because some of the work cannot be measured. */
 const firstTurnMsMin = 1
-/** Caps the time counted for a handshake step, as a longer one was paused by the OS or the garbage collector. */
+/** The most time counted for one handshake step. Anything longer means the OS or the GC paused the thread. */
 const turnMsMax = 10
 export const readingMax = 32
 /** A handshake may read from its socket for at least this long before it is paused in favour of another. */
@@ -23,7 +23,7 @@ const readingMsMin = 4
 
 export interface Handshake {
   readonly host: string
-  /** Begins the handshake. Its work is done by the end of the callbacks that it schedules with `process.nextTick`. */
+  /** Starts the handshake. This step is finished once the `process.nextTick` callbacks that it schedules have run. */
   begin(): void
   pause(): void
   resume(): void

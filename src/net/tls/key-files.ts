@@ -27,7 +27,7 @@ export const isBinary = (bytes: Buffer): boolean => bytes[0] === tags.sequence &
 export const pemOf = (label: string, der: Buffer): string =>
   `-----BEGIN ${label}-----\n${der.toString('base64').replaceAll(/.{1,64}/g, '$&\n')}-----END ${label}-----\n`
 
-/** Returns the DER of each PEM block with this label. Throws if one is cut off, as in a file that is being copied. */
+/** Decodes each PEM block with this label to DER. Throws if a block is cut off, for example in a half-copied file. */
 export function blocksIn ({ name, bytes }: KeyFile, label: string): Buffer[] {
   if (isBinary(bytes)) return attempt(`${name} is cut off or damaged`, () => [...elementsIn(bytes)].map(e => e.whole))
   const text = textOf(bytes)

@@ -1,6 +1,6 @@
 /**
- * Reads revocation lists (RFC 5280, section 5.1). OpenSSL cannot check them for the broker, because it demands a list
- * from every CA of a chain. A list can have hundreds of thousands of entries, so no tree of objects is built for them.
+ * Parses certificate revocation lists (RFC 5280, section 5.1). OpenSSL's own check is unusable, because it needs a list
+ * from every CA in a chain. A list can name hundreds of thousands of certificates, so no object tree is built.
  */
 import { constants, hash, verify, type X509Certificate } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'

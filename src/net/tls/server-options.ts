@@ -13,10 +13,10 @@ const ciphers = [
   'ECDHE+CHACHA20'
 ].join(':')
 
-/** Disables TLS session resumption, which skips certificate and key checks. By default Node resumes only by ticket. */
+/** Turns off session tickets, Node's only default way to resume TLS. Resuming would skip certificate and key checks. */
 export const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION
 
-/** Returns the options for client ports. `ca` is always set, because without it Node trusts the public authorities. */
+/** Returns the TLS options for client ports. Always sets `ca`, because Node would otherwise trust the public CAs. */
 export function serverOptions ({ cert, key }: KeyPair, ca: readonly string[]): tls.SecureContextOptions {
   return {
     cert,

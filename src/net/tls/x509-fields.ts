@@ -8,7 +8,7 @@ export interface Element {
   readonly whole: Buffer
 }
 
-/** Identifies a CA by its name and its key, because two of them may have the same name. */
+/** Identifies a certificate authority (CA). The key id is needed because two CAs may have the same name. */
 export interface IssuerId {
   readonly name: string
   readonly keyId: string | undefined
@@ -69,7 +69,7 @@ export function extensionOf (wrapper: Element | undefined, oid: string): Element
   return childrenOf(extensions.find(([id]) => hexOf(id) === oid)?.at(-1))[0]
 }
 
-/** Normalizes an X.509 name, because a CA may write it with other string types or spaces in its revocation lists. */
+/** Normalizes an X.509 name for comparison. A CA's revocation lists may encode or space its name differently. */
 function nameOf (name: Element): string {
   return childrenOf(name).flatMap(childrenOf).reverse().map(attribute => {
     const { tag, content } = childrenOf(attribute)[1]!

@@ -1,4 +1,7 @@
-/** Creates, replaces or ends a cluster-wide silence of alerts. It needs Alter on the cluster and feature level 12. */
+/**
+ * Silences alerts cluster-wide, or replaces or ends a silence. Requires the Alter permission on the cluster, and
+ * feature level 12.
+ */
 import { silenceFields } from '../alerts.ts'
 import { defineApi } from '../api.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'

@@ -1,4 +1,4 @@
-/** Sets and deletes SCRAM credentials. A request may name each user once, and the response has one result for each. */
+/** Sets and deletes SCRAM credentials. A user may appear only once in a request, and gets one result. */
 import { defineApi } from '../api.ts'
 import { array, bool, byteString, int8, int16, int32, string } from '../schema.ts'
 

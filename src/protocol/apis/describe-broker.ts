@@ -1,4 +1,4 @@
-/** Describes the broker that receives the request: its program, its threads, its disk and its own settings. */
+/** Returns the version, threads, disk space and settings of the broker that receives the request. */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
 

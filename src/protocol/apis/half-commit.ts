@@ -1,6 +1,6 @@
 /**
- * Commits half messages, which makes them visible to consumers. The response reports each as `delivered`, with its
- * offset, or with its outcome if it was already decided.
+ * Commits half messages, which are hidden from consumers until then. For each message, the response has the status
+ * `delivered` and the offset. If a message was already committed or rolled back, it has that earlier outcome.
  */
 import { defineApi } from '../api.ts'
 import { messagesResponse, messagesRequest } from '../pending-message.ts'

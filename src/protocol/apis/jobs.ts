@@ -1,6 +1,6 @@
 /**
- * The APIs of the job queue, which clients send to the leader of partition 0 of `__jobs`. Every export of this file
- * becomes an entry of `apis`.
+ * The APIs of the job queue. Clients send these requests to the leader of partition 0 of `__jobs`. Everything that this
+ * file exports is registered in `apis`.
  */
 import { defineApi } from '../api.ts'
 import { jobStatus, jobsError, reservedJob, retryToken, tubeLimits } from '../jobs.ts'
@@ -40,7 +40,7 @@ export const jobPut = defineApi({
       onChildFailure: int8().since(1).or(0),
       /** The producer's trace context, in up to 1 KiB. A broker that cannot keep it ignores it. */
       trace: string().tagged(0),
-      /** The job replaces the tube's waiting job with this debounce id (up to 255 bytes). It needs feature level 14. */
+      /** Replaces the tube's waiting job that has the same debounce id. Up to 255 bytes; needs feature level 14. */
       debounceId: string().since(1).tagged(1),
       /** How long the job may stay buried before it is cancelled, or 0 for ever. It needs feature level 14. */
       keepFailedMs: int64().since(1).tagged(2)
@@ -122,7 +122,10 @@ export const jobFinish = defineApi({
       resultDropped: bool().since(1).tagged(2),
       /** The stack trace of `error`. From feature level 14 on, the leader keeps its first 4 KiB. */
       stack: string().tagged(3),
-      /** Set if the worker finished after its reservation ended, so a deletion without a token counts as success. */
+      /**
+       * The worker finished after its reservation had ended. The deletion then counts as a successful run, even though
+       * it has no reservation token.
+       */
       isLate: bool().tagged(4),
       retry: retryToken.tagged(5)
     })
@@ -154,14 +157,17 @@ export const jobFind = defineApi({
     withBody: bool().or(false),
     /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
     limit: int32().or(1),
-    /** Whether the client knows states 4 to 6. If not, blocked and failed show as delayed, and done jobs are hidden. */
+    /**
+     * Whether the client understands states 4 to 6. If false, `blocked` and `failed` jobs are reported as `delayed`,
+     * and `done` jobs are left out.
+     */
     allStates: bool().tagged(0),
     /** Selects the job of `tube` with this idempotency key. Like `search`, it needs feature level 14. */
     ownId: string().tagged(1),
     /** Examines up to 1,000 unfinished jobs of `tube`, and selects those whose body or last error has the text. */
     search: struct({
       text: string(),
-      /** Whether to search jobs in every state. If not, `state` applies, and delayed includes blocked and failed. */
+      /** If false, only jobs in `state` are searched, and `delayed` also matches `blocked` and `failed` jobs. */
       inAnyState: bool(),
       /** The cursor of the previous response, or empty. */
       cursor: string()
@@ -231,7 +237,7 @@ export const jobTubes = defineApi({
     isEndless: bool().tagged(0),
     /** Lets the broker recognize a retry of this request. It is used only when pausing. */
     retry: retryToken.tagged(1),
-    /** Whether `kick` applies only to buried jobs, and never falls back to delayed ones. Older brokers ignore it. */
+    /** If true, `kick` leaves delayed jobs alone even when no job is buried. Older brokers ignore this field. */
     buriedOnly: bool().tagged(2)
   },
   response: {
@@ -250,7 +256,7 @@ export const jobTubes = defineApi({
       oldestReadyMs: int64(),
       /** The number of reserve requests that wait for a job of this tube. */
       waiting: int32(),
-      /** The number of beanstalkd connections that put into this tube (`using`), or reserve from it (`watching`). */
+      /** How many beanstalkd connections have chosen this tube for putting (`using`) or reserving (`watching`) jobs. */
       using: int32(),
       watching: int32(),
       /** `put`, `deleted`, `timeouts` and `pauses` count from the election of the current leader. */
@@ -260,14 +266,17 @@ export const jobTubes = defineApi({
       pauses: int64(),
       pauseMs: int64(),
       pauseLeftMs: int64(),
-      /** Job counts: `blocked` await children, `failed` have a buried descendant, and `done` are kept for results. */
+      /**
+       * `blocked` counts the jobs that wait for their children, `failed` the jobs that have a buried descendant, and
+       * `done` the finished jobs whose results are still kept.
+       */
       blocked: int64().tagged(0),
       failed: int64().tagged(1),
       done: int64().tagged(2),
       limits: struct(tubeLimits).nullable().tagged(3),
-      /** What holds back the ready jobs. 0: nothing, 1: a pause, 2: concurrency, 3: the rate, 4: key concurrency. */
+      /** What blocks the ready jobs. 0: nothing, 1: a pause, 2: `concurrency`, 3: `rate`, 4: `keyConcurrency`. */
       heldBy: int8().tagged(4),
-      /** The number of fairness keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
+      /** How many fairness keys have jobs in the tube. `keysAtLimit` counts the keys that reached `keyConcurrency`. */
       keys: int32().tagged(5),
       keysAtLimit: int32().tagged(6),
       /** The tube's busiest fairness keys, at most 10. They are sent only if the request names the tube. */
@@ -336,15 +345,18 @@ export const jobChildren = defineApi({
   response: {
     ...jobsError,
     jobs: array(jobStatus).or([]),
-    /** How many of `jobs` belong to each parent. With `hasMore`, it ends at the first parent with unlisted children. */
+    /**
+     * The number of children in `jobs` for each parent. If `hasMore` is true, this array stops at the first parent
+     * whose children did not all fit.
+     */
     counts: array(int32()).or([]),
     hasMore: bool().or(false)
   }
 })
 
 /**
- * Cancels an unfinished job in any state, and those jobs of its flow that deleting it would also affect. It also ends
- * their reservations. The broker responds when all of that is committed. It needs feature level 14.
+ * Cancels an unfinished job in any state. This reaches the same parent and child jobs as a deletion would, and ends the
+ * reservations of all cancelled jobs. The broker responds once the change is committed. Needs feature level 14.
  */
 export const jobCancel = defineApi({
   key: 10010,

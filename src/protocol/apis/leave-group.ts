@@ -1,4 +1,4 @@
-/** Removes members from a group: one up to version 2, and several from version 3. Version 5 adds a reason for each. */
+/** Removes a member from a group. From version 3 it can remove several, and from version 5 give a reason for each. */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, string } from '../schema.ts'
 

@@ -1,4 +1,4 @@
-/** Lists the audit entries that one broker has in memory, the newest first. It needs Alter on the cluster. */
+/** Lists the audit events in one broker's memory, newest first. Requires the Alter permission on the cluster. */
 import { defineApi } from '../api.ts'
 import { array, int16, int32, string } from '../schema.ts'
 

@@ -36,11 +36,14 @@ export const orderedRelease = defineApi({
   response: {
     throttleTimeMs: int32().or(0),
     ...partitionError,
-    /** From `begin` and `finish`: the slot table's version, and (below) the counts of partitions and assigned slots. */
+    /** The `begin` and `finish` steps return the slot table's version and counts of partitions and assigned slots. */
     generation: int32().or(0),
     partitions: int32().or(0),
     slots: int32().or(0),
-    /** From the `fence` step: the partition's offsets, and whether pending messages or a transaction may add more. */
+    /**
+     * The `fence` step returns the partition's offset range. It also reports pending messages and open transactions,
+     * because both can still add messages to the partition.
+     */
     startOffset: int64().or(-1),
     endOffset: int64().or(-1),
     pending: int64().or(0),

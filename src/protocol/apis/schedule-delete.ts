@@ -1,4 +1,4 @@
-/** Deletes a schedule, but not the jobs or messages it has created. The response has the schedule, if it existed. */
+/** Deletes a schedule and returns it, if it existed. Jobs and messages that the schedule has created remain. */
 import { defineApi } from '../api.ts'
 import { retryToken } from '../jobs.ts'
 import { schedulePlace, schedulesResponse } from '../schedules.ts'

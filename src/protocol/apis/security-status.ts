@@ -19,7 +19,7 @@ export const securityStatus = defineApi({
     /** The broker's `security.mode`: `off`, `migrate` or `on`. */
     mode: string().or(''),
     featureLevel: int16().or(0),
-    /** The offset of the metadata log up to which every thread has applied users and ACLs, or -1 if it is unknown. */
+    /** How far all threads have applied changes to users and ACLs: an offset in the metadata log, or -1 if unknown. */
     appliedOffset: int64().or(-1),
     /** The certificates and revocation lists in use, the broker's own first. Revocation lists have no `serial`. */
     certificates: array({ file: string(), subject: string(), serial: string(), expiresMs: int64() }).or([]),
@@ -27,7 +27,7 @@ export const securityStatus = defineApi({
     problems: array(string()).or([]),
     /** The fingerprints of the cluster secrets that the broker accepts. It uses the first. */
     secrets: array(string()).or([]),
-    /** The insecure accesses that the mode `migrate` has allowed since the start: open ones first, then the newest. */
+    /** Insecure accesses that `migrate` mode has allowed since startup: open connections first, then the newest. */
     findings: array({
       /** `plaintext-link`, `plaintext-client`, `anonymous-client` or `would-deny`. */
       kind: string(),
@@ -66,7 +66,7 @@ export const securityStatus = defineApi({
       /** The CA's key identifier in hexadecimal, or empty if it has none. */
       keyId: string(),
       issuedMs: int64(),
-      /** The size of the list's entries. It decides which of two lists issued in the same second is newer. */
+      /** The size of the list of revoked certificates. Breaks the tie between two lists issued in the same second. */
       entryBytes: int64(),
       /** For each revocation list that is not empty, a hash of its entries. */
       digests: array(string())

@@ -21,13 +21,13 @@ export interface LifecycleHost {
   readonly scheduler: Scheduler
   readonly limits: SystemLimits
   readonly onEvent: OnRuntimeEvent
-  /** Begins a turn of the event loop, unless one has begun, and returns the turn's time in monotonic milliseconds. */
+  /** Marks the start of an event loop turn, if not yet marked. Returns the turn's time in monotonic milliseconds. */
   begin(): number
   /** Calls `started` on an actor that has just become `running`. */
   runStarted(cell: Cell): void
   /**
-   * Cancels the timers and requests of an actor that has crashed, stopped or moved. Also fails the requests that were
-   * sent to the actor before its entry in the placement table reached `version`.
+   * Cleans up after an actor has crashed, stopped or moved. Cancels its own timers and requests, and fails the requests
+   * that were sent to it while its version in the placement table was older than `version`.
    */
   forget(cell: Cell, version: number, reason: Undeliverable['reason']): void
   /** Returns whether every connected thread is in `marks`, the threads that have stopped sending to an actor. */
@@ -41,8 +41,8 @@ export interface LifecycleHost {
 interface Leaving {
   readonly marks: Set<ThreadIndex>
   /**
-   * The version of the actor's entry in the placement table when its move began, and senders started to buffer their
-   * messages. Requests sent before then fail if they are still unanswered when the actor stops on this thread.
+   * The actor's version in the placement table at the start of the move, when senders began to buffer their messages.
+   * Requests sent before then fail if they are still unanswered when the actor stops on this thread.
    */
   version: number
   finish: (() => void) | undefined

@@ -197,7 +197,7 @@ export class ActorSystem implements CellHost {
     await this.#lifecycle.leave(id)
   }
 
-  /** Tells thread `to` that this thread will send it no more messages for `actor`, which is moving away from there. */
+  /** Called while `actor` is leaving the given thread. Promises that thread no more messages for it from this one. */
   markEnd (actor: ActorId, to: ThreadIndex): void {
     if (to === this.thread) return
     this.#begin()
@@ -239,8 +239,8 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * Lets each actor do the work that has become due because the date was set by hand, as tests do. Returns whether any
-   * actor did something or is still busy.
+   * Called after the date was set by hand, for example in a test. Lets each actor do the work that is now due, and
+   * returns whether any actor did something or is still busy.
    */
   followDate (): boolean {
     this.#begin()
@@ -290,7 +290,7 @@ export class ActorSystem implements CellHost {
   askFrom (cell: Cell, to: ActorId, body: Message, deadlineMs: number): number {
     this.#begin()
     let correlation = cell.nextCorrelation()
-    // Skip correlation ids that are still in use. This ends soon, as there are far more ids than open requests.
+    // Skip correlation ids that are still in use. The loop is short, because ids far outnumber open requests.
     while (this.#asks.awaits(cell.self, correlation)) correlation = cell.nextCorrelation()
     this.#ask(to, { ...body, replyTo: cell.self, correlation }, deadlineMs)
     return correlation
@@ -476,7 +476,7 @@ export class ActorSystem implements CellHost {
     busy ||= frames > 0
     this.#links.publish(busy && !this.#turns.rested)
     this.#turns.end()
-    // Run another event loop turn instead of sleeping if other threads have just sent messages, as more are likely to
+    // Stay awake for another event loop turn if other threads have just sent messages, because more are likely to
     // follow. Also stay awake if another thread still has to be woken, or an actor waits for a `turn-end` message.
     const more = frames > 0 || this.#links.needsWakeUp || !this.#turnEnds.isEmpty
     if (more || (this.#doorbell !== undefined && !this.#doorbell.sleep(this.#hasWork))) this.#begin()
@@ -538,8 +538,8 @@ export class ActorSystem implements CellHost {
   }
 
   /**
-   * Drops the timers, requests and mailbox of an actor that has crashed, stopped or moved. Tells every thread that
-   * requests sent to the actor before its entry in the placement table reached `version` will get no reply.
+   * Drops the timers, requests and mailbox of an actor that has crashed, stopped or moved. Tells all threads to expect
+   * no reply to requests that they sent while the actor's version in the placement table was older than `version`.
    */
   #forget (cell: Cell, version: number, reason: Undeliverable['reason']): void {
     this.#timers.cancelAll(cell)

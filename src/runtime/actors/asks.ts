@@ -15,12 +15,12 @@ export type AskEnd = (requester: ActorId, correlation: number) => void
 
 export class Asks {
   readonly #max: number
-  /** Each open request has an index (a slot) into this and the following arrays. This one holds 1 for slots in use. */
+  /** Requests are stored in parallel arrays, at one index (slot) each. This array holds 1 for each slot in use. */
   readonly #open: number[] = []
   readonly #deadlines: number[] = []
   /** A lower bound on the deadlines of all open requests. */
   #next = Infinity
-  /** The hash table, at most half full. Each element is a request's index in the other arrays plus 1, or 0 if empty. */
+  /** The hash table, kept at most half full. 0 means empty, and n means the request at index n - 1 of the arrays. */
   readonly #table: Int32Array
   readonly #mask: number
   readonly #requesters: ActorId[] = []
@@ -59,7 +59,7 @@ export class Asks {
 
   /**
    * Registers a request.
-   * @param place  the target's entry in the placement table (thread, state and version) when the request was sent
+   * @param place the target actor's thread, state and version at the time when the request was sent
    * @returns false if too many requests are open
    * @throws AssertionError  the requester already has an open request with this correlation, which is a bug
    */
@@ -117,7 +117,10 @@ export class Asks {
     }
   }
 
-  /** Fails the requests sent to an actor before it crashed, stopped or moved, which raised its version to `version`. */
+  /**
+   * Fails the requests that were sent to an actor before it crashed, stopped or moved. Each such event raises the
+   * actor's version in the placement table, and `version` is the new value.
+   */
   endTarget (target: ActorId, version: number, end: AskEnd): void {
     this.#endAll(slot => this.#targets[slot] === target && isOlderVersion(versionOf(this.#places[slot]!), version), end)
   }
@@ -161,7 +164,8 @@ export class Asks {
   #close (slot: number, at: number): void {
     this.#open[slot] = 0
     this.#free[this.#freeCount++] = slot
-    // A lookup stops at the first empty slot, so move back into the gap any later entry that it would cut off.
+    // Deleting leaves a gap in the hash table, and a lookup stops at the first gap. If that would make a later request
+    // impossible to find, move that request back into the gap.
     let gap = at
     for (let next = (gap + 1) & this.#mask, found; (found = this.#table[next]!) !== 0; next = (next + 1) & this.#mask) {
       const home = this.#hash(this.#requesters[found - 1]!, this.#correlations[found - 1]!)
@@ -173,8 +177,8 @@ export class Asks {
   }
 
   #hash (requester: number, correlation: number): number {
-    // Correlation ids are mostly consecutive. Doubling them keeps their entries close together for the CPU cache, but
-    // leaves empty slots in between. That speeds up deletion, which scans forward to the next empty slot.
+    // Correlation ids are mostly consecutive. Doubling them keeps requests close together in the table, which suits the
+    // CPU cache, but leaves gaps in between. The gaps speed up deletion, which scans forward to the next gap.
     return ((correlation << 1) + Math.imul(requester, 0x9e3779b1)) & this.#mask
   }
 }

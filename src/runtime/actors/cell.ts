@@ -16,7 +16,7 @@ export interface ActorContext {
   readonly attempt: number
   /** Whether this is the actor's first start in this process, rather than a restart or a move between threads. */
   readonly fresh: boolean
-  /** Declares that the actor's files may need recovery. Until the factory succeeds, a shutdown counts as unclean. */
+  /** Call this if the actor's files may need recovery. A shutdown then counts as unclean until the factory succeeds. */
   readonly mustRecover: () => void
 }
 

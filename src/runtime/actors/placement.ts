@@ -27,7 +27,7 @@ export const ActorState = {
 } as const
 export type ActorState = typeof ActorState[keyof typeof ActorState]
 
-/** An actor's entry in the placement table: its thread, its state and a version, packed into 32 bits. */
+/** What the placement table stores for an actor: its thread, its state and a version, packed into 32 bits. */
 export type Place = number
 
 export const actorsMax = 65_536
@@ -69,12 +69,12 @@ export class Placement {
     return this.#words.length
   }
 
-  /** Returns an actor's entry with one atomic load. An id beyond the end of the table has the state `free`. */
+  /** Atomically reads an actor's thread, state and version. An id beyond the table gives `ActorState.free`. */
   lookup (id: ActorId): Place {
     return id < this.#words.length ? Atomics.load(this.#words, id) : ActorState.free
   }
 
-  /** Writes the actor's thread and state, and increments the entry's version. Returns the new entry. */
+  /** Sets the actor's thread and state, and increments its version. Returns all three, packed into one number. */
   set (id: ActorId, thread: ThreadIndex, state: ActorState): Place {
     assert(id >= 0 && id < this.#words.length, 'actor id out of range')
     assert(thread >= 0 && thread < threadsMax, 'thread index out of range')

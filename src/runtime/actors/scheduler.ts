@@ -1,4 +1,4 @@
-/** The interface through which the actor system reaches the event loop, so that a simulator can replace the loop. */
+/** Hides the event loop from the actor system behind an interface, so that a simulator can replace the loop. */
 import { systemClock, type Clock } from '../../base/clock.ts'
 
 export interface Scheduler {

@@ -8,8 +8,8 @@ import { ActorState } from './placement.ts'
 export const systemId = 0xffffff as ActorId
 
 /**
- * Announces that an actor has crashed, stopped or moved. Requests that were sent to it before its entry in the
- * placement table reached `version` will get no reply.
+ * Announces that an actor has crashed, stopped or moved. A request will get no reply if it was sent while the actor's
+ * version in the placement table was older than `version`.
  */
 export interface ActorDown extends Message {
   readonly kind: 'actor-down'

@@ -66,7 +66,7 @@ export class Timers<Owner> {
     }
   }
 
-  /** Removes and delivers the timers that are due, earliest first. A timer added meanwhile waits for the next call. */
+  /** Removes and delivers due timers, earliest first. It fires at most as many as existed when the call began. */
   fire (now: number, deliver: (owner: Owner, message: Message) => void): void {
     for (let left = this.#heap.count; left > 0 && this.next <= now; left--) {
       const slot = this.#heap.first

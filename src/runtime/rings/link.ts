@@ -210,8 +210,8 @@ export class Link {
   }
 
   /**
-   * Returns whether a queued frame now fits into the outgoing ring. If it does not fit, the peer wakes this thread when
-   * it frees space. Call it only after this thread has set its 'sleeping' flag.
+   * Returns whether the next queued frame now fits into the outgoing ring. If not, the receiving thread will wake this
+   * one after freeing space. This thread must set its 'sleeping' flag before the call.
    */
   canGoOn (): boolean {
     const frame = this.#waiting.peek()

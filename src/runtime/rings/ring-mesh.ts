@@ -1,4 +1,7 @@
-/** Allocates shared memory: flags and an overflow area per thread, and a ring buffer from each thread to each other. */
+/**
+ * Allocates the memory that threads share. Each thread gets its flags, an overflow area, and one outgoing ring buffer
+ * for every other thread.
+ */
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { LinkEnds } from './link.ts'
 import { createRing } from './ring.ts'

@@ -204,7 +204,7 @@ export class RingWriter {
   }
 }
 
-/** The consumer's end. Used by one thread only. After {@link next}, `offset`, `length` and `tag` describe the frame. */
+/** Reads a ring, on one thread only. Each {@link next} sets `offset`, `length` and `tag` for the next frame. */
 export class RingReader {
   /** The memory that holds the current frame's payload: the ring, or the producer's overflow memory (spill area). */
   memory: Memory

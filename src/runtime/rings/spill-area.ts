@@ -15,7 +15,7 @@ export interface Extent {
   readonly end: number
   /** The offset of the first unused byte. */
   next: number
-  /** The pages can be freed once the receiver has read the ring to this position, past the last frame using them. */
+  /** The ring position after the last frame that uses these pages. They can be freed once the receiver gets there. */
   sequence: number
 }
 
@@ -56,13 +56,13 @@ export class SpillArea {
     return extent
   }
 
-  /** Frees all pages of a ring. Its receiving thread must have exited, as a hung thread might still read them. */
+  /** Frees all pages of a ring. Wait until its receiving thread has exited: a hung thread might still read them. */
   forget (ring: SpillingRing): void {
     for (const extent of this.#extents.get(ring) ?? []) this.#free(extent)
     this.#extents.delete(ring)
   }
 
-  /** Frees the pages that receivers have read. `active` is about to allocate, so it stays in the map even if empty. */
+  /** Frees the pages that have been read. The given ring is about to allocate, so its list is kept even if empty. */
   #reclaim (active: SpillingRing): void {
     for (const [ring, extents] of this.#extents) {
       while (extents.length > 0 && ring.isReleased(extents[0]!.sequence)) this.#free(extents.shift()!)

@@ -3,15 +3,15 @@
  * values that the supervisor watches. Each word that is used for waking has a cache line of its own.
  */
 
-/** The counter on which a sleeping thread waits. Another thread wakes it by incrementing and notifying this word. */
+/** A sleeping thread waits on this counter. To wake the thread, increment the counter and call `Atomics.notify`. */
 export const bellWord = 0
 /** 1 while the thread sleeps and must be woken. The owner sets it, and the waking thread clears it. */
 export const sleepingWord = 32
-/** 1 if the thread may have unread messages. Senders set it, and the thread clears it before it polls its rings. */
+/** 1 if the thread may have unread messages. Senders set this flag. The thread clears it before polling its rings. */
 export const mailWord = 48
 /** The heartbeat counter, which the thread increments periodically as long as its event loop runs. */
 export const beatWord = 64
-/** The actor whose `receive` is running or ran last, or -1. It is written non-atomically, so use it only for logs. */
+/** The id of the actor that is running or ran last, or -1. Writes are not atomic, so use it only for logging. */
 export const currentActorWord = 65
 /** How busy the thread's event loop was between its last two heartbeats, in thousandths. The thread writes it. */
 export const utilizationWord = 66

@@ -32,7 +32,7 @@ export class ConnectionCounts {
     this.#counts.fill(0, this.#ownTable, this.#ownTable + threadSlots)
   }
 
-  /** Counts an opened (1) or closed (-1) connection for a user or address, and returns its total over all threads. */
+  /** Adds 1 or -1 to the connection count of a user or address. Returns the new count, summed over all threads. */
   change (key: string, change: 1 | -1): number {
     let total = (this.#own.get(key) ?? 0) + change
     if (total === 0) this.#own.delete(key)

@@ -7,8 +7,8 @@ import { getHeapStatistics } from 'node:v8'
 
 const everyMs = 20
 /**
- * The fraction of the heap limit above which the thread is ended. A heap this full holds mostly live objects, because
- * V8 collects garbage before it fills half of the space that the live objects leave free.
+ * The thread is ended when it uses more than this fraction of its heap limit. Such a heap is mostly live objects,
+ * because V8 collects garbage before the garbage takes up half of the remaining space.
  */
 const shareMax = 0.8
 

@@ -14,7 +14,7 @@ import { actorsMax } from '../actors/placement.ts'
 
 /** Threads report their load every second. A report older than this means that the thread is blocked or dead. */
 const loadAgeMsMax = 2500
-/** The exclusive right to move actors to or from a thread expires after this many load samples, if never released. */
+/** A thread is locked while actors move to or from it. An unreleased lock expires after this many load samples. */
 const claimSamples = 30
 /** How many load measurements to await after moving an actor. The first one still includes time before the move. */
 const settleSamples = 2
@@ -57,7 +57,7 @@ export class LoadBoard {
     Atomics.store(this.#countdowns, thread, hasChanged ? settleSamples : 0)
   }
 
-  /** Returns how often load balancing has moved an actor. The count restarts when it moves to its clients' thread. */
+  /** Returns how often an actor was moved to balance load. Moving it to its clients' thread resets the count. */
   timesGiven (actor: ActorId): number {
     return this.#timesGiven[actor]!
   }

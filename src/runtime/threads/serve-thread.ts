@@ -1,4 +1,4 @@
-/** The code that runs in a worker thread. It is apart from thread.ts, so that the main thread loads no actor system. */
+/** The code that runs in a worker thread. Keeping it out of thread.ts saves the main thread from loading actor code. */
 import { flushCompileCache } from 'node:module'
 import { getHeapStatistics } from 'node:v8'
 import { MessageChannel, resourceLimits, type MessagePort } from 'node:worker_threads'
@@ -41,7 +41,8 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     limits: init.limits,
     onEvent: event => {
       running?.onEvent?.(event)
-      // If an actor hangs while closing, only ending the thread reliably releases its files. All actors then restart.
+      // If an actor hangs while closing, the only sure way to release its files is to end the thread, so throw. All
+      // actors of this thread then restart.
       if (event.kind === 'actor-close-late') {
         throw new Error(`actor ${event.actor} did not close within ${event.closeMs} ms`)
       }

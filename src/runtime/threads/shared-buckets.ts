@@ -1,7 +1,7 @@
 /**
- * Token buckets in shared memory, so that a rate holds for a whole broker however its work is spread over the threads.
- * A bucket has three words: its balance in thousandths of a byte, the time up to which it has been refilled, and the
- * total of all reservations. There is no lock, so a thread that dies cannot block the others.
+ * Token buckets in shared memory, so that a rate limit applies to the whole broker, whichever threads do the work. Each
+ * bucket stores three numbers: its balance in thousandths of a byte, the time of its last refill, and the total of all
+ * reservations. There is no lock, so a thread that dies cannot block the others.
  */
 import type { Clock } from '../../base/clock.ts'
 

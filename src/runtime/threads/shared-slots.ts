@@ -4,7 +4,7 @@ export function createSharedSlots (count: number): SharedArrayBuffer {
   return new SharedArrayBuffer(count * 4)
 }
 
-/** One thread's handle on the semaphore. A thread holds at most one slot, which then stores its thread index + 1. */
+/** One thread's handle on the semaphore. A thread takes at most one slot, by writing its own index + 1 into it. */
 export class SharedSlots {
   readonly #words: Int32Array
   readonly #holder: number

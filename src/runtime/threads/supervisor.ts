@@ -30,7 +30,7 @@ import { beatMsOf, ThreadWatch } from './thread-watch.ts'
 
 export const supervisorDefaults = {
   ringFirstSequence: 0,
-  /** A thread is terminated if its heartbeat counter, which its event loop increments, stands still for this long. */
+  /** Each thread's event loop increments a heartbeat counter. If that stops for this long, the thread is terminated. */
   silentMs: 5000,
   /** Above this resident size, high memory use is reported and hung threads are terminated four times sooner. */
   rssBytesMax: Infinity,
@@ -59,7 +59,7 @@ export const supervisorDefaults = {
   closeMs: 8000,
   restartFirstMs: 50,
   restartMsMax: 5000,
-  /** After a thread has run this long, its next crash counts as the first for the back-off and the restart limit. */
+  /** Once a thread has run this long, earlier crashes no longer count towards its restart delay or restart limit. */
   restartStableMs: 60_000,
   restartAttemptsMax: 20
 }
@@ -256,7 +256,7 @@ export class Supervisor implements SupervisorControl {
     return clean
   }
 
-  /** Closes all actors. That may take long, as each has files to sync, so it times out only when progress stops. */
+  /** Closes all actors. Syncing their files can take a long time, so this times out only if progress stops. */
   async #closeActors (): Promise<boolean> {
     const { closeMs, startMs } = this.#options
     this.#closesActors = true
@@ -390,7 +390,7 @@ export class Supervisor implements SupervisorControl {
     cancel()
   }
 
-  /** Marks a thread's actors as unreachable and disconnects its peers, so that no request waits for those actors. */
+  /** Marks a lost thread's actors as unreachable and disconnects the other threads from it, so no request hangs. */
   #lose (slot: Slot): void {
     slot.running = false
     for (const placed of this.#placed.values()) {
@@ -471,18 +471,15 @@ export class Supervisor implements SupervisorControl {
 
   // ---- Starting and moving actors
 
-  /**
-   * Starts an actor on its thread. Does nothing while the thread is being replaced, as the replacement starts all its
-   * actors.
-   */
+  /** Starts an actor on its thread. If the thread is being replaced, does nothing: the new one will start the actor. */
   async #startActor ({ id, spec, thread }: Placed): Promise<void> {
     if (!this.#slots[thread]!.running) return
     await this.#call(thread, this.#options.startMs, control => control.start(id, spec)).catch(ignoreGone)
   }
 
   /**
-   * Stops an actor on its thread. Its entry in `#placed` is kept until it has stopped or its thread has exited, because
-   * no new instance of the actor may run while the old one still opens or closes files.
+   * Stops an actor. The actor stays in `#placed` until it has stopped or its thread has exited, because a new instance
+   * must not run while the old one is still opening or closing files.
    */
   async #endActor (placed: Placed): Promise<void> {
     const { id, thread } = placed
@@ -505,8 +502,9 @@ export class Supervisor implements SupervisorControl {
     this.placement.set(id, from, ActorState.moving)
     const left = this.#call(from, leaveMs, control => control.leave(id))
     const marked = this.#slots.map(async ({ index, thread }) => {
-      // Each thread tells the actor's old thread that it has stopped sending to the actor. Even a thread that is still
-      // starting must, as it may be connected already. Failures are ignored, since no one waits for a dead thread.
+      // Have every other thread tell the old thread that no more messages for the actor will follow. Include threads
+      // that are still starting, because they may be connected already. Ignore failures, because nobody waits for a
+      // dead thread.
       if (thread !== undefined && index !== from) {
         await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
       }

@@ -1,4 +1,4 @@
-/** The control calls between the supervisor and a worker thread. Only these use comlink; actors' messages do not. */
+/** The control calls between the supervisor and a worker thread. Unlike actor messages, they use comlink for RPC. */
 import * as Comlink from 'comlink'
 import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
 import type { MessagePort, Worker } from 'node:worker_threads'
@@ -62,7 +62,7 @@ export interface ThreadControl {
   connect(ends: LinkEnds): Promise<void>
   disconnect(thread: ThreadIndex): Promise<void>
   stats(): Promise<ThreadStats>
-  /** Replaces the program's start-up data. Before `open` it does nothing, as `open` brings data at least as new. */
+  /** Replaces the program's start-up data. Ignored before `open()`, which will be given the same or newer data. */
   update(init: unknown): Promise<void>
   acceptPort(port: MessagePort): Promise<void>
   drain(): Promise<void>

@@ -1,4 +1,4 @@
-/** The entry point of a worker thread that runs actors. Node's compile cache is enabled through its environment. */
+/** The entry point of a worker thread that runs actors. An environment variable turns on Node's compile cache. */
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { serveThread } from './serve-thread.ts'

@@ -1,4 +1,4 @@
-/** Shows keys, values, headers and the bodies of jobs, as JSON, text or hexadecimal bytes. */
+/** Shows message keys, values, headers and job bodies in one of three views: JSON, text or hexadecimal. */
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { Bytes } from '../../console/api/schemas/common.ts'

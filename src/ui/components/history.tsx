@@ -57,7 +57,10 @@ export function History (
   </Card>
 }
 
-/** Returns the index of the first sample in the span with data, so that a new cluster's plots are not mostly empty. */
+/**
+ * Returns the index of the sample where a plot starts: the first one within the last `spanMs` that has data. Skipping
+ * the empty samples keeps a new cluster's plots from being mostly blank.
+ */
 function startOf ({ times, series }: Samples, spanMs: number): number {
   const start = times.findIndex((ms, index) =>
     ms >= times.at(-1)! - spanMs && (series.length === 0 || series.some(({ values }) => values[index] !== null))

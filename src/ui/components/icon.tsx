@@ -1,4 +1,4 @@
-/** The console's icons, as strokes on a grid of 24 units. */
+/** The console's icons. Each is an SVG line drawing on a 24 by 24 grid. */
 import type { VNode } from 'preact'
 
 const circle = 'M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18'

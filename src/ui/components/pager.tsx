@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import { useAddress } from '../state/address.ts'
 
-/** Links to the first page and to the next, which starts at `cursor`. Earlier pages are in the browser's history. */
+/** Shows "First page" and "Next page" links. `cursor` starts the next page. To go back, use the browser's history. */
 export function Pager ({ cursor }: { cursor: string | null }): VNode | null {
   const { query, hrefWith } = useAddress()
   if (cursor === null && query.cursor === undefined) return null

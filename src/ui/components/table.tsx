@@ -96,7 +96,7 @@ export function Table<Row> (props: TableProps<Row>): VNode {
   </div>
 }
 
-/** A search box. It sets the URL's `filter` parameter, by which each table with a `textOf` prop filters its rows. */
+/** A search box that sets the URL's `filter` parameter. Tables with a `textOf` prop then show only matching rows. */
 export function Filter ({ label }: { label: string }): VNode {
   const { query, change } = useAddress()
   return <label class='filter'>

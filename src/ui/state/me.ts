@@ -18,7 +18,7 @@ export function curlLogin (me: Me): string[] {
   return me.mechanism === 'OAUTHBEARER' ? ['--oauth2-bearer', 'TOKEN'] : ['-u', me.principal.replace(/^User:/, '')]
 }
 
-/** Guesses whether the user may describe the cluster. It serves only to skip requests that the broker would refuse. */
+/** Guesses whether the user may view cluster details. Used only to skip requests that the broker would refuse. */
 export function maySeeCluster ({ isRestricted, acls }: Me): boolean {
   const allowed = acls.filter(({ resourceType, permission }) => resourceType === 'Cluster' && permission === 'allow')
   return !isRestricted || allowed.some(({ operation }) => ['All', 'Describe', 'Alter'].includes(operation))

@@ -21,7 +21,7 @@ const pagesMax = 20
 export const polls = new Store<ReadonlyArray<Poll<unknown>>>([])
 
 interface PollOptions {
-  /** Whether the poll is not for the screen's main data. It is then left out of the curl commands shown for a view. */
+  /** True if the poll loads something other than the screen's main data. The view's curl commands leave it out. */
   readonly isBackground?: boolean
   /** Whether the response is a paginated list, whose pages are all fetched and joined. */
   readonly isWholeList?: boolean

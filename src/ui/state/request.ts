@@ -2,7 +2,7 @@
 import { type Call, urlOf } from '../text/command.ts'
 import { Store } from './store.ts'
 
-/** The login methods that the broker offers. It is set only while a login is needed, and brings up the login form. */
+/** The login methods that the broker offers, or undefined if no login is needed. Setting this shows the login form. */
 export const loginsOffered = new Store<readonly string[] | undefined>(undefined)
 /** The address at which a sign-in through the identity provider begins, if the broker has one. */
 export const signInUrl = new Store<string | undefined>(undefined)

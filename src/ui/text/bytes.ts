@@ -12,7 +12,7 @@ export function textOf (bytes: Bytes): string {
   return bytes.text ?? new TextDecoder('utf-8', { ignoreBOM: true }).decode(rawBytes(bytes))
 }
 
-/** Writes 16 bytes to a line, as `hexdump -C` does. */
+/** Formats bytes in the style of `hexdump -C`, 16 to a line. */
 export function hexDump (bytes: Uint8Array): string {
   const lines: string[] = []
   for (let start = 0; start < bytes.length; start += 16) {

@@ -40,7 +40,7 @@ function octal (character: string): string {
   return [...new TextEncoder().encode(character)].map(byte => `\\${byte.toString(8).padStart(3, '0')}`).join('')
 }
 
-/** Returns a request as a curl command. A password in the body is masked, as commands end up in shell histories. */
+/** Builds the curl command for a request. Masks any password in the body, to keep it out of the shell's history. */
 export function curl (call: Call, origin: string, login: readonly string[] = []): string {
   const words = ['curl', ...login.map(shellWord)]
   if (call.method !== 'GET') words.push('-X', call.method)

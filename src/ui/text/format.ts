@@ -42,7 +42,7 @@ export const duration = orDash(ms => {
 })
 export const seconds = orDash(value => duration(value * 1000))
 
-/** Formats milliseconds without rounding, as a user would type them in a form (`90s`). Returns undefined for 0. */
+/** Formats milliseconds the way a user would type them in a form (`90s`), without rounding. Returns undefined for 0. */
 export function typedDuration (ms: Known): string | undefined {
   if (!ms) return undefined
   const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 })
@@ -56,7 +56,7 @@ export function relative (timeMs: number, nowMs: number): string {
   return timeMs < nowMs ? `${duration(distanceMs)} ago` : `in ${duration(distanceMs)}`
 }
 
-/** Formats a time in the browser's zone. An out-of-range timestamp, which a producer can set, is shown as a number. */
+/** Formats a time in the browser's time zone. Producers can set out-of-range timestamps, which are shown as numbers. */
 export const dateTime = orDash(timeMs => {
   const local = new Date(timeMs - new Date(timeMs).getTimezoneOffset() * 60_000)
   return Number.isNaN(local.getTime()) ? String(timeMs) : local.toISOString().slice(0, -5).replace('T', ' ')

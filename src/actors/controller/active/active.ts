@@ -86,7 +86,7 @@ export class Active {
   readonly #topicContext: TopicContext
   /** The partitions whose leaders have reported a finished reassignment. `turnEnd` commits them in one batch. */
   readonly #reassigned = new Map<string, Place>()
-  /** The voters and learners that the metadata Raft group was last told to change to, as JSON. */
+  /** The last membership (voters and learners) that this controller requested for the metadata Raft group, in JSON. */
   #wanted = ''
   #now: number
 

@@ -91,7 +91,7 @@ export function insyncProblem (config: Config, { replicas, featureLevel }: Confi
   return levelProblem(setting, compactionLevel, featureLevel)
 }
 
-/** Applies the changes. Only changed values are validated, as a more lenient version may have stored the rest. */
+/** Applies the changes. Unchanged values are not validated, because a more lenient version may have stored them. */
 function changedConfig (
   before: Config,
   { replace, changes }: Pick<ConfigRequest, 'replace' | 'changes'>

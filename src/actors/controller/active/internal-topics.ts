@@ -154,10 +154,13 @@ function recreate ({ id, name }: TopicState, context: TopicContext): MetadataRec
  */
 export class LostGroups {
   readonly #graceMs: number
-  /** When the broker that has the consumer groups in memory was first seen marked as down; undefined if it is up. */
+  /** Since when the broker that holds the in-memory consumer groups is known to be down. Undefined while it is up. */
   #since: number | undefined
 
-  /** @param graceMs The wait once a broker is declared down. It must exceed the time a cut-off broker stays active. */
+  /**
+   * @param graceMs How long to wait after the broker is declared down before giving up its groups. This must be longer
+   *   than a broker keeps serving groups after it is cut off from the cluster.
+   */
   constructor (graceMs: number) {
     this.#graceMs = graceMs
   }

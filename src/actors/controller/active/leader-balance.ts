@@ -1,6 +1,6 @@
 /**
- * Moves leadership back to the preferred leaders, because a restarted broker leads nothing. The handovers start after a
- * grace period, as the broker may be about to stop again, and happen a few at a time.
+ * Moves leadership back to each partition's preferred leader, because a restarted broker leads nothing. Handovers start
+ * after a grace period, in case the broker is about to stop again, and happen a few at a time.
  */
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { choosePreferred, type LeaderContext } from './leader-choice.ts'

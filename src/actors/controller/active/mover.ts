@@ -147,7 +147,7 @@ function substituteFor (
   loads: readonly Candidate[]
 ): MemberId | undefined {
   const successor = state.memberOf(state.nodeOf(member)!)
-  // The broker has a new data folder, so its replicas move to that folder. They are not moved until the broker is live.
+  // The broker came back with a new data folder. Move the replica to that folder, but only once the broker is live.
   if (successor !== undefined && successor !== member && state.brokers.get(state.nodeOf(member)!)!.draining === false) {
     return present.includes(successor) || !loads.some(candidate => candidate.member === successor)
       ? undefined

@@ -56,7 +56,7 @@ export function moveBack (place: Place, assignment: Assignment): PartitionReassi
   return { kind: 'partition-reassigned', ...place, replicas: [...origin, ...removing], adding: [], removing, origin }
 }
 
-/** Returns the record that completes a reassignment, once the voters of the Raft group are the requested replicas. */
+/** Returns the record that ends a reassignment. Call it once the Raft group has switched to the new replicas. */
 export function arrive ({ id, partition }: Place, assignment: Assignment): PartitionReassigned {
   return { kind: 'partition-reassigned', id, partition, replicas: targetOf(assignment), adding: [], removing: [] }
 }

@@ -62,7 +62,10 @@ export function decideSecurity (
   return { ...done, records: draft.records, results }
 }
 
-/** Collects one request's metadata records. Its edits all see the old state, but count together towards the limits. */
+/**
+ * Collects the metadata records for one request. Each edit is checked against the state before the request, but the
+ * count and size limits apply to all edits together.
+ */
 class SecurityDraft {
   readonly records: SecurityRecord[] = []
   readonly #tables: SecurityTables

@@ -57,7 +57,7 @@ export function decideSlots (
   const counts = slotCounts(topic.slots, Math.min(topic.partitions.length, slotPartitionsMax))
   for (const slot of slots) {
     if (chosen.has(slot) || slotPartition(settled, slot) >= 0) continue
-    // A slot that is still being unassigned gets its old partition again, as its messages there may still be unread.
+    // If the slot's release has not finished, reuse its old partition, which may still hold its unread messages.
     let partition = slotPartition(topic.slots, slot)
     if (partition < 0) counts[partition = fewest(counts, slot)]!++
     chosen.set(slot, partition)

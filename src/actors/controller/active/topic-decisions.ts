@@ -200,7 +200,8 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
     if (topic === undefined) {
       return rejection(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${request.topic}`)
     }
-    // Users may change only the replication throttles of an internal topic, as it is reassigned like any other.
+    // Users may not configure an internal topic. Replication throttles are the exception, because its replicas move
+    // between brokers like those of any other topic.
     const onlyThrottles = !request.replace && request.changes.length > 0 &&
       request.changes.every(({ name }) => isThrottledReplicas(name))
     if (isInternal(topic) && !onlyThrottles) return { name: request.topic, ...internalProblem(topic.name) }

@@ -26,7 +26,7 @@ export interface TakeOver {
 }
 
 export class UnreachableLeaders {
-  /** For each broker that is considered down (fenced), when that was first seen or its partitions were last checked. */
+  /** When each down (fenced) broker's grace period began. The period restarts after each check of its partitions. */
   #since = new Map<MemberId, number>()
 
   /**

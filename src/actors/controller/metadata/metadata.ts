@@ -13,7 +13,7 @@ import { MetadataState, type Change, type TopicState } from './state.ts'
 export interface MetadataObserver {
   applied(record: MetadataRecord, change: Change): void
   /**
-   * Called when another broker's snapshot has replaced log entries that this broker never received.
+   * Called when this broker has missed log entries and has loaded another broker's snapshot instead.
    * @param before  the topics before the snapshot
    */
   replaced(before: ReadonlyMap<TopicId, TopicState>): void
@@ -22,7 +22,7 @@ export interface MetadataObserver {
 export class Metadata implements StateMachine<MetadataRecord> {
   readonly form = 'metadata-1'
   readonly state: MetadataState
-  /** Is told of each applied change. Unset while the log is being opened, as records replayed then are not new. */
+  /** Notified of each applied change. Undefined while the log is being opened, which only replays old records. */
   observer: MetadataObserver | undefined
   /**
    * Returns the partitions that may have files on this broker. The default returns the list from the last snapshot.

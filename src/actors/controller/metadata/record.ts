@@ -65,7 +65,7 @@ export interface PartitionReassigned {
   readonly adding: Members
   /** The replicas that are removed once the others have caught up. */
   readonly removing: Members
-  /** The replicas before the reassignment, which a cancellation restores. Omitted if no reassignment is in progress. */
+  /** The original replicas, to restore if the reassignment is cancelled. Omitted if no reassignment is in progress. */
   readonly origin?: Members
 }
 

@@ -72,7 +72,7 @@ export interface MemberState {
   readonly directoryId: string
   /** False for an initial voter of the metadata Raft group that has no registration in the log yet. */
   readonly registered: boolean
-  /** Whether this data folder is banned as its broker was removed. Set from feature level {@link admissionLevel}. */
+  /** Whether the broker was removed, which bans this data folder. Needs feature level {@link admissionLevel}. */
   readonly isRemoved?: boolean
 }
 
@@ -146,7 +146,7 @@ export class MetadataState {
     }
   }
 
-  /** Returns the contents of a snapshot. They are not deep copies, so they change when later records are applied. */
+  /** Returns the data for a snapshot. It is not a deep copy, so applying later records changes it. */
   tables (): MetadataTables {
     const { topics, brokers, members, producerIdEnd, featureLevel, brokerConfigs } = this
     return {

@@ -17,7 +17,7 @@ export class ExpiringRows {
   get count (): number {
     return this.#byDue.count
   }
-  /** The store row of the finished job that expires first, or -1 if there is none. */
+  /** The finished job that expires first, or -1 if there is none. */
   get soonest (): number {
     return this.#byDue.first
   }
@@ -41,7 +41,7 @@ export class ExpiringRows {
     this.#byEnd.replace(from, to)
   }
 
-  /** Resizes the heaps' position tables, so that they can hold any row number below `size`. */
+  /** Makes room for `size` jobs in the arrays that track each job's position in the heaps. */
   resize (size: number): void {
     this.#duePlaces.resize(size)
     this.#endPlaces.resize(size)

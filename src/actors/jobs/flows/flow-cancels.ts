@@ -29,7 +29,7 @@ export class FlowCancels {
   /** The buried jobs that are cancelled automatically once their `keepFailedMs` has passed, by expiry time. */
   expiring = new DueRows()
   readonly #options: FlowCancelsOptions
-  /** Maps the id of each job in a pending cancellation to the row of the job at which that cancellation began. */
+  /** For each job being cancelled, by id: the job where the cancellation started (its index in the store). */
   readonly #origins = new Map<number, number>()
 
   constructor (options: FlowCancelsOptions) {
@@ -93,8 +93,8 @@ export class FlowCancels {
   }
 
   /**
-   * Returns the rows of all jobs that cancelling this job affects, starting with its own. If another change is in the
-   * way, it returns a single row number instead, and the caller must wait for that job's change to finish.
+   * Returns an array of all jobs that cancelling this job affects, starting with the job itself. If a change in
+   * progress is in the way, returns just the job being changed, not an array. The caller must then wait for that job.
    */
   #reachOf (row: number): number[] | number {
     const { busy, tables } = this.#options

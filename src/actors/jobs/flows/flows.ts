@@ -28,20 +28,20 @@ export class Flows {
   /** The parent-child links. Failing children come first, so that a buried descendant is found without a search. */
   readonly #trees = new RowTrees()
   readonly #effects = new PagedNumbers()
-  /** For each parent job, these count its unfinished children, those that make it fail, and those that cancel it. */
+  /** Three counts per parent job: unfinished children, children that make it fail, and children that cancel it. */
   readonly #unfinished = new PagedNumbers()
   readonly #failing = new PagedNumbers()
   readonly #cancelling = new PagedNumbers()
-  /** The rows of children that were stored before their parent in the same batch, by the parent's job id. */
+  /** Child jobs whose parent has not been seen yet because it comes later in the batch, keyed by the parent's id. */
   readonly #early = new NumberMap<number[]>()
 
-  /** @param changed Called with a job's row when its parent or a child may have changed the job's state. */
+  /** @param changed Called for a job whose state may have changed because of its parent or a child. */
   constructor (rows: Rows, changed: (row: number) => void) {
     this.#rows = rows
     this.#changed = changed
   }
 
-  /** Whether the job in this row belongs to a flow, which is a tree of parent and child jobs. */
+  /** Whether the job belongs to a flow, which is a tree of parent and child jobs. */
   has (row: number): boolean {
     return this.#effects.get(row) !== Effect.none
   }
@@ -67,7 +67,7 @@ export class Flows {
     return this.unfinishedChildren(row) > 0 || (parent !== -1 && this.#rows.state(parent) !== RowState.done)
   }
 
-  /** Whether this job's parent runs even if the job fails (`onChildFailure`). The job then ends and is not buried. */
+  /** Whether a failure ends this job instead of burying it, because `onChildFailure` lets its parent run anyway. */
   failsForGood (row: number): boolean {
     return this.#trees.parent(row) !== -1 && !this.isDoomed(row) &&
       this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.run
@@ -94,7 +94,7 @@ export class Flows {
     return [...reach]
   }
 
-  /** Returns the row of a buried descendant that causes this job to be reported as failed. */
+  /** For a job that is reported as failed, finds the cause: a descendant that failed and was set aside (buried). */
   buriedBelow (row: number): number {
     let below = row
     while (this.#failing.get(below) > 0) below = this.#trees.firstChild(below)
@@ -113,7 +113,7 @@ export class Flows {
     if (isUnfinished(before) && !isUnfinished(effect)) this.children(row).forEach(child => this.#changed(child))
   }
 
-  /** Unlinks a job from its flow after it was removed from the store. Any children that it still has are done. */
+  /** Unlinks a removed job from its parent and children. Any remaining children have already finished. */
   end (row: number): void {
     const before = this.#effects.get(row)
     if (before === Effect.none) return
@@ -126,7 +126,7 @@ export class Flows {
     }
   }
 
-  /** Moves a job's flow links and counters when the store has moved the job to another row number. */
+  /** Called when the store moves a job to another index. The job's links and child counts move with it. */
   move (from: number, to: number): void {
     if (!this.has(from)) return
     this.#trees.move(from, to)

@@ -8,7 +8,7 @@ const overheadBytes = 200
 
 export class Progress {
   readonly #bytesMax: number
-  /** The latest report of each job, oldest first. The key is the job's row, which never moves while reserved. */
+  /** Each job's latest report, oldest first. The key is the job's index in the store, which is fixed while reserved. */
   readonly #reports = new Map<number, Uint8Array>()
   #bytes = 0
 
@@ -26,7 +26,8 @@ export class Progress {
     this.#reports.set(row, report)
     this.#bytes += overheadBytes + report.length
     if (this.#bytes <= this.#bytesMax) return
-    // Evict an eighth of the budget at once. One at a time is slow, as each new Map iterator skips deleted entries.
+    // Free an eighth of the budget at once. Evicting one report per call would be slow, because each new Map iterator
+    // has to step over the keys that were deleted before.
     for (const oldest of this.#reports.keys()) {
       if (this.#bytes <= 0.875 * this.#bytesMax) break
       this.delete(oldest)

@@ -2,9 +2,9 @@
  * Keeps finished jobs and their results. One log entry sets the job's state to `done` and replaces its body with the
  * result, which thus stays on disk. The job keeps its reservation token and, unless cancelled, its idempotency key.
  *
- * A done job is removed when it expires. While results exceed their budget, the oldest are evicted. If those that
- * expire soonest were evicted instead, a tube that keeps results for days would push out other tubes' new results
- * before anyone had read them. A job with an unfinished parent or child is never removed.
+ * A done job is removed when it expires, or earlier if results exceed their budget. Eviction takes the oldest results
+ * first, not the ones that expire soonest. Otherwise a tube that keeps results for days would push out other tubes' new
+ * results before anyone had read them. A job with an unfinished parent or child is never removed.
  */
 import { copied } from '../../../base/collections/index-heap.ts'
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
@@ -53,8 +53,8 @@ export class Results {
   /** The highest value of wall clock minus monotonic clock. A large drop means that the wall clock was set back. */
   #clockOffsetMs = -Infinity
   /**
-   * For each finished job, by row: whether it may expire, and the size of its result. The size is copied here because
-   * the store reports a removal only after the job's data is gone.
+   * For each finished job: whether it may expire, and the size of its result. The size is copied here because the store
+   * has already dropped a job's data by the time it reports the removal.
    */
   #statuses = new Uint8Array(0)
   #sizes = new Uint32Array(0)
@@ -161,7 +161,7 @@ export class Results {
       !tables.flows.isNeeded(row)
   }
 
-  /** Tracks a finished job, and lets it expire unless its parent or a child needs it. Call again if that changes. */
+  /** Lets a finished job expire, unless its parent or a child still needs it. Call again when that need changes. */
   place (row: number): void {
     const status = this.#options.tables.flows.isNeeded(row) ? Status.needed : Status.expiring
     if (this.#statuses[row] === status) return
@@ -205,7 +205,7 @@ export class Results {
     }
   }
 
-  /** Writes the log entry that removes a finished job. The job must have no other uncommitted entry. */
+  /** Writes the log entry that removes a finished job. No other change to the job may be in flight. */
   remove (row: number): void {
     const { entries, removed } = this.#options
     const rows = this.#options.tables.rows
@@ -215,11 +215,11 @@ export class Results {
     const outcome = outcomeOf(rows, row)!
     const hadResult = this.sizeOf(row) > 0 || isResultDropped(rows, row)
     this.#takeOut(row)
-    // Store the reservation token in the log entry, to recognise a worker that retries completing the removed job.
+    // Log the reservation token too, so that the worker is still recognised if it retries its request to complete.
     entries.end(row, outcome === 'completed' ? jobs.token(row) : 0, () => removed(id, tube, outcome, hadResult))
   }
 
-  /** Moves a finished job's expiry and cache data when the store has moved the job to another row number. */
+  /** Called when the store moves a job to another index. The job's expiry and cache data move with it. */
   move (from: number, to: number): void {
     const status = this.#statuses[from] ?? Status.none
     if (status === Status.none) return

@@ -1,10 +1,10 @@
 /**
- * Parent-child links between jobs, by their row numbers in the store, kept outside the JavaScript heap. Siblings form a
- * circular list, so adding one at either end or removing one takes constant time. Unlinked rows take no memory.
+ * Parent-child links between jobs, kept outside the JavaScript heap. A `row` is a job's index in the store. Siblings
+ * form a circular list, so adding one at either end or removing one takes constant time. Unlinked jobs take no memory.
  */
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
 
-/** Maps a job's row number to that of a related job, such as its parent or next sibling, or to -1 for none. */
+/** Maps each job to one related job, such as its parent or next sibling, or to -1 for none. */
 class Links {
   readonly #numbers = new PagedNumbers()
 
@@ -51,7 +51,7 @@ export class RowTrees {
     if (isFirst || first === -1) this.#firsts.set(parent, row)
   }
 
-  /** Detaches a row from its parent, if it has one. The row keeps its children. */
+  /** Detaches a job from its parent, if it has one. The job keeps its children. */
   detach (row: number): void {
     const parent = this.#parents.get(row)
     if (parent === -1) return
@@ -63,7 +63,7 @@ export class RowTrees {
     this.#previous.set(row, -1)
   }
 
-  /** Moves a job's links from row `from` to the unlinked row `to`. The job keeps its place among its siblings. */
+  /** Moves a job's links to a new index, which must have no links yet. The job keeps its place among its siblings. */
   move (from: number, to: number): void {
     for (const child of this.children(from)) this.#parents.set(child, to)
     this.#firsts.set(to, this.#firsts.get(from))

@@ -68,13 +68,13 @@ export class Statuses {
     })
   }
 
-  /** Returns the row of a job, or -1 if it does not exist, has expired, or the client may not read it. */
+  /** Looks up a job by id. Returns -1 if the job does not exist or has expired, or if the client may not read it. */
   find (request: StatusRequest, id: number): number {
     const row = this.rowOf(id)
     return row === -1 || !this.mayRead(request, this.#options.tables.rows.jobs!.tube(row)) ? -1 : row
   }
 
-  /** Returns the job's row in the store, or -1 if the job does not exist or is only waiting to be removed. */
+  /** Returns the job's index in the store, or -1 if the job does not exist or is only waiting to be removed. */
   rowOf (id: number): number {
     const { tables, results } = this.#options
     const row = findJob(tables.rows, id)
@@ -194,7 +194,8 @@ export class Statuses {
         else if (rows.segment(row) !== segments[index]) again.push(status)
         else {
           responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)
-          // The result is unreadable on this disk. Report that, as requests for it fail until another replica leads.
+          // The result is unreadable on this disk. Report the damage, because every request for this result will fail
+          // until another replica becomes the leader.
           return this.#unreadable.report(status.id, rows.segment(row), out)
         }
       }

@@ -27,7 +27,7 @@ interface Wait extends FromClient {
   /** The client's long-poll request that has no response yet. Undefined between two requests. */
   request: WaitJobs | undefined
   readonly ids: Set<number>
-  /** The ended jobs to report next, by id. An undefined status is read from the store when the response is built. */
+  /** The ended jobs to report next, by id. If a status is undefined, it is looked up when the response is built. */
   readonly settled: Map<number, JobStatus | undefined>
   timer: TimerId | undefined
   /** Identifies the current timer, because a cancelled one may still be delivered. */
@@ -170,7 +170,7 @@ export class Waiters {
     }
     if (unconfirmed.length === 0) return
     // Confirm leadership before reporting a job as unknown, buried or failed, because a newer leader may have created
-    // or retried (kicked) it. A done job needs no such check, as that state is final.
+    // or retried (kicked) the job. A done job needs no such check, because its state can never change.
     responses.confirm(out, () => {
       for (const id of unconfirmed) {
         if (!wait.ids.has(id) || wait.settled.has(id)) continue

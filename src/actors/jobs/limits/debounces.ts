@@ -21,7 +21,7 @@ export class Debounces {
   readonly #byJob = new Map<number, Group>()
   readonly #replaced = new Set<number>()
 
-  /** @param changed Called with a job's row when another job may have replaced, blocked or unblocked it. */
+  /** @param changed Called for a job that may have been replaced, blocked or unblocked by another job. */
   constructor (rows: Rows, changed: (row: number) => void) {
     this.#rows = rows
     this.#changed = changed
@@ -44,7 +44,7 @@ export class Debounces {
     return (this.#groupOf(row)?.ids.at(-1) ?? 0) > this.#rows.id(row)
   }
 
-  /** Returns the row of the older job with the same debounce id that this job must wait for, or -1 if none. */
+  /** Returns the older job that this one must wait for because they share a debounce id, or -1 if there is none. */
   predecessorOf (row: number): number {
     const oldest = this.#groupOf(row)?.ids[0]
     return oldest === undefined || oldest === this.#rows.id(row) ? -1 : this.#rows.find(oldest)

@@ -37,10 +37,10 @@ class Key implements HeapItem {
   }
 }
 
-/** Maps each job's row to its fairness key, which the store no longer has when it reports the job's removal. */
+/** Remembers each job's fairness key, because the store has dropped the key by the time it reports a job's removal. */
 export class RowKeys {
   readonly #keys = new Numbered<Key>()
-  /** For each job's row, the index of its fairness key in `#keys` plus 1, or 0 for none. Allocated on first use. */
+  /** For each job, 1 + the index of its fairness key in `#keys`, or 0 if it has no key. Allocated on first use. */
   #numbers = new Uint32Array(0)
   #size = 0
   #count = 0
@@ -95,7 +95,7 @@ export class Keys {
   readonly #byName = new Map<string, Key>()
   /** The placeholder key that is shared by all jobs without a fairness key. */
   readonly #keyless: Key
-  /** The fairness keys with ready jobs: `#open` has those below their concurrency limit, `#full` those at it. */
+  /** The fairness keys with ready jobs. A key is in `#full` while at its concurrency limit, otherwise in `#open`. */
   readonly #open = new Heap<Key>()
   readonly #full = new Heap<Key>()
   #runningMax = Infinity
@@ -116,7 +116,7 @@ export class Keys {
   get count (): number {
     return this.#count
   }
-  /** The row of the job to run next, or -1 if no fairness key below its concurrency limit has a ready job. */
+  /** The job to run next, or -1 if there is none. Fairness keys at their concurrency limit are skipped. */
   get first (): number {
     return this.#open.first?.ready.first ?? -1
   }
@@ -132,7 +132,7 @@ export class Keys {
     return this.#byName.has(name)
   }
 
-  /** Returns the number of running jobs that have the same fairness key as the job in `row`. */
+  /** Returns how many running jobs share the given job's fairness key. */
   runningLike (row: number): number {
     return this.#of(row).running
   }
@@ -179,7 +179,7 @@ export class Keys {
     this.#sort(key)
   }
 
-  /** Updates a ready job's row number after the store has moved it. Call {@link RowKeys.move} afterwards. */
+  /** Called when the store moves a ready job to another index. Call {@link RowKeys.move} afterwards. */
   replace (from: number, to: number): void {
     this.#of(from).ready.replace(from, to)
   }

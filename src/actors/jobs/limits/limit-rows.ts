@@ -1,7 +1,7 @@
 /**
  * Stores the concurrency, rate and attempt limits of tubes, and gives each such tube its {@link Limiter}. A tube's
- * limits are one row in the job store, so they are replicated like a job, and the tube exists as long as that row does.
- * Limits take effect when they are committed.
+ * limits are one record in the job store, so they are replicated like a job. A tube with limits exists even if it is
+ * empty. Limits take effect when they are committed.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { jobBounds } from '../../../domain/job-bounds.ts'
@@ -17,7 +17,7 @@ import type { NewJobs } from '../queue/new-jobs.ts'
 import type { Receipts } from '../queue/receipts.ts'
 import type { Tube } from '../queue/tubes.ts'
 
-/** The first id for stored tube limits. They share a table with jobs and pauses, so they have their own id range. */
+/** Tube limits are stored alongside jobs and pauses, so they need their own range of ids. That range starts here. */
 const firstId = 2 ** 52 + 2 ** 50
 const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
 const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
@@ -32,7 +32,7 @@ export interface LimitRowsOptions extends Parts {
 export class LimitRows {
   readonly handlers = { 'set-limits': this.handle.bind(this) }
   readonly #options: LimitRowsOptions
-  /** The tubes with limits, by the id of the stored row with those limits. Row numbers can change, but ids cannot. */
+  /** Maps the id of each stored limits record to its tube. Unlike the record's index, its id never changes. */
   readonly #limited = new Map<number, Tube>()
   /** While a tube's first limits are being committed, further `set-limits` requests wait here under its name. */
   readonly #waiting = new Map<string, SetLimits[]>()
@@ -58,7 +58,8 @@ export class LimitRows {
     const row = limiter === undefined ? -1 : tables.rows.find(limiter.id)
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     const done = (): void => responses.done(request, true, out)
-    // The limits seem unchanged, so nothing is written. Confirm leadership, as a newer leader may have changed them.
+    // The limits are already set, so there is nothing to write. Confirm leadership before replying, because a newer
+    // leader may have changed the limits.
     if (isSame(limits, limiter?.limits ?? noLimits)) return responses.confirm(out, done)
     if (!replica.canAppend) return responses.fail(request, out)
     if (row === -1) this.#create(request, out)
@@ -70,7 +71,7 @@ export class LimitRows {
   /**
    * Stores how much of a slowly refilling rate limit is used up, so that a new leader can continue from there. Call it
    * before writing a reservation, so that every reservation in the log is counted.
-   * @returns -1 on success, or the row to wait for if a change to the tube's limits is still in flight
+   * @returns -1 on success. If the limits are being changed, their index in the store, for the caller to wait on.
    */
   recordUsage (limiter: Limiter): number {
     const { tables, busy, entries, time, featureLevel } = this.#options
@@ -82,7 +83,7 @@ export class LimitRows {
     return -1
   }
 
-  /** Responds once a tube's first limits are committed, and then handles the requests that queued up behind them. */
+  /** Called when a tube's first limits are committed. Responds, then handles the requests that had to wait. */
   stored (request: SetLimits, out: Outbox): void {
     const waiting = this.#waiting.get(request.tube)!
     this.#waiting.delete(request.tube)
@@ -91,7 +92,7 @@ export class LimitRows {
   }
 
   /**
-   * Applies a tube's limits after the store row that holds them was added or changed.
+   * Puts a tube's limits into effect after they were added to the store or changed there.
    * @param isInherited whether this leader is loading limits that were stored before it was elected
    */
   place (row: number, isInherited: boolean, out: Outbox): void {
@@ -115,7 +116,7 @@ export class LimitRows {
     claims.limitsChanged(tube, out)
   }
 
-  /** Called when a row was removed from the store. If it held a tube's limits, the tube becomes unlimited. */
+  /** Called when any record is removed from the store. If the record held a tube's limits, they are lifted. */
   ended (id: number, out: Outbox): void {
     const tube = this.#limited.get(id)
     if (tube === undefined) return

@@ -9,10 +9,13 @@ import type { TubeLimits } from '../messages.ts'
 /** Without stored state, a new leader assumes that a rate limit is used up. That may delay jobs by at most this. */
 const drainMsMax = 1000
 
-/** A rate limiter's stored state, as JSON. Job start times are relative to `dateMs`. Null `tokens` means full. */
+/** A rate limiter's saved state (JSON). `starts` are relative to `dateMs`. `tokens` is null if the bucket is full. */
 type Usage = [dateMs: number, tokens: number | null, starts: RecentStarts]
 
-/** Whether a rate limit's state must be stored, as a new leader would wait too long for it to refill from empty. */
+/**
+ * Whether a rate limit refills so slowly that its state must be saved. Without saved state, a new leader assumes that
+ * the limit is used up, and jobs would wait too long.
+ */
 export const isSlow = ({ rate, perMs, isStrict }: TubeLimits): boolean =>
   rate > 0 && (isStrict === true ? perMs : perMs / rate) > drainMsMax
 

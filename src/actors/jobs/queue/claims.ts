@@ -73,7 +73,7 @@ type Parts = JobParts<
 >
 export interface ClaimsOptions extends Parts {
   readonly inherited: InheritedReservations
-  /** Logs how much of a rate limit is used up. Returns -1, or the limit's store row if a write to it must end first. */
+  /** Saves a rate limit's usage and returns -1. If the limit is being changed, returns its store index to wait on. */
   readonly recordUsage: (limiter: Limiter) => number
 }
 
@@ -110,7 +110,7 @@ export class Claims {
     const { token, waitMs } = request
     if (this.#isRepeated(request, out)) return
     const names = this.#readableTubes(request)
-    // Reserving a job needs a log write. If that is impossible now, return an error, as "no jobs" might be untrue.
+    // Reserving a job needs a log write. If the log is not writable, return an error: "no jobs" might be untrue.
     if (waitMs <= 0 && !this.#options.replica.canAppend) {
       return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
     }
@@ -137,8 +137,8 @@ export class Claims {
   }
 
   /**
-   * Reserves one specific job, regardless of its place in the order, unless it is blocked or a limit holds it back.
-   * @param row  the row of an unreserved job, or -1 if there is no such job
+   * Reserves one specific job, even out of turn, unless the job is blocked or held back by a limit.
+   * @param row the job's index in the store, or -1 if there is no such unreserved job
    */
   takeOne (request: ClaimJob, row: number, out: Outbox): void {
     this.#open.add(request)
@@ -169,9 +169,7 @@ export class Claims {
     if (claim.open === 0) this.#settle(claim, out)
   }
 
-  /**
-   * Like {@link end}, but picked jobs return to their tubes without using up an attempt, as no worker has seen them.
-   */
+  /** Like {@link end}, but puts the picked jobs back. No worker has seen them, so no attempt is counted. */
   abandon (token: number, out: Outbox): void {
     const claim = this.#byToken.get(token)
     if (claim === undefined) return
@@ -199,7 +197,7 @@ export class Claims {
     if (tube.waiting.size > 0) this.#fresh.add(tube)
   }
 
-  /** Cancels the tube's rate timer and wakes its claims, as new limits may let the next job start at another time. */
+  /** Cancels the tube's rate timer and wakes waiting workers, because new limits can change when a job may start. */
   limitsChanged (tube: Tube, out: Outbox): void {
     const timer = this.#rateTimers.get(tube.name)
     if (timer !== undefined) out.cancel(timer)
@@ -212,7 +210,7 @@ export class Claims {
     if (tube !== undefined) this.markReady(tube, out)
   }
 
-  /** Assigns newly ready jobs to waiting workers, and starts reading their bodies. Runs as an event loop turn ends. */
+  /** At the end of an event loop turn, gives newly ready jobs to waiting workers and starts reading the job bodies. */
   advance (out: Outbox): void {
     const { tables, bodies } = this.#options
     const fresh = this.#fresh
@@ -341,7 +339,7 @@ export class Claims {
     })
   }
 
-  /** Finds a job in the requested tubes that was ready until a change that is not committed yet. Returns its row. */
+  /** Finds a ready job in the requested tubes that is unavailable because a change to it is not committed yet. */
   #leavingRow ({ tubes }: Claim): number | undefined {
     return tubes.map(tube => tube.lastPicked('ready')).find(row => this.#options.busy.has(row))
   }
@@ -371,8 +369,8 @@ export class Claims {
   }
 
   /**
-   * Returns the row number of the next job to give to a worker, or -1 if there is none. A job is locked while its body
-   * is copied out of an old segment. The result is then -1 too, and the worker waits, to keep the jobs in order.
+   * Returns the next job to give to a worker, or -1 if there is none. Also returns -1 if that job is locked while its
+   * body is copied out of an old log segment. The worker then waits for the job, so that jobs stay in order.
    */
   #best (claim: Claim, out: Outbox): number {
     const { busy, tables } = this.#options
@@ -433,7 +431,7 @@ export class Claims {
   #resume (claim: Claim, out: Outbox): void {
     if (claim.open > 0) return
     if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
-    // The request got no job and must wait again. Look its tubes up anew, as they may have been recreated meanwhile.
+    // The request got no job and must keep waiting. Look up its tubes again, in case they were recreated meanwhile.
     if (claim.request.kind === 'claim-jobs') {
       claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tables.tubes.get(name))
     }

@@ -1,4 +1,4 @@
-/** A priority queue of the job store's row numbers, ordered by due time and kept outside the JavaScript heap. */
+/** A queue of jobs or other records by due time, kept off the JavaScript heap. A `row` is an index into the store. */
 import { IndexHeap, Places } from '../../../base/collections/index-heap.ts'
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
 
@@ -43,7 +43,7 @@ export class DueRows {
     this.delete(from)
   }
 
-  /** Frees the memory for row numbers from `end` on, after a burst of jobs. None of them may still be queued. */
+  /** Frees memory after a burst of jobs. Everything still in the queue must have an index below `end`. */
   shrink (end: number): void {
     if (this.#places.of.length > 2 * end) this.#places.resize(end)
   }

@@ -13,11 +13,14 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { Reservation } from './reservations.ts'
 
-/** Reservations' elapsed times are saved at intervals of half the time since the election, but at least this long. */
+/**
+ * The minimum interval between saves of the reservations' elapsed times. The interval grows: it is half the time since
+ * this leader was elected.
+ */
 const intervalMsMin = 250
 const recordsPerTurn = 8192
 
-/** Resets the stored time for which a job has been reserved, so the next leader grants its full time to run (TTR). */
+/** A change that resets a reservation's elapsed time, so that the next leader grants the full time to run (TTR). */
 export const unusedTtr = { optional: { usedTtrMs: 0 } } as const
 
 type InheritedOptions = JobParts<

@@ -39,7 +39,7 @@ export interface JobChangesOptions extends Parts {
   readonly waiters: Waiters
 }
 
-/** Each method needs a job with no uncommitted change, and locks the job until its own log entry is committed. */
+/** Call these methods only for a job with no change in flight. Each locks the job until the new change commits. */
 export class JobChanges {
   readonly #options: JobChangesOptions
 
@@ -97,8 +97,8 @@ export class JobChanges {
   }
 
   /**
-   * Ends a reservation because its TTR has expired or its worker is gone. The job is ready again, unless it has had as
-   * many attempts as its tube allows.
+   * Ends a reservation because its time to run (TTR) has expired or its worker is gone. The job becomes ready again,
+   * unless it has reached its tube's limit on attempts.
    */
   takeBack ({ row, id, abandoned }: Reservation): void {
     const { tables, histories, time } = this.#options
@@ -175,7 +175,7 @@ export class JobChanges {
     else entries.end(row, token, ended)
   }
 
-  /** Whether the feature level and memory budget allow storing an error text. If not, the job changes without it. */
+  /** Whether the feature level and memory budget allow storing error texts. If not, only the text is left out. */
   get #storesErrors (): boolean {
     const { tables, featureLevel, jobLimits } = this.#options
     return featureLevel() >= schedulesLevel && tables.rows.optional.textMemory('lastError') < jobLimits.errorsBytesMax

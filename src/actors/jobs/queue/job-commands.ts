@@ -62,7 +62,7 @@ export class JobCommands {
     claims.takeOne(request, isFree && this.#mayTake(request, row) ? row : -1, out)
   }
 
-  /** Checks the ACLs. Reserving a buried, delayed or paused job forces it to run, so it needs Alter, as a kick does. */
+  /** Checks the ACLs. Reserving a buried, delayed or paused job forces it to run, which needs the Alter permission. */
   #mayTake (request: ClaimJob, row: number): boolean {
     const { tables, access } = this.#options
     if (request.caller === undefined || !tables.tubes.canTake(row)) return true
@@ -143,7 +143,7 @@ export class JobCommands {
     if (!inherited.renew(reservation, out)) {
       return busy.has(row) ? this.#extend(request, undefined, out) : responses.fail(request, out)
     }
-    // Confirm that this replica still leads before replying, as a new leader would not know the extended deadline.
+    // Before replying, confirm that this replica still leads. A new leader would not know the extended deadline.
     responses.confirm(out, () => {
       const isHeld = reservations.of(row) === reservation && reservation.abandoned === undefined
       if (!isHeld || busy.has(row)) return this.#extend(request, undefined, out)
@@ -193,7 +193,7 @@ export class JobCommands {
     return true
   }
 
-  /** Returns the row of the request's job, or -1 if there is no such job or the client lacks the right. */
+  /** Looks up the job that the request names. Returns -1 if there is no such job or the client lacks permission. */
   #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
     const rows = this.#options.tables.rows
     const row = findJob(rows, request.id)

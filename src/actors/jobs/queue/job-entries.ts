@@ -24,7 +24,7 @@ export class JobEntries {
   readonly #overwrites = new EntryWriter(true)
   readonly #ends = new EntryWriter(true)
   readonly #steps = new EntryWriter(true)
-  /** While {@link together} runs, entries of all types go to this writer, so that they end up in one batch. */
+  /** While {@link together} runs, all log entries go to this writer, so that they end up in one batch. */
   #step: EntryWriter | undefined
 
   constructor (replica: PendingReplica, busy: BusyRows, rows: () => Rows) {
@@ -43,12 +43,12 @@ export class JobEntries {
     return this.#puts.count > 0 && this.#puts.size + bodyBytes > putBytesMax
   }
 
-  /** Whether the collected entries already fill a batch, so that {@link flush} must be called right away. */
+  /** Whether a full batch of log entries is waiting. If so, call {@link flush} right away. */
   get isOverdue (): boolean {
     return this.#changes.size + this.#overwrites.size + this.#steps.size > putBytesMax
   }
 
-  /** Keeps the entries that `write` adds in one batch and in their order, so that they take effect as a whole. */
+  /** Runs the callback and puts all log entries that it adds into one batch, in order, so they apply atomically. */
   together (write: () => void): void {
     this.#step = this.#steps
     write()
@@ -86,7 +86,7 @@ export class JobEntries {
     this.#busy.wait(row, taken)
   }
 
-  /** Removes a bookkeeping row. No outcome is recorded, to leave the limited history of outcomes to real jobs. */
+  /** Removes an internal record. Nothing is added to the history of outcomes, whose limited space is for real jobs. */
   discard (row: number): void {
     this.#ends.finish(this.#rows().id(row), PendingStatus.unknown, 0)
     this.#busy.add(row)

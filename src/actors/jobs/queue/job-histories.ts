@@ -22,7 +22,7 @@ export const noHistory: Readonly<JobHistory> = {
 
 export class JobHistories {
   readonly #countMax: number
-  /** Two generations of histories by job id approximate an LRU cache: when `#newer` is full, it replaces `#older`. */
+  /** These two maps form a rough LRU cache, keyed by job id. When `#newer` is full, it replaces `#older`. */
   #newer = new Map<number, JobHistory>()
   #older = new Map<number, JobHistory>()
 

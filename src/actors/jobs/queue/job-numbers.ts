@@ -22,7 +22,10 @@ const nothing: readonly never[] = []
 export const scopedKey = (tube: string, idempotencyKey: string): string => `${tube.length} ${tube}${idempotencyKey}`
 
 export function numberJobs (jobs: readonly NewJob[], rows: Rows, highestJob: number): JobNumbers {
-  /** Maps a duplicate's index to the id of the stored original, or to `~index` if the original is in this request. */
+  /**
+   * Maps each duplicate job's index in the request to the id of the stored original. If the original is in this same
+   * request, the value is the bitwise NOT (`~`) of the original's index instead.
+   */
   let duplicates: Map<number, number> | undefined
   let firsts: Map<string, number> | undefined
   for (let index = 0; index < jobs.length; index++) {

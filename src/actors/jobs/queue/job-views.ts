@@ -64,7 +64,7 @@ export class JobViews {
     this.#options = options
   }
 
-  /** Whether job bodies are being read. A read refers to jobs by row number, so rows must not move meanwhile. */
+  /** Whether job bodies are being read. Reads refer to jobs by index, so the store must not move jobs meanwhile. */
   get isReading (): boolean {
     return this.#readings > 0
   }
@@ -190,7 +190,7 @@ export class JobViews {
     })
   }
 
-  /** Returns the jobs of a tube that will leave the given state first, as many as fit into one response. */
+  /** Returns a tube's jobs in the given state, starting with the next in line, until one response is full. */
   #first (name: string, state: JobState, limit: number): number[] {
     const { rows } = this.#options.tables
     const tube = this.#options.tables.tubes.find(name)
@@ -280,7 +280,7 @@ export class JobViews {
 
 const noBody = new Uint8Array(0)
 
-/** Returns the first tubes by name without sorting all of them, because each metrics scrape requests the first few. */
+/** Returns the first `limit` tubes by name. It avoids a full sort, because every metrics scrape asks for a few. */
 function firstByName<T extends { readonly name: string }> (tubes: readonly T[], limit: number): T[] {
   const cut = (some: T[]): T[] => some.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, limit)
   let first: T[] = []

@@ -18,18 +18,18 @@ import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messa
 import { type Receipts, wasDone } from './receipts.ts'
 import type { Results } from '../flows/results.ts'
 
-/** The due time that is stored for a job without a delay. It is 0, so that setting the clock back cannot delay it. */
+/** The due time of a job without a delay. Using 0 means that setting the clock back cannot delay the job. */
 export const atOnce = 0
-/** The approximate size of a job's entry without its body, tube and idempotency key. */
+/** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */
 const entryBytes = 64
-/** Limits the trace contexts of one put request, so that they fit into an inter-broker message with the job bodies. */
+/** The most bytes of trace context per put. Traces and job bodies must fit into one message between brokers. */
 const putTracesBytesMax = 1 << 20
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
 /** A dummy job for checking whether a scheduled job fits. All that matters is that it has an idempotency key. */
 const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
 
-/** Returns the bytes that a debounce id adds to a batch. It is stored in the job and in a record of the latest put. */
+/** Returns the bytes a debounce id adds to a batch. It is stored twice: in the job and in a record of the last put. */
 const debounceBytes = ({ tube, debounceId }: NewJob): number =>
   debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
 
@@ -63,7 +63,7 @@ export interface NewJobsOptions extends Parts {
 }
 
 export class NewJobs {
-  /** How many stored entries only serve to detect retried schedule changes. The job limit does not count them. */
+  /** The number of records kept only to detect retried schedule changes. They do not count toward the job limit. */
   scheduleReceipts = 0
   readonly #options: NewJobsOptions
   #ofTurn: PutInFlight[] = []
@@ -141,7 +141,7 @@ export class NewJobs {
     out.turnEnd()
   }
 
-  /** Writes the entries of the new jobs into one batch, so that no flow is stored in part. Returns their number. */
+  /** Writes the new jobs and returns how many there are. They share one batch, so a flow is never partly stored. */
   #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, retry: RetryToken | undefined, dateMs: number): number {
     const { entries, bodies, state, receipts } = this.#options
     const before = state.highestJob
@@ -172,7 +172,7 @@ export class NewJobs {
     return state.highestJob - before
   }
 
-  /** Cancels a debounced job that arrived after a newer one. It is stored only if `keepMs` asks to keep its status. */
+  /** Cancels a debounced job that arrived after a newer one. The cancelled job is stored only if it has `keepMs`. */
   #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
     const { entries, bodies } = this.#options
     // The body cache starts a new buffer at each gap in the job ids. Add and remove this id to avoid a gap.
@@ -288,12 +288,12 @@ export class NewJobs {
   }
 
   /**
-   * If a job with one of these idempotency keys has a log entry in flight, returns a function that registers a callback
-   * for when that entry is applied. Otherwise returns undefined.
+   * Checks whether a put must wait because a job with one of its idempotency keys is being written. If so, returns a
+   * function that registers a callback for when that write is applied. Otherwise returns undefined.
    */
   #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
     const { busy, tables, results } = this.#options
-    // Start with the last job. Log entries are applied in order, so waiting for its entry also covers earlier ones.
+    // Start with the last job. Writes are applied in order, so waiting for the last also covers the earlier ones.
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
       if (ownId === '') continue
@@ -327,7 +327,7 @@ export class NewJobs {
     this.#ofTurn = []
   }
 
-  /** @param end  the exclusive offset up to which the store has applied the log */
+  /** @param end how far the store has applied the log (an exclusive offset) */
   advance (end: number, out: Outbox): void {
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) {
       const put = this.#inFlight.shift()!

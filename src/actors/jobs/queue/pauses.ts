@@ -43,7 +43,8 @@ export class Pauses {
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => this.#respond(request, out)
-    // The tube is not paused, so nothing is written. Confirm leadership, as a newer leader may have paused it.
+    // The tube is not paused, so there is nothing to write. Confirm leadership before replying, because a newer leader
+    // may have paused the tube.
     if (row === -1 && pauseMs <= 0) return responses.confirm(out, committed)
     const due = isEndless ? never : time.dateMs + pauseMs
     if (row === -1) this.#create(request, due, out)

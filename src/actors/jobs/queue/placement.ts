@@ -1,6 +1,7 @@
 /**
- * Keeps the leader's in-memory indexes (tubes, reservations, flows) consistent with the rows of the job store. To
- * *place* a row is to index it by its state. Rows are placed on every change, and all of them after an election.
+ * Keeps the leader's in-memory indexes (tubes, reservations, flows) consistent with the job store. A *row* is one
+ * stored record, usually a job, and to *place* it is to index it by its state. A record is placed whenever it changes,
+ * and a new leader places all records.
  */
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -36,7 +37,7 @@ export interface PlacementOptions extends Parts {
 
 export class Placement {
   readonly #options: PlacementOptions
-  /** How far a new leader has come in indexing the store: the rows below this number are done. */
+  /** How far a new leader has scanned the store. All records before this position are indexed. */
   #placedEnd = 0
   #isComplete = false
   /** Saved while a job's change is handled, so that {@link refresh} can send messages about the dependent jobs. */
@@ -46,7 +47,7 @@ export class Placement {
     this.#options = options
   }
 
-  /** Whether the leader has indexed all rows of the store, so that it may serve requests. */
+  /** Whether the leader has indexed the whole store. Only then may it serve requests. */
   get isComplete (): boolean {
     return this.#isComplete
   }
@@ -55,7 +56,7 @@ export class Placement {
     return !this.#isComplete && this.#placedEnd > 0
   }
 
-  /** Indexes the next batch of the store's rows after an election. Call it until {@link isComplete}. */
+  /** Indexes the next batch of stored records after an election. Repeat until {@link isComplete} is true. */
   step (out: Outbox): void {
     const rows = this.#options.tables.rows
     const end = Math.min(rows.end, this.#placedEnd + rowsPerTurn)
@@ -69,16 +70,16 @@ export class Placement {
     this.#placedEnd = 0
   }
 
-  /** Indexes a row that was added or changed. It runs before the requests that wait for that change are resumed. */
+  /** Indexes a new or changed record. This runs before any request that was waiting for the change resumes. */
   set (row: number, out: Outbox): void {
-    // The new leader's initial scan has not reached this row yet, and will index it when it does.
+    // Skip a record that the new leader's initial scan has not reached. The scan will index it later.
     if (!this.#isComplete && row >= this.#placedEnd) return
     const isNew = this.#options.tables.tubes.isNew(row)
     const tube = this.place(row, out)
     if (isNew && tube !== undefined) tube.totals.put++
   }
 
-  /** Adds a row to the in-memory indexes for its state. Returns its tube if the row is an unfinished job. */
+  /** Indexes a stored record according to its state. If the record is an unfinished job, returns the job's tube. */
   place (row: number, out: Outbox): Tube | undefined {
     const { reservations, progress, tables, claims, pauses, results, cancellations, time, deadlineOf } = this.#options
     const rows = tables.rows
@@ -154,7 +155,8 @@ export class Placement {
     const { tables, busy, results, time } = this.#options
     if (tables.rows.state(row) === RowState.done) return results.place(row)
     if (busy.has(row)) {
-      // The job has a write in flight. Recount it anyway, or it would show as blocked after its children finished.
+      // The job has a write in flight. Update its tube's counts anyway, or the job would still show as blocked after
+      // its children have finished.
       if (tables.rows.state(row) === RowState.job && tables.tubes.isHeldBack(row)) tables.tubes.put(row, time.dateMs)
       this.setAside(row)
     } else {
@@ -196,7 +198,7 @@ export class Placement {
     tubes.drop(tube)
   }
 
-  /** Whether the store may renumber this row to free memory. That is safe if only a heap refers to its number. */
+  /** Whether the store may move this record to free memory. That is safe if nothing but a heap holds its position. */
   canMove (row: number): boolean {
     if (!this.#isComplete) return this.#placedEnd === 0
     const state = this.#options.tables.rows.state(row)

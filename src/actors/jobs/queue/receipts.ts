@@ -38,7 +38,7 @@ export type ReceiptsOptions = JobParts<
 >
 
 export class Receipts {
-  /** The receipts (stored responses) by expiry. The time is monotonic, so that a clock change removes none early. */
+  /** The receipts (stored responses) by expiry time. It is monotonic, so a clock change cannot expire them early. */
   #expiring = new DueRows()
   /**
    * The stored responses, ordered by monotonic write time. {@link keepMsMax} is added to keep that time positive. They
@@ -46,12 +46,12 @@ export class Receipts {
    */
   #byAge = new DueRows()
   readonly #options: ReceiptsOptions
-  /** The latest debounced put per sender, tube and debounce id, to detect outdated ones. `id` is its stored record. */
+  /** The latest debounced put per sender, tube and debounce id, to detect outdated puts. `id` is its record's id. */
   readonly #newestOfSender = new Map<string, { readonly id: number, readonly sequence: number }>()
   /** The newest put that this leader saw per tube and debounce id, and the monotonic time when its call began. */
   readonly #newest = new Map<string, { readonly id: number, readonly sender: string, readonly calledAt: number }>()
   #nextId = firstId
-  /** Receipts written up to this monotonic time may have been evicted, so retries of such calls cannot be detected. */
+  /** The monotonic write time of the newest evicted receipt. Retries of calls that old can no longer be detected. */
   #forgottenAt = -Infinity
 
   constructor (options: ReceiptsOptions) {
@@ -96,8 +96,8 @@ export class Receipts {
   }
 
   /**
-   * Stores a request's response, so that a retry gets the same one. It shares a log batch with the request's change, so
-   * call it while new jobs are being written, or inside `entries.together`.
+   * Stores a request's response, so that a retry gets the same one. The response must share a log batch with the
+   * request's change, so call this while new jobs are being written, or inside `entries.together`.
    * @param result the fields that differ from an error response; their names are written to the log too
    */
   write (request: JobRequest & Retried, result: object): void {

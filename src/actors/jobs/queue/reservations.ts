@@ -73,7 +73,7 @@ export class Reservations {
     }
   }
 
-  /** Restarts the time to run (TTR) of the jobs reserved with this token, as their worker is about to receive them. */
+  /** Restarts the time to run (TTR) of the jobs reserved with this token, just before their worker receives them. */
   restart (token: number, deadlineOf: (row: number) => number): void {
     for (const reservation of this.with(token)) {
       const deadlineMs = deadlineOf(reservation.row)

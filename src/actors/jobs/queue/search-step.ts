@@ -1,14 +1,14 @@
 /**
- * Chooses the jobs to examine for one page of a search. It scans row numbers downwards: the store only moves rows to
- * lower numbers, so the scan misses no moved job. Row numbers differ between replicas, so a cursor includes the
+ * Chooses the jobs to examine for one page of a search. The store is scanned backwards: jobs only ever move towards its
+ * start, so the scan cannot miss a job that moves. A job's position differs between replicas, so a cursor includes the
  * leader's term, and the search restarts if the term has changed.
  */
 import { searchBounds } from '../../../domain/job-search.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
 
-/** The most rows that one search step scans, including those of other tubes. This many take about a millisecond. */
+/** The most records that one search step scans, whichever tube they belong to. That takes about a millisecond. */
 const rowsMax = 65_536
-/** The limit on body bytes per search page. All are searched without yielding, and all may end up in the response. */
+/** Limits the job bodies per search page, because searching blocks the thread and every body may be in the response. */
 const bytesMax = 1 << 20
 
 export interface Selection {
@@ -16,7 +16,7 @@ export interface Selection {
   readonly cursor?: string
 }
 
-/** @param isWanted whether the unfinished job in this row is a candidate, judged before its body is read */
+/** @param isWanted decides whether to search an unfinished job, before the job's body is read */
 export function searchStep (rows: Rows, term: number, cursor: string, isWanted: (row: number) => boolean): Selection {
   const [, cursorTerm, cursorEnd] = /^(\d+)-(\d+)$/.exec(cursor) ?? []
   let end = Number(cursorTerm) === term ? Math.min(Number(cursorEnd), rows.end) : rows.end

@@ -38,7 +38,7 @@ export interface Claim {
   isEnded: boolean
   /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
   isAbandoned: boolean
-  /** The row of the job that this request waits for, while that job's body is being copied out of an old segment. */
+  /** The job that this request is waiting for, because the job's body is being copied out of an old log segment. */
   awaitedRow?: number
   timer: TimerId | undefined
 }
@@ -60,7 +60,7 @@ const StatusInTube = {
   failed: 7,
   done: 8,
   reserved: 9,
-  /** A newer job with the same debounce id replaces this one, so it is neither queued nor counted. See debounces.ts. */
+  /** A job superseded by a newer one with the same debounce id. It is neither queued nor counted. See debounces.ts. */
   replaced: 10
 } as const
 /** A flag in a job's status: the job was taken out of its tube's queue while a change to it is being committed. */
@@ -75,7 +75,7 @@ const isReady = (status: number): boolean =>
 /** The number of jobs in each state. `ready` includes the `urgent` jobs. */
 export type JobCounts = Readonly<Record<JobState | 'urgent', number>>
 
-/** A count for each {@link StatusInTube}. A plain array, as a typed one costs three times the memory. */
+/** A count for each {@link StatusInTube}. A typed array would take three times the memory of this plain one. */
 const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
 
 function countsOf (byStatus: readonly number[]): JobCounts {
@@ -103,9 +103,9 @@ export class Tube implements HeapItem {
   /** Enforces the tube's rate and concurrency limits. Undefined if the tube has no limits. */
   limiter: Limiter | undefined = undefined
   running = 0
-  /** For each state, the storage row of the last job that was removed from its heap to be updated, or -1. */
+  /** For each state, the last job that was taken out of that state's heap to be changed, or -1 if none was. */
   readonly picks = { ready: -1, delayed: -1, buried: -1 }
-  /** A pause is stored like a job. This is its row in the job store, or -1 if the tube is not paused. */
+  /** The index of the tube's pause record in the job store, or -1 if the tube is not paused. */
   pause = -1
   pauseMs = 0
   /** The numbers of connections that put jobs into the tube (`using`) and that claim jobs from it (`watching`). */
@@ -147,7 +147,7 @@ export class Tube implements HeapItem {
 
   /**
    * Returns the limit that keeps a job from starting now, if any.
-   * @param row the job's row, or -1 if all fairness keys with ready jobs are at their concurrency limit
+   * @param row the job, or -1 if all fairness keys with ready jobs are at their concurrency limit
    */
   limitOn (row: number): TubeCounts['heldBy'] {
     const { limiter, keys, running } = this
@@ -180,8 +180,8 @@ export class Tube implements HeapItem {
   }
 
   /**
-   * A job leaves its state's heap while a change to it awaits its commit. If this state has any such jobs, returns the
-   * row number of the job that left the heap last. Otherwise returns -1.
+   * While a change to a job is being committed, the job is taken out of its state's heap. Returns the last job taken
+   * out of the given state's heap, or -1 if no job is currently out.
    */
   lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
     return this.counts[state] > this[state].count ? this.picks[state] : -1
@@ -198,7 +198,7 @@ export class Tubes {
   readonly #rows: Rows
   readonly #jobs: JobTable
   readonly #places = new Places()
-  /** These two arrays hold each job's {@link StatusInTube} and tube number, indexed by its row in the store. */
+  /** These two arrays hold each job's {@link StatusInTube} and tube number. They use the same indexes as the store. */
   #statuses = new Uint8Array(0)
   #tubeOf = new Uint32Array(0)
   /** When each row became ready, in seconds since 1970. */
@@ -335,7 +335,7 @@ export class Tubes {
     return tube
   }
 
-  /** Makes a job unavailable while a change to it commits. Returns its tube, or undefined if it is in none yet. */
+  /** Makes a job unavailable while a change commits. Returns the job's tube, or undefined if the job has none yet. */
   pick (row: number): Tube | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
@@ -380,7 +380,7 @@ export class Tubes {
     return status >= StatusInTube.ready && status <= StatusInTube.done
   }
 
-  /** Updates the tube when a job gets a new row number. The job must satisfy {@link isInOrder} or be in no tube. */
+  /** Called when the store moves a job to another index. The job must satisfy {@link isInOrder} or be in no tube. */
   move (from: number, to: number): void {
     if (this.isNew(from)) return
     this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
@@ -490,7 +490,7 @@ export class Tubes {
     return tube
   }
 
-  /** Resizes the arrays that are indexed by row number, so that they fit the row numbers in use. */
+  /** Grows or shrinks the per-job arrays to fit the store's current size. */
   resize (): void {
     const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
     if (size === this.#statuses.length) return

@@ -1,6 +1,6 @@
 /**
- * Computes up to which offsets it is safe to compact a partition's log, and to remove (purge) its tombstones. This
- * module changes nothing; {@link Compaction} acts on its results.
+ * Computes how far a partition's log can safely be compacted, and how far its tombstones (records that delete a key)
+ * can be removed, or *purged*. This module changes nothing; {@link Compaction} acts on its results.
  *
  * ```
  *  start     purgeTo     agedEnd     cleanEnd     cleanTo     limit      log end
@@ -28,8 +28,8 @@ export class CompactionBounds {
   }
 
   /**
-   * Returns the offset below which compaction is safe. Above it, compaction could drop a record in favour of a newer
-   * one that is later truncated or aborted, or could move the body of an undelivered message within its file.
+   * Returns how far the log can safely be compacted. Past this offset, compaction could drop a record in favour of a
+   * newer one that is later truncated or aborted, or could move the body of an undelivered message within its file.
    */
   limit (): number {
     const { log, highWatermark } = this.#replica
@@ -39,9 +39,9 @@ export class CompactionBounds {
   }
 
   /**
-   * Returns the offset below which this replica may remove tombstones and the records that end transactions. It is 0
-   * until the replica has compacted up to the newest `purgeTo`. Before that, its old batches differ from those of other
-   * replicas, and as a leader it must send followers the same version of them throughout its term.
+   * Returns how far this replica may remove tombstones and commit or abort records. Returns 0 until the replica has
+   * compacted up to the newest `purgeTo`. Until then its old batches differ from the other replicas' copies, and a
+   * leader must send followers the same version of those batches throughout its term.
    */
   purgeBelow (): number {
     const { log } = this.#replica
@@ -64,8 +64,8 @@ export class CompactionBounds {
   }
 
   /**
-   * Leader only: returns the offset up to which the replicas should compact next. It advances only when the uncompacted
-   * part of the log is large enough (`dirtyRatioMin`) or old enough (`lagMsMax`).
+   * Leader only: returns how far the replicas should compact next. The offset advances only when the uncompacted part
+   * of the log is large enough (`dirtyRatioMin`) or old enough (`lagMsMax`).
    */
   nextCleanTo ({ dirtyRatioMin, lagMsMin, lagMsMax }: CompactionConfig, wallMs: number): number {
     const { cleanTo } = this.#state.compactions.last
@@ -92,8 +92,8 @@ export class CompactionBounds {
   }
 
   /**
-   * Leader only: returns the offset below which replicas may next remove tombstones and commit or abort records. It
-   * advances only if more can be removed and every replica has the log entry that ordered the last compaction.
+   * Leader only: returns how far the replicas may next remove tombstones and commit or abort records. The offset
+   * advances only if there is more to remove and every replica has received the last compaction command.
    */
   nextPurgeTo (): number {
     return this.isHeldByAll() ? this.wantedPurgeTo() : this.#state.compactions.last.purgeTo
@@ -109,10 +109,10 @@ export class CompactionBounds {
   }
 
   /**
-   * Leader only: whether every replica, non-voters included, has the log up to the newest entry that orders a
-   * compaction. Only then may earlier tombstones and commit or abort records be removed. A replica that missed a
-   * tombstone would keep the key, and one that missed an abort would commit those records with the next transaction.
-   * The entry is always fsynced, so a replica cannot lose it in a power loss after acknowledging it.
+   * Leader only: whether every replica, non-voters included, has the log up to the latest compaction command. Only then
+   * may earlier tombstones and commit or abort records be removed. A replica that missed a tombstone would keep the
+   * key, and one that missed an abort would commit the aborted records with the next transaction. The command is always
+   * fsynced, so once a replica has acknowledged it, it survives a power loss.
    */
   isHeldByAll (): boolean {
     const { offset } = this.#state.compactions.last
@@ -147,8 +147,8 @@ export class CompactionBounds {
 
 /**
  * Estimates how many bytes of a closed segment are not compacted yet, from the share of its offsets at or above
- * `cleanEnd`. On a follower, that offset usually lies inside a segment. A segment without client records counts as 0,
- * so that the log entry which orders one compaction does not itself trigger the next.
+ * `cleanEnd`. On a follower, `cleanEnd` usually lies inside a segment. A segment without client records counts as 0.
+ * Otherwise, writing one compaction command to the log would itself trigger the next compaction.
  */
 function dirtyBytesOf ({ base, size, maxTimestamp }: Segment, end: number, cleanEnd: number): number {
   return end <= cleanEnd || maxTimestamp === -1 ? 0 : size * Math.min(1, (end - cleanEnd) / (end - base))

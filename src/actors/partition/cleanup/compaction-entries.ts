@@ -1,6 +1,6 @@
 /**
- * Tracks the compaction entries of a partition's log: the newest committed one, and those after it. Like the producer
- * state it is derived from the log, so every replica and every later leader knows how far the log may be compacted.
+ * Tracks compaction commands, the log entries that say how far to compact: the newest committed one and all later ones.
+ * This state is rebuilt from the log, so every replica and every later leader knows how far it may compact.
  */
 import type { CompactionEntry } from '../../../record/control-record.ts'
 
@@ -15,9 +15,9 @@ export const noEntry: LoggedEntry = { offset: -1, cleanTo: 0, purgeTo: 0 }
 export type CompactionEntriesSnapshot = ReadonlyArray<readonly [offset: number, cleanTo: number, purgeTo: number]>
 
 export class CompactionEntries {
-  /** The uncommitted entries in log order. There are few, as a leader waits for each commit before writing the next. */
+  /** The uncommitted commands, oldest first. There are few, because a leader commits one before writing the next. */
   #uncommitted: LoggedEntry[] = []
-  /** The newest log entry that says how far to compact, among those committed and durable on this replica. */
+  /** The newest compaction command that is both committed and durable on this replica. */
   committed = noEntry
 
   /** The newest entry, committed or not. */
@@ -29,14 +29,17 @@ export class CompactionEntries {
     this.#uncommitted.push({ offset, cleanTo, purgeTo })
   }
 
-  /** @param end  the exclusive offset up to which the log is committed and durable on this replica */
+  /** @param end how far the log is committed and durable on this replica (an exclusive offset) */
   commit (end: number): void {
     while (this.#uncommitted.length > 0 && this.#uncommitted[0]!.offset < end) {
       this.committed = this.#uncommitted.shift()!
     }
   }
 
-  /** Drops the entries at or above `end`. Only a failed fsync can cost a committed one, which the leader resends. */
+  /**
+   * Forgets the commands at offset `end` or later. A committed command is lost this way only after a failed fsync, and
+   * the leader then sends it again.
+   */
   truncate (end: number): void {
     if (this.committed.offset >= end) this.committed = noEntry
     this.#uncommitted = this.#uncommitted.filter(({ offset }) => offset < end)
@@ -48,7 +51,7 @@ export class CompactionEntries {
       .map(({ offset, cleanTo, purgeTo }) => [offset, cleanTo, purgeTo])
   }
 
-  /** Loads the entries from a snapshot. They count as uncommitted until the next {@link commit}. */
+  /** Loads the compaction commands from a snapshot. They count as uncommitted until the next {@link commit}. */
   restore (entries: CompactionEntriesSnapshot): void {
     this.committed = noEntry
     this.#uncommitted = entries.map(([offset, cleanTo, purgeTo]) => ({ offset, cleanTo, purgeTo }))

@@ -1,13 +1,13 @@
 /**
- * Drives the compaction of a partition's log. The leader writes into the log how far to compact, and every replica
- * rewrites its own segments once that entry is committed. See docs/internals/compaction.md.
+ * Drives the compaction of a partition's log. The leader logs a command that says how far to compact, and every replica
+ * rewrites its own segments once that command is committed. See docs/internals/compaction.md.
  *
  * ```
  *  leader          dirty enough, or tombstones old enough -> compaction entry
  *  every replica   entry committed -> close the segment that holds cleanTo -> save a snapshot -> round -> ageing
  * ```
- * A replica acts on a committed entry whatever its own topic settings say, because they may be stale.
- * {@link Maintenance} calls this class regularly, so it has no timer of its own.
+ * A replica obeys a committed command even if its own topic settings disagree, because those settings may be stale.
+ * This class needs no timer, because {@link Maintenance} calls it regularly.
  */
 import type { Offset } from '../../../base/ids.ts'
 import type { Log, LogEvent } from '../../../log/log.ts'
@@ -98,7 +98,7 @@ export class Compaction {
     return this.needsSnapshot || !isCleanUpTo(this.#log, committed.cleanTo) || this.#hasWork
   }
 
-  /** Whether a compaction pass is running, or is waiting for its log entry to commit or for a snapshot. */
+  /** Whether compaction is running, or is waiting for a snapshot or for the leader's command to commit. */
   get isWorking (): boolean {
     return this.#log.compaction.isRunning || this.#entries.last !== this.#entries.committed || this.needsSnapshot
   }
@@ -125,8 +125,8 @@ export class Compaction {
     this.#hasFailed = false
     this.#age(out, now)
     if (this.#log.closedEnd < this.#entries.committed.cleanTo) this.#closeSegment(out)
-    // If compaction needs a snapshot first, postpone it, but only until the next check. Each new compaction entry in
-    // the log calls for a newer snapshot, so waiting longer could postpone compaction forever.
+    // If a snapshot is needed first, postpone compaction, but only until the next check. Each new compaction command in
+    // the log needs a newer snapshot, so waiting longer could postpone compaction forever.
     this.#hasDeferred = this.needsSnapshot && !this.#hasDeferred
     if (!this.#hasDeferred) this.#startRound(out)
     // Followers also load the segments' timestamps, which they need to report how much of the log awaits compaction.
@@ -169,8 +169,8 @@ export class Compaction {
   }
 
   /**
-   * Closes the active segment, as only closed segments are compacted. The leader chooses the offset to compact up to,
-   * but each replica has its own segment boundaries, so that offset may lie in a follower's active segment.
+   * Closes the active segment, because only closed segments are compacted. The leader chooses how far to compact, but
+   * each replica has its own segment boundaries, so the chosen offset may lie in a follower's active segment.
    */
   #closeSegment (out: Outbox): void {
     const isEnded = this.#roundEnd !== undefined && this.#log.segments.at(-1)!.size > 0

@@ -37,7 +37,7 @@ export class Deletions {
   readonly #starts: LogStarts
   readonly #offsets: ClientOffsets
   #waiting: Deletion[] = []
-  /** The log start offset from deletions made while this was the only replica. Those are not recorded in the log. */
+  /** How far records were deleted while this was the only replica. Such deletions are not recorded in the log. */
   #localStart = 0 as Offset
 
   constructor (replica: Replica, starts: LogStarts, offsets: ClientOffsets) {

@@ -5,14 +5,14 @@
 import type { Offset } from '../../../base/ids.ts'
 import type { HiddenRun } from '../../../record/control-record.ts'
 
-/** The most uncommitted log start offsets to track. Beyond it the oldest is dropped, as the next one supersedes it. */
+/** How many uncommitted log start offsets to track. Dropping the oldest is safe, because the next one supersedes it. */
 const uncommittedMax = 1000
 
 /**
- * A log entry that makes all replicas report the same end offset after an upgrade. In older versions, a replica that
- * retention had emptied forgot where its messages ended, and reported its own log start instead. This entry holds the
- * leader's log start, up to which all replicas delete. It also holds the range of internal batches after the leader's
- * last stable message. A replica whose log starts within that range reports the range's start.
+ * A log entry that makes all replicas report the same end offset after an upgrade. In older versions, a replica emptied
+ * by retention forgot where its messages ended, and reported its own log start instead. The entry tells all replicas to
+ * delete up to the leader's log start. It also holds the range of internal batches after the leader's last stable
+ * message. A replica whose log starts within that range reports the range's start.
  */
 export interface Agreement extends HiddenRun {
   readonly at: number
@@ -25,7 +25,7 @@ export const agreedFromStart: Agreement = { at: -1, start: 0, end: 0 }
 export type LogStartsSnapshot = readonly [committed: number, ...rest: Array<number | Agreement>]
 
 export class LogStarts {
-  /** The changes of the log start not known to be committed, oldest first. The batch at `at` sets it to `offset`. */
+  /** Deletions not known to be committed, oldest first. `at` is where each is logged; `offset` is the new log start. */
   #uncommitted: Array<{ readonly at: number, readonly offset: number }> = []
   /** The offset at which the log starts, counting only the deletions that are committed. */
   committed = 0 as Offset

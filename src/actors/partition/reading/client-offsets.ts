@@ -67,7 +67,7 @@ export class ClientOffsets {
       : Math.min(end, Math.max(this.logStart, transactions.lastStableOffset(end))) as Offset
   }
 
-  /** Moves `end` back over the broker's internal batches, to just after the last message, commit or abort record. */
+  /** Returns `end` without trailing internal batches: the offset after the last message, commit or abort record. */
   visibleEnd (end: Offset): Offset {
     return Math.max(this.#agreed(this.#replica.log.visibleEnd(end)), Math.min(this.visibleStart, end)) as Offset
   }
@@ -82,7 +82,7 @@ export class ClientOffsets {
       : end
   }
 
-  /** Once all brokers support it, logs an {@link Agreement} that offsets shown to clients ignore internal batches. */
+  /** Logs an {@link Agreement} once all brokers support it. From then on, reported offsets ignore internal batches. */
   maybeAgree (out: Outbox): void {
     const replica = this.#replica
     const { starts } = this.#state
@@ -96,7 +96,7 @@ export class ClientOffsets {
     }
   }
 
-  /** The offset below which records are deleted. Until a new leader knows what is committed, all deletions count. */
+  /** How far records have been deleted. Until a new leader knows which deletions are committed, it counts them all. */
   get #deletedEnd (): number {
     const { starts } = this.#state
     return this.#replica.established ? starts.committed : starts.last

@@ -152,17 +152,17 @@ export class Reads {
   }
 
   /**
-   * Detects that the client has records which are not in this log, because it read them from a leader that lost them
-   * before they were committed.
+   * Detects that the client has read records which are not in this log. That happens if an earlier leader served the
+   * records and then lost them before they were committed.
    */
   #diverging ({ offset, lastFetchedEpoch = -1 }: Fetch): { readonly epoch: number, readonly endOffset: number } | null {
     if (lastFetchedEpoch < 0) return null
     const { log, readable, term } = this.#replica
-    // A partition's only replica can lead before its log has an entry of the current term. A client that names this
+    // A partition's only replica can become leader without writing anything in its new term. A client that names this
     // term has not diverged, although the check below would say so.
     if (readable && lastFetchedEpoch === term && log.lastTerm < term) return null
-    // A follower that lacks the client's records may simply be lagging. It can tell that they were lost only once its
-    // log has entries from a later term than the one that the client last read.
+    // A follower that lacks the client's records may simply be lagging. The records are known to be lost only once the
+    // follower's log has reached a later term than the one that the client last read.
     if (!readable && log.lastTerm <= lastFetchedEpoch) return null
     const end = log.epochEndOffset(lastFetchedEpoch as Term)
     if (end === undefined) return null // retention has removed that epoch
@@ -207,7 +207,7 @@ export class Reads {
     respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
   }
 
-  /** Whether this replica is the leader, and the client asks about a leader epoch (Raft term) newer than its own. */
+  /** Whether this replica is the leader, but the client asks about a later leader epoch (Raft term) than it knows. */
   isFutureEpoch ({ leaderEpoch, currentLeaderEpoch }: EpochEnd): boolean {
     return leaderEpoch > this.#replica.term && this.leaderProblem(currentLeaderEpoch) === ErrorCode.NONE
   }

@@ -94,7 +94,7 @@ export class Joins {
     return transaction?.adds === false && this.#state.producers.isOld(producerId, epoch)
   }
 
-  /** Queues a copy of a batch until the coordinator confirms its transaction. Its header and checksum must be valid. */
+  /** Queues a copy of a batch until the coordinator confirms the transaction. Validate the header and CRC first. */
   hold (append: Append, out: Outbox, now: number): void {
     const { records, transaction } = append
     const { openCount = 0, abortedCount = 0 } = this.#state.transactions ?? {}

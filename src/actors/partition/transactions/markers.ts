@@ -181,8 +181,8 @@ export class Markers {
   }
 
   /**
-   * Ends the producer's open transaction if its coordinator has ended it, or if no coordinator knows it.
-   * @returns the error code that explains why it was not aborted, or 0 if it was
+   * Ends a transaction that is still open here, although the coordinator has ended it or has no record of it.
+   * @returns 0 if the transaction was aborted, and otherwise an error code that says why not
    */
   #found (producerId: number, epoch: number, outcome: OutcomeKnown | undefined, out: Outbox, now: number): number {
     const transactions = this.#state.transactions!

@@ -31,7 +31,7 @@ interface Transaction {
   isCommit: boolean
 }
 
-/** Finished transactions are pruned when their list reaches twice its last pruned length plus this many entries. */
+/** Finished transactions are pruned once the list has doubled since the last pruning and grown by this many more. */
 const packedMin = 64
 
 export type TransactionsSnapshot = readonly [
@@ -58,7 +58,7 @@ export class Transactions {
   #filedEnd = 0
   #settledEnd = 0
 
-  /** Commit and abort records below this offset are final, as Raft has committed them and they are on disk here. */
+  /** How far the log is committed by Raft and on this disk. Transaction outcomes before this offset are final. */
   get settledEnd (): number {
     return this.#settledEnd
   }
@@ -79,7 +79,7 @@ export class Transactions {
     return this.#open.get(producerId)?.epoch
   }
 
-  /** Returns the number of the producer's open transaction, or undefined if there is none or its number is unknown. */
+  /** Returns the serial number that the coordinator gave the producer's open transaction, if one is known. */
   openNumber (producerId: number): number | undefined {
     return this.#open.get(producerId)?.number
   }
@@ -165,8 +165,8 @@ export class Transactions {
   }
 
   /**
-   * Returns the offset below which all transactions are decided.
-   * @param end  the exclusive offset up to which the log is committed and durable on this replica
+   * Returns the offset where the oldest undecided transaction begins, or `end` if that is lower.
+   * @param end  how far the log is committed and durable on this replica (exclusive)
    */
   lastStableOffset (end: number): number {
     return Math.min(end, this.#transactions[this.#front]?.first ?? Infinity)
@@ -228,7 +228,10 @@ export class Transactions {
     while (this.#filed.length > 0 && this.#filed[1]! <= start) this.#filed.splice(0, 2)
   }
 
-  /** Truncates at or above {@link settledEnd}. A transaction that loses its commit or abort record is open again. */
+  /**
+   * Undoes everything from offset `end` on, after a log truncation. A transaction whose commit or abort record was cut
+   * off becomes open again. `end` must be at least {@link settledEnd}.
+   */
   truncate (end: Offset): void {
     while (this.#transactions.length > 0 && this.#transactions.at(-1)!.first >= end) {
       const transaction = this.#transactions.pop()!

@@ -76,7 +76,7 @@ export class Appends {
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #counts: AppendCounts
-  /** Appends with acks=all wait for their commit in `#waiting`; those with acks=1 wait for the leader's own disk. */
+  /** Appends with acks=all wait here for the Raft commit. Appends with acks=1 wait in `#waitingForDisk`. */
   readonly #waiting = new WaitingAppends()
   readonly #waitingForDisk = new WaitingAppends()
   readonly #joins: Joins
@@ -210,7 +210,7 @@ export class Appends {
    */
   #startsAnyway ({ records, transaction, replyTo, correlation }: Append, out: Outbox): boolean {
     const id = producerIdOf(records, 0)
-    // With the newer transaction protocol (`adds`), every transaction starts at sequence 0, so allow no other start.
+    // `adds` marks the newer transaction protocol, which requires every transaction to start at sequence number 0.
     if (!this.#returning.has(id) || this.#state.producers.hasSequence(id) || transaction?.adds === true) {
       this.#options.rejections.reject({ kind: 'append', replyTo, correlation }, out)
       return false
@@ -299,7 +299,7 @@ export class Appends {
     this.#out = undefined
   }
 
-  /** The exclusive offset up to which appends with acks=all may be acknowledged. */
+  /** An append with acks=all may be acknowledged once all its records are below this offset. */
   get #acknowledgedEnd (): Offset {
     return this.#replica.acknowledgedEnd(this.#options.limits().minInsyncReplicas)
   }

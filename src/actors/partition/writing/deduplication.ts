@@ -124,8 +124,8 @@ export class Deduplication {
       }
     }
     const rest = frameKept(batch, payload, this.#kept, this.#newestMs)
-    // Dropping duplicates may have changed the last record's offset. Rebuild this batch's entries in the deduplication
-    // table from the rewritten batch, so that they match those of the followers.
+    // Dropping duplicates may have changed the last record's offset. Followers see only the rewritten batch, so
+    // remember the messages again from that batch, to get the same table as the followers.
     this.#table.truncate(offset)
     this.remember(rest, offset)
     return { count, batch: rest, original: undefined }
@@ -140,12 +140,12 @@ export class Deduplication {
     this.#table.truncate(end)
   }
 
-  /** Evicts messages older than the TTL. Call it periodically; expired entries only waste memory. */
+  /** Forgets the messages that are older than the TTL. Call it periodically. Its only purpose is to free memory. */
   expire (nowMs: number): void {
     this.#table.expire(nowMs - this.#config.ttlMs)
   }
 
-  /** Serializes the deduplication entries for offsets before `below`. Returns undefined if there are none. */
+  /** Serializes what is remembered of the messages before the given offset. Returns undefined if there are none. */
   snapshot (below: number): DedupSnapshot | undefined {
     const messages = this.#table.toBytes(below)
     return messages.length === 0 ? undefined : [this.#config.by, messages]
@@ -185,7 +185,7 @@ export class Deduplication {
     const count = recordCountOf(batch, 0)
     const lastDelta = lastOffsetDeltaOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
-    // If the broker sets the timestamps, or the records have none, the batch's maximum timestamp is its arrival time.
+    // This header field holds the batch's arrival time if the broker sets the timestamps or the records have none.
     const arrivalMs = maxTimestampOf(batch, 0)
     const hasOwnTimes = !isLogAppendTime(batch, 0)
     this.#kept.length = 0

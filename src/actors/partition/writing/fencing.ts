@@ -1,6 +1,6 @@
 /**
- * Serves {@link FenceSlots} by writing a log entry that shuts out ordered producers with an outdated key-to-partition
- * map. The request does not wait for that entry's commit, but gets a retriable error until then.
+ * Serves {@link FenceSlots}: writes a log entry that makes the partition reject ordered producers whose
+ * key-to-partition map is outdated. Until that entry is committed, the request fails with a retriable error.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { RowState } from '../../../pending/rows.ts'

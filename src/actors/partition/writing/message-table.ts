@@ -1,6 +1,6 @@
 /**
- * A bounded hash table of a log's newest messages. The entries form a ring in log order, and each bucket is a chain
- * through them, newest first.
+ * A bounded hash table with one entry for each of a log's newest messages. The entries are stored in a ring buffer in
+ * log order. Each hash bucket is a linked list of entries, newest first.
  *
  * ```
  *  buckets  [hash mod size] ──▶ newest entry ──▶ older ──▶ … ──▶ an evicted entry's number: the end of the chain
@@ -19,12 +19,12 @@ export class MessageTable {
   readonly #entriesMax: number
   #capacity = 0
   #words = new Uint32Array(0)
-  /** The memory of `#words` viewed as float64, for the entries' offsets and times. */
+  /** A float64 view of the same memory as `#words`, used for each message's offset and time. */
   #numbers = new Float64Array(0)
-  /** Each hash bucket is a linked list: `#newest` has the number of its first entry, and `#older` links to the next. */
+  /** Each hash bucket is a linked list of messages. `#newest` holds the lists' heads, and `#older` their links. */
   #newest = new Uint32Array(0)
   #older = new Uint32Array(0)
-  /** The number of the next entry, modulo 2^32. An entry's place in the ring is its number modulo the capacity. */
+  /** The next message's serial number, modulo 2^32. A message's ring index is its number modulo the capacity. */
   #end = 1
   #count = 0
 
@@ -40,7 +40,7 @@ export class MessageTable {
     return this.#capacity
   }
 
-  /** Returns the ring index of the newest entry with this hash, or -1. The index is valid until the next change. */
+  /** Returns the ring index of the newest message with this hash, or -1. Any later change invalidates the index. */
   find (hash: Uint32Array): number {
     const words = this.#words
     const mask = this.#capacity - 1
@@ -48,8 +48,8 @@ export class MessageTable {
     let age = 0
     for (;;) {
       const next = (this.#end - number) >>> 0
-      // `next` is the entry's age, counted in entries. Stop if it is so old that it was evicted, or if it is not older
-      // than the previous entry of the chain, which means that its place in the ring buffer was reused.
+      // `next` says how many messages ago this one was added. If it exceeds the count, the message was evicted. If it
+      // has not grown since the last step, the slot in the ring buffer was reused. Either way, the list ends here.
       if (next > this.#count || next <= age) return -1
       age = next
       const place = number & mask
@@ -68,7 +68,7 @@ export class MessageTable {
     return this.#numbers[place * numbersEach + 3]!
   }
 
-  /** Adds a message that follows all others in the log. If the table is full, the oldest entry is evicted. */
+  /** Adds a message, and evicts the oldest one if the table is full. Messages must be added in log order. */
   add (hash: Uint32Array, offset: number, time: number): void {
     if (this.#count === this.#entriesMax) this.#count--
     else if (this.#count === this.#capacity) this.#resize(2 * this.#capacity)
@@ -96,9 +96,7 @@ export class MessageTable {
     }
   }
 
-  /**
-   * Evicts the oldest entries, up to the first whose time is `timeMin` or later, and shrinks the table after a burst.
-   */
+  /** Evicts messages in log order until one has a time of at least `timeMin`. Shrinks the table if mostly empty. */
   expire (timeMin: number): void {
     while (this.#count > 0 && this.timeAt((this.#end - this.#count) & (this.#capacity - 1)) < timeMin) this.#count--
     let capacity = this.#capacity

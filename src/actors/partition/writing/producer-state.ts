@@ -22,7 +22,7 @@ interface Producer {
   floor: Floor | undefined
   /** The commit or abort record that ended the producer's last transaction, or undefined if none is known. */
   ended: Ended | undefined
-  /** The log offset up to which the `ended` chain was last pruned, so that the same work is not repeated. */
+  /** How far into the log the linked list in `ended` has been pruned. This avoids pruning the same part twice. */
   settledEnd: number
 }
 
@@ -54,7 +54,7 @@ interface Batch {
   readonly appendTimeMs?: number | undefined
 }
 
-/** Walks back from `ended` through a producer's commit and abort records, and returns the first below offset `end`. */
+/** Searches a producer's linked list of commit and abort records for the newest one before the offset `end`. */
 function lastBelow (ended: Ended | undefined, end: number): Ended | undefined {
   while (ended !== undefined && ended.offset >= end) ended = ended.before
   return ended
@@ -266,7 +266,7 @@ export class ProducerState {
     return producer !== undefined && lastOf(producer) !== undefined
   }
 
-  /** Whether batches with this epoch (the version of a producer id) are outdated, as the producer has a newer one. */
+  /** Whether the producer has moved on to a newer epoch (version of its id), so that this one is outdated. */
   isOld (producerId: number, epoch: number): boolean {
     const producer = this.#producers.get(producerId)
     return producer !== undefined && isLate(producer, epoch)
@@ -315,7 +315,7 @@ export class ProducerState {
     }
   }
 
-  /** Forgets all producers after this replica has skipped part of the log, in which any producer may have written. */
+  /** Call it when this replica has skipped part of the log, because any producer's state may be outdated then. */
   forgetAll (): void {
     this.#producers.clear()
     this.#forgottenMax = Infinity
@@ -327,7 +327,7 @@ export class ProducerState {
   }
 
   /**
-   * Encodes the producers' state for a snapshot, as it was when the log ended at the offset `below`.
+   * Encodes a snapshot of the producers' state, leaving out everything from the offset `below` on.
    * @param settledEnd  the log is never truncated below this offset
    */
   snapshot (below = Infinity, settledEnd = 0): Uint8Array {

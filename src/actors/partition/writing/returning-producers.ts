@@ -14,7 +14,7 @@
  * | 8, another term begins, retry of 8 | rejected: entries are valid for one term |
  */
 
-/** The maximum number of producers whose retry is awaited. Beyond it, the oldest entry is evicted. */
+/** The most producers that are tracked while the partition waits for their retry. The oldest is forgotten first. */
 const waitingMax = 10_000
 
 export class ReturningProducers {

@@ -1,15 +1,15 @@
 /**
- * Rejects ordered producers whose slot table, which maps key hashes to partitions, is outdated. The oldest allowed
- * version (generation) of the table is written to the log as a *fence* entry, so later leaders enforce it too.
+ * Ordered producers choose partitions with a routing table (slot table). This rejects producers whose table is
+ * outdated. The minimum version (generation) is stored in a log entry, the *fence*, so later leaders enforce it too.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isRoutedBefore } from '../../../domain/slot-generation.ts'
 
-/** The oldest routing table version allowed: its committed value, its newest value, and the newest one's log offset. */
+/** The minimum routing table version. `generation` is the newest value, logged at `offset` and maybe uncommitted. */
 export type SlotFenceSnapshot = readonly [committed: number, generation: number, offset: number]
 
-/** Tracks the log entries (fences) that shut out outdated producers. At most one is uncommitted at a time. */
+/** Tracks which routing table version producers must have at least. Only one increase is uncommitted at a time. */
 export class SlotFence {
   #committed: number
   #generation: number
@@ -37,9 +37,9 @@ export class SlotFence {
   }
 
   /**
-   * Returns the error for a batch whose producer used an outdated routing table, or 0. Until the log entry that bans
-   * that table is committed, the error only makes the producer retry. If it switched partitions sooner, a new leader
-   * that lacks the entry could still accept its next batch here, which would break the order.
+   * Returns an error code if the batch was routed with an outdated table, or else 0. Until the new minimum version is
+   * committed, the producer is only told to retry. If the producer switched partitions sooner, a new leader that missed
+   * the change could still accept the producer's next batch here, which would break the order.
    */
   errorFor (batch: Uint8Array, highWatermark: Offset): ErrorCode {
     if (!isRoutedBefore(batch, this.#generation)) return ErrorCode.NONE

@@ -15,11 +15,11 @@ import { needsPacking, type Rejection, type Run, type Runs, type StartedRun } fr
 /** The headers added to each message of a schedule: its name, and the scheduled time in decimal ms since 1970. */
 const nameHeader = 'ringmq-schedule'
 const tickHeader = 'ringmq-tick'
-/** The headers that a schedule's message must not set: the two above, and delays, which only direct sends support. */
+/** A schedule's message must not set the two headers above. Nor may it set a delay: only direct sends can do that. */
 const refusedHeader = /^ringmq-(delay|deliver|schedule$|tick$)/
 /** The most bytes that `nameHeader` and `tickHeader` add to a message, not counting the schedule's name. */
 const addedBytesMax = 64
-/** Limits a schedule's message whatever the topic allows, as its batch must fit into a message between brokers. */
+/** Caps a schedule's message size even if the topic allows more, because brokers limit what they send each other. */
 const messageBytesMax = 16 << 20
 
 export interface MessageRunsOptions {

@@ -14,7 +14,7 @@ import type { OwnerRights, ScheduleParts } from './parts.ts'
 import { flowTubesOf, type Rejection } from './runs.ts'
 
 export interface StoredOwner extends Owner {
-  /** The first few additional tubes that the schedule's jobs go to, kept here so that ACL checks need no disk read. */
+  /** The first few other tubes (queues) that the schedule puts jobs into. This copy saves ACL checks a disk read. */
   readonly tubes: readonly string[]
 }
 
@@ -25,7 +25,7 @@ export interface Ownership {
   readonly owner: StoredOwner
   /** A tube that the owner may not write to, found when the schedule's full list of jobs was last read. */
   deniedTube?: string | undefined
-  /** The run that was charged to the owner's quota, when it was charged (`atMs`), and when it may start (`turnMs`). */
+  /** The run that the owner's quota has already paid for. It was charged at `atMs`, and may start at `turnMs`. */
   paid?: { readonly dueMs: number, readonly bytes: number, readonly atMs: number, readonly turnMs: number } | undefined
 }
 
@@ -36,7 +36,10 @@ interface Owned {
 }
 
 const storedTubesMax = 8
-/** A manual run is allowed if its user is throttled for at most this long, as one at its quota always is a little. */
+/**
+ * A throttled user may still trigger a run by hand if the throttle delay is at most this long. The allowance is needed
+ * because a user who sends at the full quota is always throttled a little.
+ */
 const triggerDebtMsMax = 1000
 
 export const ownerColumn = (owner: Owner, template: RunTemplate): string =>
@@ -45,7 +48,7 @@ export const ownerColumn = (owner: Owner, template: RunTemplate): string =>
 export const ownershipOf = (text: string): Ownership | undefined =>
   text === '' ? undefined : { text, owner: JSON.parse(text) }
 
-/** Checks the ACLs and quotas of schedules' owners. All is allowed if a schedule has no owner or security is off. */
+/** Checks the ACLs and quota of a schedule's owner. The checks always pass if there is no owner or security is off. */
 export class Owners {
   readonly #parts: ScheduleParts
   readonly #rights: OwnerRights | undefined
@@ -67,7 +70,7 @@ export class Owners {
     if (schedule.ownership !== undefined) schedule.ownership.deniedTube = undefined
   }
 
-  /** Returns why the owner may not run the schedule. It names no tube, as the client may have no right to see it. */
+  /** Returns why the owner may not run the schedule. Omits tube names, which the client may have no right to see. */
   suspensionOf ({ tube, ownership }: Owned): string | undefined {
     const rights = this.#rights
     if (ownership === undefined || rights?.canDecide(ownership.owner) !== true) return undefined

@@ -28,7 +28,7 @@ export interface OwnerRights {
   canDecide(owner: Owner): boolean
   isDeleted(owner: Owner): boolean
   mayWrite(owner: Owner, tube: string): boolean
-  /** Writes to the audit log if the owner lacks Write on the tube, even if the `migrate` mode still allows access. */
+  /** Records a missing Write permission in the audit log, even in `migrate` mode, where access is still allowed. */
   audit(owner: Owner, tube: string): void
   /** Charges bytes to the owner's produce quota, and returns how long the owner must wait to be within it again. */
   charge(owner: Owner, bytes: number): number
@@ -47,7 +47,7 @@ export interface ScheduleParts {
   readonly ownerRights?: OwnerRights | undefined
   readonly featureLevel: () => number
   readonly store: () => PendingStore
-  /** The shared writer of log entries. Each component appends what it wrote before returning, leaving it empty. */
+  /** A shared buffer for encoding log entries. Whoever fills it must flush it to the log before returning. */
   readonly entries: EntryWriter
   /** Calls `applied` once the pending store has applied the log up to `end`, but never in the middle of a batch. */
   readonly whenApplied: (end: Offset, applied: (out: Outbox) => void) => void

@@ -21,7 +21,7 @@ const keyOf = ({ sender, sequence }: ScheduleRetry): string => `${sender.slice(0
 
 export class Receipts {
   readonly #parts: ScheduleParts
-  /** Maps a call's sender and sequence number to the id of the row that records the call, oldest first. */
+  /** The ids of the stored receipts, oldest first. The key is the call's sender and sequence number. */
   readonly #ids = new Map<string, number>()
 
   constructor (parts: ScheduleParts) {
@@ -39,7 +39,7 @@ export class Receipts {
     }
   }
 
-  /** Looks up a call. If it has taken effect, returns the id of the run that it triggered, or 0 for other changes. */
+  /** Checks whether a call has already taken effect. If so, returns the id of the run it triggered, or 0 if none. */
   find (retry: ScheduleRetry, dateMs: number): number | 'new' | 'in-flight' | 'forgotten' {
     const { rows } = this.#parts.store()
     const id = this.#ids.get(keyOf(retry))
@@ -49,7 +49,7 @@ export class Receipts {
     return rows.optional.number(oldest, 'sinceMs') < dateMs - retry.ageMs ? 'new' : 'forgotten'
   }
 
-  /** Records a call in the batch that `entries` is building, so that its retries are recognized. */
+  /** Adds a call's receipt to the batch that is being built, so that retries of the call are recognized. */
   write (retry: ScheduleRetry, { id, tube, run }: { id: number, tube: string, run: number }, dateMs: number): void {
     const { entries } = this.#parts
     for (const key of this.#ids.keys()) if (this.count < receiptsMax || this.#remove(key)) break

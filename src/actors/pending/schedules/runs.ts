@@ -1,4 +1,4 @@
-/** Abstracts what differs between schedules of messages and of jobs: what a run writes, and how ACLs are checked. */
+/** A schedule creates either messages or jobs. These interfaces hide how the two differ in writes and ACL checks. */
 import type { Operation } from '../../../domain/acl.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { bodyHeadBytes, finishBody } from '../../../pending/body.ts'
@@ -39,7 +39,7 @@ export interface Runs {
   readonly pauseReason?: string | undefined
   /** Returns why this kind of schedule cannot have the request's template or policies, or undefined if it can. */
   check(request: SetSchedule): Rejection | undefined
-  /** Encodes the job or message that the schedule stores for its runs, as a copy that the caller may keep. */
+  /** Encodes the job or message that each run will send. The returned bytes are a copy, so the caller may keep them. */
   payloadOf(template: RunTemplate): Uint8Array
   /** Decodes a schedule's stored payload into the job or message that it sends. The reverse of {@link payloadOf}. */
   templateOf(row: number, payload: Uint8Array): RunTemplate
@@ -47,15 +47,15 @@ export interface Runs {
   isRunning(row: number): boolean
   /** Whether the queue's limits have room for one run of this schedule, which may create a whole tree of jobs. */
   fits(row: number, payload: Uint8Array): boolean
-  /** Reports the number of receipts, the rows stored only to detect retried calls. The job limit excludes them. */
+  /** Reports how many stored items are receipts, which only detect retried calls and are exempt from the job limit. */
   countReceipts?(count: number): void
-  /** Adds a run to the batch in `entries`. Returns undefined if its idempotency key is taken. */
+  /** Adds a run's job or message to the batch being built. Returns undefined if its idempotency key is in use. */
   start(run: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined
-  /** Atomically appends `entries` and the jobs or messages that {@link start} added. Returns the end offset. */
+  /** Atomically appends the buffered changes and the runs that {@link start} added. Returns the end offset. */
   append(entries: EntryWriter, dateMs: number, out: Outbox): Offset
 }
 
-/** Whether the scheduled job uses flows or `keepFailedMs`. These have no columns, so they must go into the payload. */
+/** Whether the job uses child jobs or `keepFailedMs`. Schedules have no fields for these, so the payload holds them. */
 export const needsPacking = ({ keepFailedMs = 0, onChildFailure = 0, descendants = [] }: RunTemplate): boolean =>
   keepFailedMs !== 0 || onChildFailure !== 0 || descendants.length > 0
 

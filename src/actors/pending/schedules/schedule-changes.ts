@@ -77,7 +77,7 @@ export class ScheduleChanges {
         ...this.#table.columnsOf(schedule, after)
       }
     }
-    // Nothing is moved here: a `relocated` entry is used because it creates or overwrites the row with a given id.
+    // Despite the name, `relocated` moves nothing here. It creates or overwrites the stored schedule with this id.
     entries.relocated(schedule.id, columns, writeBody(entries, payload, dateMs))
     return this.#commit(call, schedule, 0, () => events.ticked(0, after.droppedTicks - droppedBefore))
   }

@@ -82,7 +82,7 @@ export class ScheduleRequests {
     return this.#open.size
   }
 
-  /** Queues a request, or returns false if it was rejected. Call it only on a leader that has committed in its term. */
+  /** Queues a request, or rejects it and returns false. The leader must have committed a log entry in its own term. */
   add (received: ScheduleRequest, out: Outbox): boolean {
     const isSet = received.kind === 'set-schedule'
     const request = isSet
@@ -121,7 +121,7 @@ export class ScheduleRequests {
     const { request, schedule } = read
     const rejection = this.#useBody(this.#callOf(request, dateMs, out), schedule, round.bodies[0])
     if (rejection !== undefined) this.#reject(request, rejection, out)
-    // If the request is still unanswered, it has written a log entry. Keep the schedule locked until that is applied.
+    // A request that is still unanswered has written a change. Keep the schedule locked until that change is applied.
     if (this.#open.has(request)) return true
     this.#parts.busy.free(round.rows[0]!, out)
     this.#table.release(schedule)
@@ -177,7 +177,7 @@ export class ScheduleRequests {
     return { request, dateMs, out, respond: (fields, out) => this.#respond(request, fields, out) }
   }
 
-  /** Returns the schedule that the request names, and a second one if the client has access to several of that name. */
+  /** Finds the requested schedule. A second result means that the client has access to several with that name. */
   #meant (request: NamedRequest): Array<Schedule | undefined> {
     const named = this.#table.named(request.name)
     const { tube } = request.kind === 'set-schedule' ? request.template : request
@@ -244,7 +244,7 @@ export class ScheduleRequests {
     return undefined
   }
 
-  /** Answers a retry of a call that already took effect. For `set`, it returns the schedule even if since deleted. */
+  /** Answers a retry of a call that already took effect. A retried `set` returns its schedule even after a deletion. */
   #repeat ({ request, dateMs, out, respond }: Call, schedule: Schedule | undefined, run: number): void {
     const schedules: SeenSchedule[] = []
     if (schedule !== undefined && this.#shows(request, schedule, operationOf(request))) {

@@ -1,9 +1,9 @@
 /**
- * The leader's index of the stored schedules, by name and tube, and by the time of their next run (tick). A schedule's
- * row in the store holds all its state. The index refers to rows by id, so the store may renumber them.
+ * The leader's index of the schedules, by name and tube, and by the time of their next run (tick). Their state is kept
+ * in the store. The index refers to schedules by id, so the store is free to move them.
  *
- * A schedule is *held* while the leader works on it, and is then not in the heap. Only the leader writes these rows, so
- * reading a row again at each release keeps the index current.
+ * While the leader works on a schedule, the schedule is locked (*held*) and cannot become due. Only the leader changes
+ * schedules, so rereading each one when it is unlocked keeps the index current.
  */
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import { clockProblem, type Progression, upcoming } from '../../../base/timing/progression.ts'
@@ -78,7 +78,7 @@ export class ScheduleTable {
     return this.#sorted
   }
 
-  /** Indexes the stored schedules. Returns the other rows found, which record past requests to detect retries. */
+  /** Indexes the stored schedules. Returns the store indexes of the receipts, which serve to detect retried calls. */
   load (): number[] {
     const { rows } = this.#parts.store()
     const receipts: number[] = []
@@ -99,7 +99,7 @@ export class ScheduleTable {
   named (name: string): ReadonlyMap<string, Schedule> {
     return this.#byName.get(name) ?? noSchedules
   }
-  /** Returns the schedule's row in the store, or -1 if it is not committed yet or was deleted. */
+  /** Returns the schedule's index in the store, or -1 if the schedule is not committed yet or was deleted. */
   rowOf ({ id }: Schedule): number {
     return this.#parts.store().rows.find(id)
   }
@@ -118,7 +118,7 @@ export class ScheduleTable {
     this.#byDue.remove(schedule)
   }
 
-  /** Unlocks a schedule and queues it for its next run. If it is not in the store, removes it from the index. */
+  /** Unlocks a schedule and queues its next run. A schedule that is missing from the store is dropped instead. */
   release (schedule: Schedule, notBeforeMs = 0): void {
     const { rows } = this.#parts.store()
     const row = this.rowOf(schedule)
@@ -147,7 +147,10 @@ export class ScheduleTable {
     return { position: positionOf(rows, row), lastRun, lastTickMs, droppedTicks, isPaused: isPaused === 1, ...backlog }
   }
 
-  /** Returns the changed columns to log. At too low a feature level, overdue runs are tracked only in memory. */
+  /**
+   * Returns the schedule's fields that have changed and must be written to the log. If the cluster's feature level is
+   * too low to store the backlog of overdue runs, the backlog is kept in memory instead.
+   */
   columnsOf (schedule: Schedule, after: Progression, before: OptionalColumns = {}): OptionalColumns {
     const { position: { utcOffsetMs, sinceMs }, isPaused, backlogMs, freshMs, ...history } = after
     schedule.unstored = this.hasControl ? undefined : { backlogMs, freshMs }

@@ -1,7 +1,7 @@
 /**
- * Manages the schedules of a partition or of the job queue, on the leader. Each is a row in the replicated store, whose
- * due time is that of its next run (tick), so followers need nothing but the store. A leader has this object only while
- * it has schedules or requests for them, and drops it when it loses leadership.
+ * Manages the schedules of a partition or of the job queue, on the leader. Each schedule is kept in the replicated
+ * store with the time of its next run (tick), so followers need nothing else. This object exists only while the replica
+ * leads and has schedules or requests for them.
  *
  * ```
  *  ScheduleRequests --+                         +--> MessageRuns: [ change, joined ] [ messages ]
@@ -35,7 +35,7 @@ export type ScheduleEvent = SchedulesTime | ScheduleBodiesRead
 
 export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' | 'entries' | 'whenApplied'> {
   readonly zones?: ZoneTable | undefined
-  /** Determines what a due schedule writes: the job queue passes its own writer, a partition the options for one. */
+  /** Writes each run's job or message. The job queue passes a writer. Topics pass options for `MessageRuns`. */
   readonly runs: Runs | MessageRunsOptions
 }
 

@@ -5,7 +5,7 @@
  * ```
  *  due -> picked, step computed -> bodies read -> [ change | run ] appended -> applied: due again, or later
  * ```
- * A schedule and its row in the store are locked from the moment it is picked, so it advances once per commit.
+ * A due schedule is locked in both the index and the store once it is picked, so it advances only once per commit.
  */
 import type { Message } from '../../../base/effect.ts'
 import { afterRun, missedProblem, type Plan, planStep } from '../../../base/timing/progression.ts'
@@ -22,7 +22,7 @@ const windowMs = 5
 const retryMs = 1000
 /** How many schedules that wait for their previous job to end are checked at once. The rest are checked later. */
 const turnChecksMax = 4
-/** Caps the CPU cost charged for counting missed runs, which takes at most about as long as this many cron lookups. */
+/** Counting missed runs takes at most about as long as this many cron lookups, so the CPU budget is charged no more. */
 const countingTicksMax = 32
 
 interface Picked {
@@ -176,7 +176,7 @@ export class Ticks {
     return picked
   }
 
-  /** Retries a schedule later. This uses up CPU budget too, as thousands may be waiting for one user's quota. */
+  /** Retries a schedule later. Charges the CPU budget, because thousands of schedules may wait for one user's quota. */
   #postpone (schedule: Schedule, untilMs: number, work = 0): void {
     this.#parts.share.spend(work, false)
     this.#table.release(schedule, untilMs)

@@ -67,7 +67,7 @@ export async function withOwnBroker<T> (
 
 function brokerArguments (threads: number, folder: string, { flush, threadAddresses }: Plan): string[] {
   const main = join(import.meta.dirname, '..', '..', `main${extname(import.meta.filename)}`)
-  // Copy the Node.js flags from the shebang line of the entry script, so that the broker runs as if installed.
+  // Pass the Node.js flags from the main script's shebang line, so that the broker runs like an installed one.
   const nodeFlags = readFileSync(main, 'utf8').split('\n', 1)[0]!.match(/--\S+/g) ?? []
   const settings = {
     threads,

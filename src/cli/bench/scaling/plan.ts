@@ -85,7 +85,7 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
   }
 }
 
-/** Shortens a run if free disk space has shrunk since the start, as when Kafka keeps deleted data for a minute. */
+/** Shortens a run if free disk space has shrunk since planning. Kafka, for example, keeps deleted data for a minute. */
 export const fitToDisk = (step: Step, { dir, diskBytesMax }: Plan): Step => ({
   ...step,
   messagesMax: step.messagesMax! * Math.min(1, usableBytes(dir) / diskBytesMax)

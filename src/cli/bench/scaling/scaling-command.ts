@@ -21,7 +21,7 @@ import { headingOf, jsonOf, legendOf, notesOf, panelsOf, type Result, tableOf } 
 /** A row of the benchmark's result table: one broker setup, and its measurement from each repetition so far. */
 interface Row {
   readonly step: Step
-  /** The addresses given with --compare, or undefined if this row measures a broker that the command starts. */
+  /** The addresses given with --compare, or undefined if the command starts the broker to measure. */
   readonly other: readonly HostPort[] | undefined
   readonly rounds: Result[]
 }

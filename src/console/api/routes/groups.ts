@@ -121,7 +121,7 @@ function summaryOf (group: ListedGroup, lags: readonly Lag[], sample: Samples): 
   }
 }
 
-/** Finds a group by listing all groups, because looking up its coordinator would create the internal group topic. */
+/** Finds a group in the list of all groups. A direct lookup would create the internal group topic as a side effect. */
 async function findGroup (survey: Survey, name: string): Promise<ListedGroup> {
   const group = (await allGroups(survey)).find(group => group.name === name)
   if (group !== undefined) return group

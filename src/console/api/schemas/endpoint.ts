@@ -19,9 +19,12 @@ export interface Endpoint {
   /** The parameters in the path and in the query. Numbers, booleans and lists are converted from their text. */
   readonly params?: Fields
   readonly query?: Fields
-  /** The schema of the body, parsed as JSON whatever its Content-Type (empty means `{}`), or `bytes` for raw data. */
+  /**
+   * The schema of the request body, or `bytes` for raw data. With a schema, the body is parsed as JSON whatever its
+   * Content-Type, and an empty body means `{}`.
+   */
   readonly body?: v.GenericSchema | 'bytes'
-  /** The JSON response's schema, or the media types of a response that the handler builds. If unset, 204 is sent. */
+  /** The JSON response schema, or a list of media types if the handler builds the response. Unset means HTTP 204. */
   readonly response?: v.GenericSchema | readonly string[]
 }
 

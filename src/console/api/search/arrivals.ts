@@ -3,7 +3,7 @@ import type { Cluster } from '../../../client/cluster/cluster.ts'
 import { type FetchedBatches, readBatches, type ReadOptions } from '../../../client/reader/topic-reader.ts'
 import type { Positions } from './cursor.ts'
 
-/** Yields batches as they arrive. It opens its own connections, as a waiting fetch would block other requests. */
+/** Yields each new batch. Uses its own connections, because a fetch that waits for data would block other requests. */
 export async function* arrivals (
   shared: Cluster,
   topic: string,

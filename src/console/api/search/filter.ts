@@ -120,7 +120,7 @@ function withJson (condition: string): Filter {
   }
 }
 
-/** Returns the strings, numbers, booleans and nulls at a path, as text. */
+/** Finds the strings, numbers, booleans and nulls at a path in a JSON value, and converts each to a string. */
 function valuesAt (value: unknown, [step, ...rest]: readonly Step[]): string[] {
   const digits = digitsOf(value)
   if (digits !== undefined || typeof value !== 'object' || value === null) {

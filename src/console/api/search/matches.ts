@@ -22,7 +22,7 @@ export interface Found extends ReceivedMessage {
 }
 
 export interface SearchedBatch {
-  /** The matching messages, decoded during iteration. They point into the batch, and so keep all of it in memory. */
+  /** The matching messages, decoded lazily. Each is a view into the batch, and keeps the whole batch in memory. */
   readonly matches: Iterable<ReceivedMessage>
   /** The size of the decompressed records. It is known once the iteration has begun. */
   bytes: number

@@ -29,7 +29,7 @@ export class PartitionScan {
   #end: number
   /** The time of the batch that was searched last. */
   #timestamp: number | undefined
-  /** The fetch size. It starts small, as a page needs little from each partition, and grows while the search runs. */
+  /** The fetch size grows during a search. It starts small because one page needs little from each partition. */
   #fetchBytes = fetchBytesMin
   #span = 16
   hasFailed = false
@@ -100,7 +100,7 @@ export class PartitionScan {
     this.#matches = matches.reverse()
   }
 
-  /** Searches backwards. A log only reads forwards, so this reads a window that ends where the previous one began. */
+  /** Searches backwards. Logs can only be read forwards, so each step reads the range just before the previous one. */
   async #stepBack (limit: number): Promise<void> {
     const from = Math.max(this.#start, this.#end - this.#span)
     const matches: Found[] = []

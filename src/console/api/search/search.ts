@@ -98,7 +98,8 @@ export class Search {
       const given = from === undefined
         ? undefined
         : { earliest: first, latest: last }[from] ?? Number(from) + +isBackwards
-      // Continue at the cursor. A partition that is new or was unreachable has none, so it starts where the query says.
+      // Resume at the offset saved in the paging cursor. The cursor has no offset for a partition that is new or was
+      // unreachable, so such a partition starts where the query says.
       const begin = position ?? given
       this.#scans.push(
         isBackwards

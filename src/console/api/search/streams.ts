@@ -17,7 +17,7 @@ import { damageText, searchBatches, showMessage } from './matches.ts'
 import { pace } from './pace.ts'
 import { type Page, Search, type SearchQuery } from './search.ts'
 
-/** How often an idle stream sends a keep-alive, as proxies close a response that is silent for about a minute. */
+/** How often an idle stream sends a keep-alive. Proxies close a response that is silent for about a minute. */
 const heartbeatMs = 15_000
 const growthMs = 5000
 const chunkLength = 64 * 1024
@@ -165,8 +165,8 @@ function csvLine ({ partition, offset, timestamp, key, value, headers }: Message
 }
 
 /**
- * Matches the CSV cells to prefix with an apostrophe, so that spreadsheets do not run them as formulas. Full-width
- * signs and leading white space count too. So does a leading apostrophe, which keeps the escaping reversible.
+ * Matches CSV cells that a spreadsheet could run as formulas, even with full-width signs or leading white space. They
+ * get an apostrophe in front. Cells that already start with an apostrophe get one too, so the escaping can be undone.
  */
 const needsApostrophe = /^(?:[\t\r\n']|[\s\p{Cc}]*[=+\-@＝＋－＠])/u
 const csvCell = (text: string): string => `"${needsApostrophe.test(text) ? "'" : ''}${text.replaceAll('"', '""')}"`

@@ -31,7 +31,8 @@ export function jobFindings (job: SeenJob): Finding[] {
       'A descendant of the job is buried. Kick it to resume the flow, or cancel the flow.'
     )
   }
-  // Derive failures from `attempts` and `crashes`, as the release and bury counters reset when the leader changes.
+  // Compute the number of failures from `attempts` and `crashes`. The job also counts how often it was released or
+  // buried, but those counts are lost when the leader changes.
   const failures = attempts - crashes - (state === 'reserved' ? 1 : 0)
   if (state === 'buried') {
     const cause = attempts === 0 ? 'before any worker reserved it' : `after it was tried ${times(attempts)}`

@@ -8,7 +8,7 @@ import type { GroupDetails } from '../schemas/groups.ts'
 type Group = Omit<GroupDetails, 'findings' | 'incomplete'>
 type Partition = Group['partitions'][number]
 
-/** A partition is behind from this lag on. A smaller lag is normal, as consumers commit only every 5 s by default. */
+/** How much lag makes a partition count as behind. Less is normal, because consumers commit every 5 s by default. */
 const behindSeconds = 15
 
 export const isBehind = ({ lagSeconds }: Pick<Partition, 'lagSeconds'>): boolean => (lagSeconds ?? 0) >= behindSeconds

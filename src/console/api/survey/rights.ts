@@ -12,7 +12,7 @@ const kinds = {
   transactionalId: [ResourceType.TransactionalId, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]
 } as const
 
-/** Throws a BrokerError if the caller lacks a right. This only gives a clearer error: brokers enforce the rights. */
+/** Throws a BrokerError if the caller lacks a right. Brokers enforce rights anyway; this just makes errors clearer. */
 export async function explainDenial (
   door: Door,
   operation: keyof typeof Operation,

@@ -4,7 +4,7 @@ import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import type { Survey } from './survey.ts'
 
-/** Looks up the latest value of a metric. Returns null if it is unknown, as when the brokers keep no history. */
+/** Returns the latest value of a metric, or null if it is unknown, for example because the brokers keep no history. */
 export type Samples = (name: SeriesName, key: string) => number | null
 
 /** Fetches the latest values of the named metrics from all brokers, or only from `broker` if it is given. */

@@ -83,7 +83,8 @@ export class ConsoleGate {
       return { status: 400, detail: 'the only supported Transfer-Encoding is chunked' }
     }
     if (Number(headers['content-length']) > bodyBytesMax) return tooLarge(bodyBytesMax)
-    // The sign-in callback is exempt, as its origin may be the identity provider. It checks the OAuth state instead.
+    // Skip the origin check for the sign-in callback, which may come from the identity provider's site. The OAuth
+    // `state` parameter protects that request instead.
     return path === callbackPath ? undefined : originProblem(headers, isTls, this.#hosts)
   }
 
@@ -144,7 +145,7 @@ export class ConsoleGate {
     return undefined
   }
 
-  /** Whether the connection may stay open. Each user has a limit, or their idle connections could fill the broker. */
+  /** Whether the connection may stay open. A per-user limit stops one user's idle connections filling the broker. */
   #mayKeep ({ stream }: HttpExchange, principal: string): boolean {
     if (this.#kept.has(stream)) return true
     if (!this.#keptShares.take(principal, 1)) return false

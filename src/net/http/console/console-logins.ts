@@ -1,6 +1,6 @@
 /**
- * Identifies the client of a request for the API, while security is not off: by its `Authorization` header, its cookie,
- * its certificate or its listener, in this order.
+ * Identifies who sent an API request, unless security is off. It tries the `Authorization` header, the login cookie,
+ * the client certificate and finally the identity that the listener gives its clients.
  */
 import { signInPath } from '../../../base/public-url.ts'
 import { type Audit, insecureKinds } from '../../../security/audit.ts'

@@ -15,7 +15,7 @@ export const consoleLimits = {
   /** The time without a connection after which the process ends. */
   idleMs: 5 * 60_000,
   startMsMax: 60_000,
-  /** After a failed start, connections are rejected for this long, so that clients cannot cause a storm of starts. */
+  /** If the process fails to start, connections are rejected for this long, so clients cannot force rapid retries. */
   pauseMs: 1000,
   /** The most connections that wait for the process to take them. */
   waitingMax: 512

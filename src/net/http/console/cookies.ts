@@ -56,8 +56,8 @@ export class Cookies {
 
   /**
    * Returns the login of the first valid cookie in the header `Cookie`.
-   * @param isSecure whether the browser uses `https`. Then only the `__Host-` cookie counts, as no other host can set
-   *   it.
+   * @param isSecure whether the browser uses `https`. If so, only the cookie with the `__Host-` prefix is accepted,
+   *   because no other host can set that cookie.
    */
   read (header: string | undefined, origin: Origin, isSecure: boolean): CookieLogin | undefined {
     const values = valuesOf(header)
@@ -74,7 +74,7 @@ export class Cookies {
     return header?.includes(`${this.#name}=`) === true
   }
 
-  /** Returns the `Set-Cookie` values that store a pending sign-in, and delete the oldest ones if there are too many. */
+  /** Returns `Set-Cookie` values that save this sign-in attempt and, if there are too many, delete the oldest. */
   keepAttempt (header: string | undefined, attempt: { readonly state: string }, isSecure: boolean): string[] {
     const stem = `${this.#nameFor(isSecure)}-`
     const value = this.#seal([attempt, this.#parts.wallMs() + attemptMs])
@@ -150,7 +150,7 @@ function setCookie (name: string, value: string, lifetimeMs: number, sameSite = 
 
 const removalOf = (name: string): string => setCookie(name, '', 0)
 
-/** Parses `Cookie`. Only plain spaces are trimmed, or a name with other padding could pose as a `__Host-` cookie. */
+/** Parses `Cookie`. Trims only spaces: trimming other whitespace would let a padded name pass for a `__Host-` one. */
 const valuesOf = (header = ''): Map<string, string> =>
   new Map(Array.from(header.matchAll(/(?:^|;) *([\w-]+)=([\w.-]*)/g), ([, name, value]) => [name!, value!]))
 

@@ -1,4 +1,4 @@
-/** A local socket on which the web console opens Kafka connections to this broker, or learns how to reach another. */
+/** A local socket where the web console opens Kafka connections to this broker, or asks how to reach other brokers. */
 import type net from 'node:net'
 import type { HostPort } from '../../../base/address.ts'
 import { isSameKey } from '../../../sasl/scram-keys.ts'

@@ -22,7 +22,7 @@ const withheld = new Set(
   [...hopByHop, 'authorization', 'proxy-authorization', 'cookie', 'expect', keyHeader, delegationHeader]
 )
 
-/** API responses can contain any data that a producer wrote, so these headers stop browsers sniffing or running it. */
+/** Headers that stop browsers from sniffing or executing API responses, which can hold anything a producer wrote. */
 const apiHeaders = {
   'cache-control': 'no-store',
   'content-security-policy': "default-src 'none'; frame-ancestors 'none'; sandbox",

@@ -6,8 +6,8 @@ import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
 import type { LocalSocket } from '../../../security/delegation.ts'
 
 /**
- * Picks a socket path and key. Linux's abstract sockets have no file, so they work on a read-only file system and leave
- * nothing after a kill. Other systems use the temporary folder, as a socket's path has at most 100 bytes.
+ * Picks a socket path and key. On Linux the socket is abstract (has no file), so it works on a read-only file system
+ * and leaves nothing after a kill. Other systems use the temporary folder, because socket paths must fit in 100 bytes.
  */
 export function newLocalSocket (): LocalSocket {
   const name = `ringmq-${uuidHex(cryptoRandom)}`

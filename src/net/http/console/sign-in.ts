@@ -34,7 +34,7 @@ const requestMsMax = 40_000
 /** The provider's discovery document is cached this long, so that anonymous clients cannot flood the provider. */
 const discoveryMs = 1000
 const openMax = 64
-/** The longest path to return to after sign-in. It goes in a cookie, and nginx allows 4 KiB of headers by default. */
+/** The length limit for the page to show after sign-in. Its path goes in a cookie; nginx defaults to 4 KiB headers. */
 const nextLengthMax = 1500
 
 export interface SignInParts {
@@ -54,7 +54,7 @@ interface Redirect {
   readonly cookies: readonly string[]
 }
 
-/** Why a sign-in failed. The URL carries only this code, as free text would let any link put words on the page. */
+/** Why a sign-in failed. The URL carries a fixed code, so that a crafted link cannot put its own text on the page. */
 type Outcome = 'expired' | 'denied' | 'rejected' | 'unavailable'
 
 export class SignIn {
@@ -128,7 +128,7 @@ export class SignIn {
     return { location: this.#parts.settings.httpPublicUrl + next + fragment, cookies }
   }
 
-  /** Refetches the provider's metadata, so no browser is sent to a provider that is down, and new keys work at once. */
+  /** Refetches the provider's metadata, to pick up new keys at once and avoid sending browsers to a dead provider. */
   async #discover (): Promise<IdentityProvider> {
     const { settings, files: { current: { providerAccess } } } = this.#parts
     if (providerAccess === undefined) throw new ProviderDown('the provider has not accepted this broker as its client')

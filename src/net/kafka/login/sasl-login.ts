@@ -30,9 +30,9 @@ import type { Strangers } from './strangers.ts'
 
 /** The maximum size of a SASL message. It fits an OAuth token that lists many groups. */
 export const messageBytesMax = 64 * 1024
-/** The most requests that a client may send until it is logged in, to bound unread responses. A login takes up to 5. */
+/** The request limit before login, so that unread responses cannot pile up. Logging in takes up to 5 requests. */
 const strangerRequestsMax = 8
-/** Caps the lifetime of expiring logins. A longer one would overflow clients' timers and make them renew at once. */
+/** The longest lifetime of an expiring login. More would overflow clients' timers, causing an immediate re-login. */
 const lifetimeMsMax = 2 ** 31 - 1
 /** Every rejection has this text, so that it does not tell which users exist. */
 const rejectionText = 'Authentication failed: the credentials are invalid'
@@ -69,7 +69,7 @@ export class SaslLogin implements SessionLogin {
   readonly #session: Session
   readonly #memory: ConnectionMemory
   readonly #parts: SaslParts
-  /** The client's identity if it skips SASL, such as from its certificate. Undefined if it must log in with SASL. */
+  /** Who the client is if it skips SASL, for example the user in its certificate. Undefined if SASL is required. */
   readonly #implied: Caller | undefined
   /** Everything that the connection must undo when it closes. */
   readonly #cleanups = new DisposableStack()
@@ -78,7 +78,7 @@ export class SaslLogin implements SessionLogin {
   #strangerRequests = 0
   /** Takes the client's next message; undefined outside of a SASL exchange. */
   #conversation: Conversation | undefined
-  /** Whether SASL messages come without a Kafka request header, as they do after version 0 of SaslHandshake. */
+  /** Whether the client used SaslHandshake version 0, in which case its SASL messages have no Kafka header. */
   #isBare = false
   /** Whether a message is being checked. Later frames wait for the result. */
   #isChecking = false
@@ -244,7 +244,7 @@ export class SaslLogin implements SessionLogin {
     exchange.respond(response)
   }
 
-  /** Sends a SASL message without a header. It has no error field, so a rejected client only sees the disconnect. */
+  /** Sends a SASL message without a Kafka header. This format has no errors, so a rejection is just a disconnect. */
   #sendBare (step: Answer): void {
     if (step.kind === 'rejected') return
     const frame = Buffer.alloc(lengthBytes + step.message.length)
@@ -292,7 +292,7 @@ export class SaslLogin implements SessionLogin {
     if (mechanism !== 'none') this.#cleanups.defer(() => memory.leave(principal))
   }
 
-  /** Marks the connection as logged in. Returns false if it was closed instead, for exceeding a connection limit. */
+  /** Marks the connection as logged in. If it is over a connection limit, closes it instead and returns false. */
   #admitOrClose (caller: Caller): boolean {
     const shortage = this.#admit(caller, this.#isSurplus)
     if (shortage !== undefined) this.#session.connection.destroy(shortage)

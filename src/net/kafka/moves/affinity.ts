@@ -32,7 +32,7 @@ export const isWork = (api: AnyApi): boolean => workApis.has(api)
 
 /** The size of a window: after this many client requests, the broker decides whether to move the connection. */
 const windowRequests = 32
-/** A connection that takes longer to send `windowRequests` requests, like an idle consumer's, is not worth moving. */
+/** A connection that needs longer than this to send `windowRequests` requests is too idle to be worth moving. */
 const windowMsMax = 10_000
 /** To attract a connection, a thread's share of its requests must exceed the rest by this much: 90% to 10%. */
 const leadMin = 0.8
@@ -97,7 +97,7 @@ export class Affinity implements RequestTally {
     return isClear ? this.#candidate : scattered
   }
 
-  /** Records whether the source and target threads of a move both have low load, and returns for how long they have. */
+  /** Records whether both threads of a possible move have low load. Returns how long that has been true. */
   calmMs (isCalm: boolean, now: number): number {
     if (!isCalm || now - this.#calmAt > pauseMsMin) this.#calmSince = now
     this.#calmAt = now

@@ -27,7 +27,7 @@ import type { OtherThreads, ThreadLoad } from './thread-load.ts'
 
 /** How long the source thread waits for the target thread to agree to a move. It keeps serving the client meanwhile. */
 const reserveMsMax = 1000
-/** How long a move waits for the requests in flight to complete. New requests are held, so this bounds their delay. */
+/** How long a move waits for running requests to finish. New requests are held meanwhile, so this caps their delay. */
 const settleMsMax = 250
 const departuresMax = 32
 
@@ -83,7 +83,7 @@ export class ConnectionMoves {
     return this.#guests
   }
 
-  /** Starts tracking where a session's requests go, so that it can move. Pass `itinerary` if it has just moved here. */
+  /** Tracks a session's requests to find its best thread. Pass `itinerary` if the session has just moved here. */
   watch (session: Session, itinerary: Itinerary = itineraryFrom(this.#options.thread)): void {
     session.affinity = new Affinity(itinerary, this.#options.threadOf, this.#parts.gateway.now)
     if (itinerary.home !== this.#options.thread) this.#guests++
@@ -103,7 +103,7 @@ export class ConnectionMoves {
 
   // ---- on the thread that the connection leaves
 
-  /** Moves the session if the threads' loads favour it. `wanted` is the thread that {@link Affinity.choose} picked. */
+  /** Moves the session to another thread if the load allows. `wanted` is the result of {@link Affinity.choose}. */
   consider (session: Session, wanted: number): void {
     if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
     const to = this.#options.load.destinationOf(session.affinity!, wanted, this.#options, this.#parts.gateway.now)

@@ -15,7 +15,7 @@ export interface MovedSession {
   readonly login: SavedLogin | undefined
   /** The time until the connection's throttle ends. */
   readonly throttleMs: number
-  /** When the connection was opened. Transaction coordinators detect stale requests by it, so a move must keep it. */
+  /** When the connection opened. Transaction coordinators use this time to spot stale requests, so moves keep it. */
   readonly openedAt: number
   readonly clientId: string | null
   readonly takesHints: boolean

@@ -11,11 +11,11 @@ const busyMin = 0.8
  * this. With shorter turns, waiting is quicker than a round trip to another thread.
  */
 const queuedTurnMsMin = 0.25
-/** A thread counts as overloaded only if this many cores are idle. Otherwise the whole machine is the bottleneck. */
+/** With fewer idle cores than this, the whole machine is the bottleneck, so no single thread counts as overloaded. */
 const overloadedIdleCoresMin = 0.1
 /** The machine counts as having a free core if at least this many cores are idle on average. */
 const freeCoreMin = 0.5
-/** Above this utilization, if a core is free, an overloaded thread returns connections to their original threads. */
+/** An overloaded thread busier than this sends connections back to their original threads, if a core is free. */
 const saturatedMin = 0.95
 /** A connection is sent back to the thread that accepted it only if that thread's utilization is below this. */
 const homeUtilizationMax = 0.5
@@ -58,7 +58,7 @@ export class ThreadLoad {
     this.#idleCores = idleCores
   }
 
-  /** Updates the load state; call it once a second. `guests` counts the connections that moved here from elsewhere. */
+  /** Call once a second to update the load. `guests` is the number of connections moved here from other threads. */
   measure ({ utilization, turnMs }: LoadSample, guests: number): void {
     this.#queuedSamples = utilization > busyMin && turnMs > queuedTurnMsMin ? this.#queuedSamples + 1 : 0
     // `#idleCores` returns the average since its last call. Its first result in a busy period includes the quiet time

@@ -22,7 +22,7 @@ export interface PartitionRequests<
     { readonly name: string, readonly topicId?: string, readonly partitions: readonly Requested[] }
   >
   request(requested: Requested): ActorRequest
-  /** Validates a partition's entry before anything is sent. Returns an error code, or 0 if the entry is valid. */
+  /** Validates the request for one partition before anything is sent. Returns an error code, or 0 if it is valid. */
   problem?(requested: Requested): number
   /** Returns a partition's initial result. Its `errorCode` is set if the partition gives no reply. */
   emptyResult(requested: Requested): PartitionResult

@@ -8,14 +8,14 @@ import { type NamedTopic, type Resource, topic } from './needs.ts'
 import type { Request, Response, Rule } from './rule.ts'
 
 export interface Change {
-  /** The name by which the outcome of this change is looked up among the entries of the response. */
+  /** The name of what was changed, such as a topic. It is used to find the change's result in the response. */
   readonly name: string
   readonly resource: string
   readonly detail?: string | undefined
   readonly isRoutine?: boolean
 }
 
-/** An entry of a response, such as a topic's, whose error codes tell whether a change succeeded. */
+/** The part of a response about one item, such as a topic. Its error codes tell whether the change succeeded. */
 interface Outcome {
   readonly errorCode?: number | undefined
   readonly partitions?: readonly Outcome[] | undefined
@@ -32,7 +32,7 @@ export const routine = (change: Change): Change => ({ ...change, isRoutine: true
 export const nameOrId = (subject: NamedTopic, context: RequestContext): string =>
   topic.nameOf(subject, context) ?? subject.topicId!
 
-/** Returns the topic entries of a response with their names filled in, since it may contain only topic ids. */
+/** Returns a response's per-topic results with the topic names filled in, because some responses have only ids. */
 export const topicRows = (
   { topics }: { readonly topics: ReadonlyArray<NamedTopic & Outcome> },
   context: RequestContext

@@ -1,4 +1,4 @@
-/** The rules for the APIs that describe and change the brokers, the placement of replicas, users, ACLs and quotas. */
+/** The access rules for the APIs that describe and change brokers, replica placement, users, ACLs and quotas. */
 import { clusterResource, Operation } from '../../../domain/acl.ts'
 import { withClusterOperations } from './authorized-operations.ts'
 import { audited, type Change, changeOf } from './changes.ts'

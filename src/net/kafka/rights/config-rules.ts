@@ -54,7 +54,7 @@ const typeNames = new Map<number, string>([
 const textOf = ({ resourceType, resourceName }: Configured): string =>
   `${typeNames.get(resourceType) ?? resourceType}:${resourceName}`
 
-/** Lists the changes to audit. Only topic settings are logged with their values, as others could be passwords. */
+/** Lists the changes to audit. Values are logged only for topic settings, because other values could be passwords. */
 function changesOf ({ resources }: { readonly resources: readonly Altered[] }): Change[] {
   return resources.map(resource => ({
     name: textOf(resource),

@@ -1,6 +1,6 @@
 /**
- * Bounds the cost of denials. Each denied element of a request costs an ACL check, an audit event and an error entry in
- * the response, so a client without any right could otherwise stall the thread with one request.
+ * Limits the cost of denied requests. Each denied item, such as a topic, costs an ACL check, an audit event and an
+ * error in the response. Without a limit, a client with no rights could stall the thread with one request.
  */
 import { ProtocolError } from '../../../protocol/protocol-error.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -10,7 +10,7 @@ import type { Denial } from './needs.ts'
 
 /** The connection closes if more items of one request are denied. This is twice the limit for ACLs per request. */
 export const deniedElementsMax = 20_000
-/** If more elements of a request than this are denied, the client's next request waits until the response is sent. */
+/** If a request has more denied items than this, the client's next request waits until the response is sent. */
 const largeDenial = 100
 
 /** Pauses a client after a request with many denials, so that pipelining cannot stall the thread or fill memory. */
@@ -23,7 +23,7 @@ export function pausingAfterDenials (next: Handler<any>): Handler<any> {
 }
 
 /**
- * @param subject  the denied request, or the denied entry of it
+ * @param subject what was denied: the whole request, or one item in it, such as a topic
  * @throws ProtocolError  if too much of the request is denied, which closes the connection
  */
 export function countDenial (exchange: Exchange, subject: unknown, denial: Denial, context: RequestContext): void {

@@ -64,7 +64,7 @@ function checkTopics<Topic extends RequestedTopic> (
   return { topics: sifted?.allowed ?? topics, complete: rows => sifted?.merge(rows, deniedOffsets) ?? rows }
 }
 
-/** The rule for OffsetFetch up to version 7. Version 1 has no error field for the group, so each partition gets it. */
+/** The rule for OffsetFetch up to version 7. Version 1 has no group-level error, so each partition gets the denial. */
 const fetchesOneGroup: Rule<'offsetFetch'> = chain(
   whole(describesGroup, (denial, { topics }, { version }) => ({
     ...denial,
@@ -115,7 +115,7 @@ const auditedReset: Rule<'offsetCommit'> = branch(
   )
 )
 
-/** Audits the removal of members by a tool. A request with just one member id is an ordinary leave, and is skipped. */
+/** Audits a tool's removal of group members. A request with one member id is just a consumer leaving, so is skipped. */
 const auditedRemoval = audited<'leaveGroup'>(({ groupId, members }) =>
   members.length > 1 || members[0]?.memberId === ''
     ? [

@@ -55,7 +55,7 @@ function changeIn ({ kick, pauseMs, isEndless }: Request<'jobTubes'>): string | 
   return pauseMs < 0 ? undefined : isEndless && pauseMs > 0 ? 'pause without end' : `pause for ${pauseMs} ms`
 }
 
-/** Audits a job's cancellation once the response reveals its tube. Denials are audited by the job queue's leader. */
+/** Audits a job's cancellation, taking the tube from the response. The job queue's leader audits any denial itself. */
 const auditedCancel: Rule<'jobCancel'> = next => (exchange, request, context) => {
   exchange.outlivesClient = true
   exchange.amend((response: Response<'jobCancel'>) => {
@@ -74,7 +74,7 @@ function ruleOf (kind: JobRequestKind, { change }: JobRoute<any>): Rule<any> {
   return chain(check, audited((request: any) => [changeOf(tube, tubeResource(request.tube), change(request))]))
 }
 
-/** Rules generated for the job APIs whose route declares the right it needs (`rightOf`). The rest are listed below. */
+/** The rules for job APIs that declare their required right in `rightOf`. Other APIs have handwritten rules below. */
 const derivedRules = Object.fromEntries(
   Object.entries<JobRoute<any>>(jobRoutes).flatMap(([name, route]) =>
     route.rightOf === undefined ? [] : [[name, ruleOf(route.rightOf, route)]]

@@ -1,10 +1,10 @@
 /**
- * The rights that a request, or one entry of it, needs.
+ * Building blocks for checking a client's rights on a whole request, or on one item in it, such as a topic.
  *
  * ```
  *  unless(holds(Create, cluster), needs(Create, topic))
  * ```
- * Such a check is called a need. Needs are built once, when the rules load, and one that passes allocates nothing.
+ * Such a check is called a need. Needs are built once, when the rules load. A successful check allocates nothing.
  */
 import { clusterResource, nameIn, Operation, ResourceType } from '../../../domain/acl.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
@@ -19,7 +19,7 @@ export interface Denial {
   readonly errorMessage: string | null
 }
 
-/** An authorization check of a request or of one of its entries. It returns the error, or undefined if allowed. */
+/** Checks the rights for a request or one item in it, such as a topic. Returns the error, or undefined if allowed. */
 export type Need<Subject> = (exchange: Exchange, subject: Subject, context: RequestContext) => Denial | undefined
 export type Condition<Subject> = (exchange: Exchange, subject: Subject, context: RequestContext) => boolean
 
@@ -42,7 +42,7 @@ export const cluster: Resource<unknown> = {
   nameOf: () => clusterResource
 }
 
-/** Prefers a topic's name to its id, like `MetadataCache.find`, so the topic checked is the one the handler uses. */
+/** A topic's name wins over its id, like in `MetadataCache.find`, so the check and the handler use the same topic. */
 export const topic: Resource<NamedTopic> = {
   type: ResourceType.Topic,
   errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
@@ -71,12 +71,13 @@ export function named<Subject> (resource: Resource<never>, nameOf: (subject: Sub
 export const rightsOf = ({ gateway }: RequestContext): Rights => gateway.rights!
 
 /**
- * Denies an unknown topic id, as the topic could appear while the handler runs and escape the ACL check. This broker's
- * metadata may just be stale, so the error is retriable; an authorization error would end the application.
+ * An unknown topic id is denied, because the topic could appear while the handler runs and so escape the ACL check. The
+ * error is retriable, because this broker's metadata may just be stale. An authorization error would end the client's
+ * application.
  */
 const unknownId: Denial = { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'no topic has this id' }
 
-/** Builds a denial. Its message names no resource, as a client that sent a topic's id must not learn the name. */
+/** Builds a denial. The message omits the resource's name, which a client that sent only a topic id must not learn. */
 export function denialOf (operation: Operation, { type, errorCode }: Resource<never>): Denial {
   const right = `${nameIn(Operation, operation)} on this ${nameIn(ResourceType, type)}`
   return { errorCode, errorMessage: `denied: an ACL must allow ${right}` }
@@ -106,7 +107,7 @@ export function holds<Subject> (operation: Operation, { type, nameOf }: Resource
   }
 }
 
-/** Tests whether the client may see an entry or a field of a response. Nothing is audited. */
+/** Builds a test of whether the client may see part of a response, such as a listed topic. Nothing is audited. */
 export function shows<Subject> (operation: Operation, { type, nameOf }: Resource<Subject>): Condition<Subject> {
   return ({ session: { caller } }, subject, context) => {
     const rights = rightsOf(context)
@@ -125,7 +126,7 @@ export function both<First, Second> (first: Need<First>, second: Need<Second>): 
   return (exchange, subject, context) => first(exchange, subject, context) ?? second(exchange, subject, context)
 }
 
-/** Chooses the check at run time, for requests or entries whose fields decide which right they need. */
+/** Builds a check for cases where the required right depends on the request's contents. */
 export function depending<Subject> (needOf: (subject: Subject) => Need<Subject>): Need<Subject> {
   return (exchange, subject, context) => needOf(subject)(exchange, subject, context)
 }

@@ -20,7 +20,7 @@ interface DeniedTopic<Fields> {
 type PartitionRow<Name extends ApiName> = Response<Name> extends
   { readonly topics: ReadonlyArray<{ readonly partitions: ReadonlyArray<infer Row> }> } ? Row : never
 
-/** Returns a topic's response entry in which every partition has the error, plus the given `fields`. */
+/** Builds the result for a denied topic. Each requested partition gets the error and the given `fields`. */
 export function deniedTopic<Fields extends object = object> (
   topic: RequestedTopic,
   denial: Denial,

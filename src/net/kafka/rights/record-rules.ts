@@ -77,7 +77,7 @@ const guardsContent: Rule<'delayedQuery'> = next => (exchange, request, context)
 }
 
 const isTotalsOnly = ({ limit }: { readonly limit: number }): boolean => limit <= 0
-/** A producer group needs the same ACLs as a transactional id, because HalfCheck reveals its uncommitted messages. */
+/** HalfCheck reveals a producer group's uncommitted messages, so the group needs the ACLs of a transactional id. */
 const producerGroup = named<Request<'halfCheck'>>(transaction, ({ groupId }) => groupId)
 
 /** Changes to undelivered messages are frequent, so mark them as routine, which lets the audit log merge them. */

@@ -5,7 +5,7 @@
  *  request --> whole: deny all of it --> each: remove denied entries --> handler
  *  response <------------------------------- add their errors <-- amended, listing: hide what may not be seen
  * ```
- * `whole` and `each` pass on an allowed request as it is, without allocating.
+ * If everything is allowed, `whole` and `each` pass the request on unchanged and allocate nothing.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -45,8 +45,9 @@ export function whole<Name extends ApiName> (
 }
 
 /**
- * Builds a rule that checks each entry of `request[from]` with `need`. Denied entries are removed, and get an error in
- * `response[to]`. If none is left, the handler is skipped, as it could take an empty list to mean everything.
+ * Builds a rule that runs the check `need` on each item, such as a topic, in the list `request[from]`. Denied items are
+ * removed from the request and get an error in `response[to]`. If all are denied, the handler is skipped, because it
+ * could take an empty list to mean everything.
  */
 export function each<Name extends ApiName, From extends keyof Request<Name>, To extends keyof Response<Name>> (
   from: From,
@@ -80,7 +81,7 @@ export function amended<Name extends ApiName> (
   }
 }
 
-/** Removes the entries that the client may not see from the response's list `key`, which an error response may lack. */
+/** Builds a rule that filters `response[key]` to what the client may see. An error response may lack that list. */
 export function listing<Name extends ApiName, Key extends keyof Response<Name>> (
   key: Key,
   isShown: Condition<Element<Response<Name>, Key>>
@@ -105,14 +106,14 @@ export function branch<Name extends ApiName> (
   }
 }
 
-/** The result of authorizing the entries of a request, if at least one of them is denied. */
+/** The result of checking the items that a request lists, such as topics, when at least one is denied. */
 export interface Sifted<Entry> {
   readonly allowed: Entry[]
-  /** Inserts an error result for each denied entry among the handler's results (`rows`), in request order. */
+  /** Combines the handler's results (`rows`) with an error result for each denied item, in request order. */
   merge<Row>(rows: readonly Row[], rowOf: (entry: Entry, denial: Denial) => Row): Row[]
 }
 
-/** Splits a request's entries into allowed and denied ones. Returns undefined if all are allowed. */
+/** Splits a request's items, such as topics, into allowed and denied ones. Returns undefined if all are allowed. */
 export function sift<Entry> (
   exchange: Exchange,
   entries: readonly Entry[],
@@ -130,7 +131,7 @@ export function sift<Entry> (
   return denials === undefined ? undefined : siftedBy(entries, denials)
 }
 
-/** @param denials  the error of each denied entry, keyed by its index in `entries`, in ascending order */
+/** @param denials maps the index of each denied item in `entries` to its error, in ascending order of index */
 function siftedBy<Entry> (entries: readonly Entry[], denials: ReadonlyMap<number, Denial>): Sifted<Entry> {
   return {
     allowed: entries.filter((_, i) => !denials.has(i)),
@@ -138,7 +139,7 @@ function siftedBy<Entry> (entries: readonly Entry[], denials: ReadonlyMap<number
       const merged: Row[] = []
       let taken = 0
       for (const [i, denial] of denials) {
-        // The handler may have merged duplicates, and so returned fewer results than there are allowed entries.
+        // There may be fewer results than allowed items, because the handler may have merged duplicates.
         while (merged.length < i && taken < rows.length) merged.push(rows[taken++]!)
         merged.push(rowOf(entries[i]!, denial))
       }

@@ -33,7 +33,7 @@ const showsConfigs = shows(DescribeConfigs, topic)
 const exists: Condition<NamedTopic> = (_, { name, topicId = zeroUuid }, { metadata }) =>
   metadata.find(name ?? '', topicId) !== undefined
 
-/** Anyone may look up the job queue's topic: job clients need it to find the leader, but have rights only on tubes. */
+/** Anyone may look up the job queue's topic, because job clients must find its leader but have rights only on tubes. */
 const isJobQueue: Condition<NamedTopic> = (_, { name }, { metadata }) => {
   const image = metadata.byName(jobsTopic.name)
   return name === jobsTopic.name && (image === undefined || isInternal(image))
@@ -42,7 +42,7 @@ const isJobQueue: Condition<NamedTopic> = (_, { name }, { metadata }) => {
 const looksUp = unless(isJobQueue, describes)
 const looksUpOrCreates = unless(isJobQueue, both(describes, unless(exists, creates)))
 
-/** Checks the topics of a Metadata request. The handler runs even if all are denied, as it also lists the brokers. */
+/** Checks a Metadata request's topics. Even if all are denied, the handler still runs in order to list the brokers. */
 const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
   const need = request.allowAutoTopicCreation && context.options.autoCreateTopics ? looksUpOrCreates : looksUp
   const sifted = sift(exchange, request.topics!, need, context)

@@ -25,7 +25,10 @@ export function Hold ({ tube, isShort }: { tube: Tube, isShort?: boolean }): VNo
   return <Badge tone='info'>Limited{!isShort && ` by ${titles[heldBy].toLowerCase()}`}</Badge>
 }
 
-/** Rates stored by earlier versions imply a burst equal to the rate. This makes it explicit, so that edits keep it. */
+/**
+ * Earlier versions stored rate limits without a burst size, which means a burst equal to the rate. This fills in that
+ * value, so that it is not lost when the user edits the limits.
+ */
 const withBurst = (limits: TubeLimits): TubeLimits => ({
   ...limits,
   burst: limits.isStrict ? 0 : limits.burst || limits.rate

@@ -61,7 +61,7 @@ export function TubeList (): VNode {
   </Page>
 }
 
-/** A column with each tube's number of failed or buried jobs, as a link to the list of those jobs. */
+/** A table column that shows each tube's number of failed or buried jobs. The number links to a list of the jobs. */
 function troubleColumn (title: string, state: Job['state']): Column<Tube> {
   return numberColumn(title, tube => tube[state], {
     width: 84,

@@ -19,7 +19,8 @@ const tabs = { jobs: 'Jobs', limits: 'Limits and keys', schedules: 'Schedules' }
 export function Tube ({ name, tab = 'jobs' }: { name: string, tab: string | undefined }): VNode {
   const { query } = useAddress()
   const details = usePolled(api('GET /tubes/:tube', { tube: name }))
-  // A tube without jobs may not exist (404). Show it as empty, since it can still have schedules and be given limits.
+  // The API may answer 404 for a tube without jobs. Show an empty tube instead of an error, because the tube can still
+  // have schedules, and the user can still set its limits.
   const isEmpty = details.problem?.status === 404
   const tube = details.data
   const content = (): VNode =>

@@ -89,7 +89,7 @@ export function Resend ({ topic, message }: { topic: string, message: Message })
               ? []
               : message.headers.map(({ name, value }) => ({ name, value: same(value) })),
             // Send the copy to the original's partition, so that messages with this key stay in order. Hashing the key
-            // could give another partition, as the original's producer may have used a different partitioner.
+            // could pick another partition, because the original's producer may map keys to partitions differently.
             partition: target === topic ? message.partition : undefined,
             delay
           }]

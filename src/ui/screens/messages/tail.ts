@@ -41,7 +41,8 @@ export function useTail (topic: string, call: Call, isHeld: () => boolean): Tail
       })
     const connect = async (): Promise<void> => {
       try {
-        // Check access with a normal request first: EventSource hides error details, and a 401 opens a password prompt.
+        // Check access with an ordinary request first. EventSource does not say why it failed, and if it gets a 401,
+        // the browser opens a password prompt.
         await send(
           api('GET /topics/:topic/messages', { topic, query: { from: 'latest', limit: 1 } }),
           controller.signal

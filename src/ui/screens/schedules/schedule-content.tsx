@@ -102,6 +102,9 @@ const headerLines = ({ headers }: OfMessages): string =>
 
 const unchanged = (bytes: Bytes | null) => bytes && (bytes.text ?? { base64: bytes.base64! })
 
-/** Returns the typed text if the user changed the field, else the stored bytes, which a text field could corrupt. */
+/**
+ * Returns the typed text if the user changed the field. Otherwise returns the original bytes, because passing them
+ * through a text field could corrupt them.
+ */
 const edited = (typed: string | undefined, stored: Bytes | null | undefined, lineBreak?: string) =>
   stored !== undefined && (typed ?? '') === inField(stored, lineBreak) ? unchanged(stored) : typed

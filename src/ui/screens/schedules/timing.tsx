@@ -1,4 +1,4 @@
-/** The timing of a schedule: in words, as the fields of a form, and as a list of runs. */
+/** Shows when a schedule runs: a description in words, the form fields that edit the timing, and a list of runs. */
 import type { VNode } from 'preact'
 import type { Schedule } from '../../../console/api/schemas/schedules.ts'
 import { Time } from '../../components/basics.tsx'

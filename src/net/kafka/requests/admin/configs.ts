@@ -122,8 +122,8 @@ function storedRates (stored: BrokerConfigs, brokers: readonly string[], detail:
 }
 
 /**
- * Returns a function that describes all settings of a topic, given its overrides. The entries for the broker's defaults
- * are shared between topics.
+ * Returns a function that takes a topic's overrides and describes all of its settings. Settings left at the broker's
+ * default reuse the same description object for every topic.
  */
 export function topicDescriber (
   broker: Settings,

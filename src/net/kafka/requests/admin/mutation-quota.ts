@@ -4,7 +4,7 @@ import type { Exchange } from '../../session.ts'
 
 const name = 'controller_mutation_rate'
 
-/** The first version of each API that can fail with THROTTLING_QUOTA_EXCEEDED. Older versions are delayed instead. */
+/** From these API versions on, a client over its quota gets THROTTLING_QUOTA_EXCEEDED. Older clients are delayed. */
 const strictSince: Readonly<Record<string, number>> = { createTopics: 6, createPartitions: 3, deleteTopics: 5 }
 const isStrict = ({ api, version }: Exchange): boolean => version >= (strictSince[api.name] ?? Infinity)
 

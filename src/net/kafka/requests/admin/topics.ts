@@ -112,7 +112,7 @@ function problemOf (topic: WantedTopic): Omit<NamedResult, 'name'> | undefined {
     : { errorCode: ErrorCode.INVALID_CONFIG, errorMessage: `${empty.name} has no value` }
 }
 
-/** Checks a manual replica assignment, as far as that is possible without knowing the brokers. */
+/** Validates a manual assignment of replicas to brokers, leaving out the checks that need the list of brokers. */
 function assignmentProblem (
   { numPartitions, replicationFactor, assignments }: WantedTopic
 ): Omit<NamedResult, 'name'> | undefined {

@@ -71,12 +71,12 @@ export interface GroupRequests<
   /** Builds the request to one coordinator for its groups. */
   request(groups: readonly Requested[]): ActorRequest
   rows(reply: Reply): readonly Row[]
-  /** Builds the error entry for a group for which no coordinator on this broker returned a result. */
+  /** Builds a group's error result. Used when no coordinator on this broker has answered for the group. */
   rejected(group: Requested, errorCode: number): Row
   /** Whether this thread's metadata is refreshed before the response is built; see {@link metadataRead}. */
   readonly readsMetadata?: boolean
   /**
-   * Builds the response, with a row for each group in request order.
+   * Builds the response. `rows` holds one result per group, in request order.
    *
    * @param isCurrent  whether the metadata was read and is at least as recent as the request
    */

@@ -204,9 +204,7 @@ interface RequestedGroup {
   readonly topics: RequestOf<typeof offsetFetch>['groups'][number]['topics']
 }
 
-/**
- * Removes duplicate groups, topics and partitions. If any entry of a group requests all topics, the result does too.
- */
+/** Merges repeated groups, topics and partitions. When merging a group, `topics: null` (all topics) wins. */
 export function distinctGroups (groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
   const merged = mergedBy(groups, ({ groupId }) => groupId, same => ({
     groupId: same[0]!.groupId,
@@ -454,7 +452,8 @@ export function handleListGroups (
     const groups = replies.flatMap(reply => reply.kind === 'undeliverable' ? [] : (reply as GroupsListed).groups)
     const byId = new Map(groups.map(group => [group.groupId, group]))
     return {
-      // If a coordinator did not reply, this error makes the client retry. It may still show the groups listed here.
+      // If a coordinator did not reply, return an error so that the client retries. Include the groups that were found,
+      // because the client may still show them.
       errorCode: replies.some(({ kind }) => kind === 'undeliverable')
         ? ErrorCode.COORDINATOR_NOT_AVAILABLE
         : ErrorCode.NONE,

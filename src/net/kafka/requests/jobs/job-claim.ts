@@ -42,7 +42,8 @@ export class JobClaim implements Requester, Work {
       return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
     }
     const { errorCode, jobs } = reply as JobsClaimed
-    // Copy the job bodies, as the reply's buffer is reused before the response is sent. Small copies use Node's pool.
+    // Copy the job bodies, because the reply's buffer is reused before the response is sent. `Buffer.from` takes small
+    // copies from Node's buffer pool.
     this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: Buffer.from(job.body) })) })
   }
 

@@ -28,7 +28,7 @@ export type JobHandler<N extends JobApi> = (exchange: Exchange, request: Request
 
 export interface JobRoute<Name extends JobApi> {
   readonly handle: JobHandler<Name>
-  /** The kind of internal request whose permission this API needs. If absent, job-rules.ts must define the check. */
+  /** The API needs the same permission as this internal request. If absent, job-rules.ts must define the check. */
   readonly rightOf?: JobRequestKind
   /** Describes an administrative change to the request's tube, for the audit log. */
   readonly change?: (request: Request<Name>) => string
@@ -83,7 +83,10 @@ export function leaderFor (exchange: Exchange, context: RequestContext): ActorId
   return undefined
 }
 
-/** Returns the job queue leader's actor: {@link noActor} if not on this broker, undefined if its topic is missing. */
+/**
+ * Returns the actor that leads the job queue, or {@link noActor} if the leader is not on this broker. Returns undefined
+ * if the queue's topic does not exist.
+ */
 export function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
   const topic = metadata.byName(jobsTopic.name)
   if (topic === undefined || !isInternal(topic)) return undefined

@@ -1,4 +1,4 @@
-/** The job APIs that read outcomes, results and progress. The leader checks the rights, as only it knows the tubes. */
+/** APIs that read job outcomes, results and progress. Only the queue's leader knows a job's tube, so it checks ACLs. */
 import type { ChildrenListed, EndWait, JobStatus, JobStatuses } from '../../../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { jobOutcomes, jobStates, type jobStatus, requestJobsMax } from '../../../../protocol/jobs.ts'
@@ -55,7 +55,7 @@ const responseOf = ({ errorCode, jobs, hasMore }: Omit<JobStatuses, 'kind'>): ob
   hasMore
 })
 
-/** Converts a job's status for the response. It copies the bytes, as the reply's buffer is reused before sending. */
+/** Converts a job's status for the response. Copies the bytes, because their buffer is reused before sending. */
 const statusOf = (job: JobStatus): WriteOf<typeof jobStatus> => ({
   id: job.id,
   state: job.state === 'unknown' ? -1 : jobStates.indexOf(job.state),

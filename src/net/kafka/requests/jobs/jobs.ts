@@ -229,7 +229,8 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
       kind: 'list-tubes',
       tube,
       limit: Math.min(tubesMax, Math.max(0, limit)),
-      // A named tube is already authorized. For a full list, the leader drops forbidden tubes before applying `limit`.
+      // If the request names a tube, its ACLs were already checked. To list all tubes, the leader needs to know the
+      // caller, so that it can leave out forbidden tubes before applying `limit`.
       caller: tube === '' ? callerOf(exchange, context) : undefined
     }, ({ errorCode, tubes, omitted }) => ({
       errorCode,
@@ -301,11 +302,11 @@ function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
   return undefined
 }
 
-/** Adapts jobs for older clients: omits finished jobs, and reports those that wait for their children as delayed. */
+/** Adapts jobs for older clients. Finished jobs are left out, and jobs waiting for child jobs are shown as delayed. */
 const inEarlierStates = (jobs: readonly SeenJob[]): SeenJob[] =>
   jobs.filter(({ state }) => state !== 'done').map(job => ({ ...job, state: earlierState(job.state) }))
 
-/** Converts a job for the response. It copies the bytes, as the reply's buffer is reused before sending. */
+/** Converts a job for the response. Copies the bytes, because their buffer is reused before sending. */
 const foundJob = (job: SeenJob): NonNullable<ResponseOf<typeof jobFind>['jobs']>[number] => ({
   ...job,
   state: jobStates.indexOf(job.state),

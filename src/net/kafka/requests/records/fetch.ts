@@ -48,7 +48,7 @@ const responseBytesMax = 8 * 1024 * 1024
 const maxWaitMsMax = 300_000
 /** The delay before a partition that is moving to another thread, or replacing a file, is asked again. */
 const retryMs = 5
-/** A partition normally replies immediately with the location of its records. After this long it is considered gone. */
+/** The timeout for asking a partition where its records are stored. The reply normally comes immediately. */
 const planDeadlineMs = 30_000
 /** How long a fetch may keep skipping batches that clients must not see. The next fetch resumes where it stopped. */
 const skipMsMax = 5000
@@ -134,7 +134,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   /** The client's rack; '' if follower reads are disabled or the request names no rack. */
   readonly #rack: string
   readonly #parts: Part[]
-  /** Counts outstanding partition replies or file reads. An extra 1 keeps it above 0 until all have been started. */
+  /** The number of pending partition replies or file reads, plus 1 until all are started, so it cannot hit 0 early. */
   #open = 1
   #phase: 'plan' | 'watch' | 'read' = 'plan'
   #timer: TimerId | undefined
@@ -143,8 +143,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
    */
   #moved: number[] = []
   /**
-   * `#updatedParts` counts the partitions that need an immediate response: an error, a diverged log or a redirect.
-   * `#plannedBytes` sums the bytes available in the others. Both are running totals, as every reply checks them.
+   * Running totals, so that the check after each reply is cheap. `#updatedParts` counts the partitions with something
+   * to report at once: an error, a diverged log or a redirect. `#plannedBytes` sums the bytes available in the rest.
    */
   #updatedParts = 0
   #plannedBytes = 0
@@ -395,7 +395,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#open = 0
   }
 
-  /** Whether to respond now: a partition has an error, a diverging epoch or a redirect, or `minBytes` is reached. */
+  /** Whether to respond now: `minBytes` are available, or a partition has an error, a diverged log or a redirect. */
   #enough (): boolean {
     return this.#updatedParts > 0 || this.#plannedBytes >= this.#bytesMin
   }
@@ -447,7 +447,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const method = this.#exchange.session.connection.sendsFiles ? 'readOrLend' : 'read'
     const directory = this.#context.options.partitionDirectory(part.topicId!, part.target.index)
     reader[method](directory, plan, bytes, isFirst, (error, lease, position = 0) => {
-      // The log file was replaced or removed. Retry, as some clients take an empty response for the end of the log.
+      // The log file was replaced or removed, so ask the partition again where to read. An empty response would make
+      // some clients think that they have reached the end of the log.
       if (position < 0) return this.#planAgain(i, bytes, retryMs)
       if (lease?.passed !== undefined) return this.#skip(i, lease, bytes)
       part.lease = lease

@@ -48,8 +48,9 @@ function fence (
   context: RequestContext
 ): void {
   const target = openPartition(topic, partition)
-  // Refuse a slot table version (`generation`) that the topic has not reached. The partition would reject all lower
-  // versions, and so all ordered producers. The error is retriable, as this thread's metadata may just be behind.
+  // Refuse a routing table version (`generation`) that the topic has not reached yet. Otherwise the partition would
+  // reject every lower version, and so lock out all ordered producers. The error is retriable, because this thread's
+  // metadata may just be behind.
   if (target === undefined || target.actor === noActor || generation > (topic.slotRelease?.generation ?? 0)) {
     return exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }

@@ -23,8 +23,9 @@ const deadlineMs = 15_000
 const noGeneration = -1
 
 /**
- * Whether this thread's slot-to-partition table, which may be stale, is safe to send to a client. It is if the table's
- * entries cannot change, or if the client tags its batches with the table's version so that stale ones are rejected.
+ * Whether a client may be given this thread's slot-to-partition table, which may be stale. That is safe if the
+ * assignments cannot change, or if the client tags its batches with the table's version so that stale ones get
+ * rejected.
  */
 const canServe = (topic: TopicImage, generationMin: number): boolean =>
   generationMin < 0

@@ -77,7 +77,7 @@ function start (produce: ProduceRequest): boolean {
 
 const none: readonly never[] = []
 
-/** Builds a topic's initial results with `map`, because V8 allocates 17 elements on the first `push` to an array. */
+/** Builds a topic's initial results. Uses `map`, because the first `push` makes V8 allocate room for 17 elements. */
 function emptyTopicResult ({ name, topicId, partitions }: TopicRequest): TopicResult {
   return { name, topicId, partitions: partitions.map(emptyResult) }
 }

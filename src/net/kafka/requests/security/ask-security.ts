@@ -24,10 +24,10 @@ export const invalid = (errorMessage: string): Rejected => rejected(ErrorCode.IN
 export const securityOff = rejected(ErrorCode.SECURITY_DISABLED, 'security.mode is off')
 export const tooLarge = rejected(ErrorCode.POLICY_VIOLATION, 'split the request')
 
-/** The timeouts for changes and for reads at the controller. They are fixed, as these requests carry none. */
+/** The timeouts for changes and reads at the controller. These Kafka requests have no timeout field of their own. */
 const alterMs = 10_000
 const readMs = 3000
-/** Each metadata record names the principal that made the change. It is cut, as certificate subjects can be long. */
+/** The user name stored with each change is truncated to this length, because certificate subjects can be long. */
 const authorLengthMax = 256
 
 /**

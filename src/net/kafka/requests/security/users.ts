@@ -20,7 +20,7 @@ const saltBytesMax = 256
 const namedTwice = rejected(ErrorCode.DUPLICATE_RESOURCE, 'a request can name a user only once')
 const unacceptable = (message: string): Rejected => rejected(ErrorCode.UNACCEPTABLE_CREDENTIAL, message)
 
-/** Lists users and their SCRAM mechanisms. With security off there are none, as in a Kafka cluster without SCRAM. */
+/** Lists users and their SCRAM mechanisms. With security off the list is empty, like in Kafka without SCRAM. */
 export function handleDescribeUserScramCredentials (
   exchange: Exchange,
   request: RequestOf<typeof describeUserScramCredentials>,
@@ -69,7 +69,7 @@ export function handleAlterUserScramCredentials (
   return true
 }
 
-/** Validates a credential change. Only a verifier is kept, as the salted password would be enough to log in. */
+/** Validates a credential change. The salted password is enough to log in, so only a derived verifier is stored. */
 function editOf (change: Alter['deletions' | 'upsertions'][number], disconnect: boolean): SecurityEdit | Rejected {
   const user = change.name
   const problem = userNameProblem(user)

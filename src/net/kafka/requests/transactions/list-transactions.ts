@@ -12,7 +12,7 @@ type Response = ResponseOf<typeof listTransactions>
 
 /** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
-/** Ids are matched against the pattern in slices. During this pause between them, the thread serves other requests. */
+/** Matching ids against the pattern pauses regularly for this long, so that the thread can serve other requests. */
 const pauseMs = 1
 /** The request fails with INVALID_REGULAR_EXPRESSION if matching the ids is not done after this many time slices. */
 const slicesMax = 5000

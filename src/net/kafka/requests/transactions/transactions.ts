@@ -46,7 +46,7 @@ const makeTopicMs = 5000
  * arrives right behind it. This is how long to wait for that close, allowing for one TCP retransmission.
  */
 const closeFollowsMs = 250
-/** Connections that took over a transactional id from a newer connection, as happens in a pool of producers. */
+/** Connections that have taken over a transactional id from a newer connection. Pooled producers do this routinely. */
 const pooled = new WeakSet<Session>()
 
 /** For each request, the first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE. */

@@ -10,7 +10,7 @@ import { currentMs, offsetsToCommit } from '../groups/offsets-to-commit.ts'
 import { closeIfLate } from './transactions.ts'
 import { endsStreams } from './streams-errors.ts'
 
-/** From this version on, the request itself adds the partition that stores the group's offsets to the transaction. */
+/** From this API version on, the partition that stores the group's offsets joins the transaction automatically. */
 const firstThatAdds = 5
 const firstWithAbortable = 4
 

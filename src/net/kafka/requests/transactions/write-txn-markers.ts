@@ -23,7 +23,7 @@ export function handleWriteTxnMarkers (
   context: RequestContext
 ): boolean {
   const requests: Addressed[] = []
-  /** For each entry of `requests`, the partition entry of the response that receives its error code. */
+  /** The partition results in the response. `requested[i]` gets the error code from the reply to `requests[i]`. */
   const requested: Array<{ errorCode: number }> = []
   const results = markers.map(
     ({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
