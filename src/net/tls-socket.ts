@@ -1,11 +1,11 @@
 /**
- * Gives an established TLS connection the behaviour that clients' connections and links expect of a TCP socket.
+ * Makes an established TLS connection, to a client or another broker, behave like the broker's plain TCP sockets.
  *
- * - It reads into the caller's buffers. Node ignores `onread` for a wrapped socket, so this class switches the mode on
+ * - It reads into the caller's buffers. Node ignores `onread` for a wrapped socket, so this class sets that option
  *   itself. If Node's internals have changed, it copies from `data` events instead.
  * - A pause takes effect at once. OpenSSL goes on to decrypt the records that it has already read, so they are buffered
  *   here and delivered after the resume.
- * - A write can finish synchronously. Node reports that later, but OpenSSL has consumed the bytes when `write` returns.
+ * - It can report a write as done before Node does, because OpenSSL has consumed the bytes when `write` returns.
  */
 import { EventEmitter } from 'node:events'
 import type net from 'node:net'

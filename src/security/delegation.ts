@@ -42,7 +42,7 @@ export const readDelegation = (header: string): Delegation => JSON.parse(Buffer.
 export interface DialRequest {
   readonly key: string
   readonly caller: Caller
-  /** Names the broker to connect to, by the address of its default listener. That address need not be reachable. */
+  /** Identifies the target broker by its default listener's address, which serves only as a name here. */
   readonly to: HostPort
 }
 

@@ -19,7 +19,10 @@ import type {
   TransactionEntry
 } from './transaction-entry.ts'
 
-/** `none`: this producer has begun no transaction. `ending`: the outcome may not have reached all partitions yet. */
+/**
+ * The phase of a producer's newest transaction, or `none` before its first. In the phase `ending` the outcome is
+ * decided, but may not have reached all partitions yet.
+ */
 type Phase = 'none' | 'open' | 'ending' | 'ended'
 
 /** The estimated bytes per transactional id, without its name and partitions, and (below) per partition. */

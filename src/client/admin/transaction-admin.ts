@@ -213,8 +213,8 @@ export function infoOf (
 
 /**
  * Returns why the abort failed, or undefined if it succeeded. The coordinator reports success even if the producer had
- * already ended the transaction, so this checks the state afterwards. If the producer's epoch has grown by more than
- * one, that state may belong to a later transaction, and the outcome is unknown.
+ * already ended the transaction, so this checks the state afterwards. An abort raises the producer's epoch by one. If
+ * the epoch has grown by more, the state may belong to a later transaction, and the outcome is unknown.
  */
 export function abortProblem (before: TransactionInfo, after: TransactionInfo | undefined): string | undefined {
   const epochs = after?.producerId === before.producerId ? after.producerEpoch - before.producerEpoch : Infinity

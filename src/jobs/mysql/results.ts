@@ -1,7 +1,9 @@
 /**
  * Stores the results of finished jobs in their own table, with limits on their number and bytes. Expired results are
- * removed periodically, and also when a new result is stored, so the table stays bounded while no worker runs. A result
- * that its flow still needs counts only toward the byte limit, because its row must stay even if its data is dropped.
+ * removed periodically, and also when a new result is stored, so the table stays bounded while no worker runs.
+ *
+ * The limit on the number does not apply while a parent job waits for the result. The parent must learn that its child
+ * has finished, so the row is kept even if the byte limit leaves no room for the result's data.
  *
  * The running totals are split over several database rows, or all finishing jobs would queue for one row lock. Jobs
  * that finish concurrently do not see each other's results, so each may exceed the limits by its own result.

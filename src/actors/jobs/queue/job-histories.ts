@@ -1,7 +1,7 @@
 /** Per-job statistics since this replica became the leader. The least recently changed ones are evicted. */
 export interface JobHistory {
   delayMs: number
-  /** The reservations missing from `attempts`: postponed ones, and those before a kick (manual retry) reset it. */
+  /** How often workers took the job beyond its count of attempts, which postponing and manual retries lower. */
   earlierAttempts: number
   timeouts: number
   releases: number
