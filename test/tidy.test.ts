@@ -35,6 +35,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   monitor: ['base', 'domain', 'config', 'disk'],
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
+  backup: ['base', 'domain', 'config', 'record', 'protocol', 'disk', 'client'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
   ui: [],
   console: ['base', 'domain', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']
@@ -143,6 +144,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/cli/'
   ],
   'node:fs/promises': [
+    'src/backup/stores/folder-store.ts',
     'src/console/ui-files.ts',
     'src/discovery/etcd-access.ts',
     'src/monitor/post.ts',
@@ -151,6 +153,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/private-folder.ts',
     'src/base/logging/log-file.ts'
   ],
+  '@aws-sdk/client-s3': ['src/backup/stores/s3-store.ts'],
   ioredis: ['src/jobs/redis/connection.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql/connection.ts'],
@@ -167,6 +170,8 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ],
   'node:crypto': [
     'src/cli/security/',
+    'src/backup/objects.ts',
+    'src/backup/stores/s3-store.ts',
     'src/base/prng.ts',
     'src/net/tls/',
     'src/net/peers/link-security.ts',

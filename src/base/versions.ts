@@ -94,6 +94,9 @@ export const jobControlLevel = 14
 /** From this feature level on, a retry or dead-letter topic records who set it up. Older controllers reject that. */
 export const claimOwnersLevel = 14
 
+/** From this feature level on, all brokers take part in backups, and the metadata records the last one. */
+export const backupLevel = 14
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -116,5 +119,5 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'and limits of jobs; the release of ordered slots',
   14: 'end offsets that follow the last message; removed brokers stay out until they are admitted; cancelling, ' +
     'debounce, search, strict rates, stack traces and trace context of jobs; control of schedules; ' +
-    'owners of schedules and of claims on dead letters'
+    'owners of schedules and of claims on dead letters; backups of a running cluster'
 }

@@ -1,0 +1,21 @@
+/**
+ * What kind of failure ended a backup or restore. The command line chooses its exit code by it.
+ * - `usage`: an argument or setting is invalid.
+ * - `notFound`: a store, backup or topic does not exist.
+ * - `unreachable`: the store did not respond, even after retries.
+ * - `denied`: the store rejected the credentials, or they lack a right.
+ * - `rejected`: the request is valid, but the state of the store, folder or cluster forbids it.
+ * - `damaged`: a part of a backup is missing or has changed.
+ */
+export type BackupProblem = 'usage' | 'notFound' | 'unreachable' | 'denied' | 'rejected' | 'damaged' | 'failed'
+
+/** A failure whose message names the cause, and can be shown to the user as it is. */
+export class BackupError extends Error {
+  override name = 'BackupError'
+  readonly problem: BackupProblem
+
+  constructor (problem: BackupProblem, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.problem = problem
+  }
+}

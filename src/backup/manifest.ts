@@ -1,0 +1,73 @@
+/** A manifest describes one backup: which objects of the store belong to it, and how they form the cluster's logs. */
+import type { Offset, Term, TopicId } from '../base/ids.ts'
+import type { SecurityMode } from '../config/listeners.ts'
+
+/** An object that is written once. Its name has a random part, so no other content ever takes that name. */
+export interface StoredObject {
+  readonly name: string
+  readonly bytes: number
+  /** In hexadecimal. */
+  readonly sha256: string
+}
+
+/** Committed batches of one partition as its log stores them. They cover exactly the offsets `[start, end)`. */
+export interface Chunk extends StoredObject {
+  readonly start: Offset
+  readonly end: Offset
+}
+
+export interface PartitionName {
+  readonly topic: string
+  readonly topicId: TopicId
+  readonly partition: number
+}
+
+/** Where a log ends. Of two copies of a log, the newer one has the higher term, and then the higher end. */
+export interface LogEnd {
+  readonly end: Offset
+  /** The term of the entry before `end`. */
+  readonly lastTerm: Term
+}
+
+/** The offsets that describe a restored log. */
+export interface LogBounds extends LogEnd {
+  /** The first stored offset. It is below `logStart` if pending messages or jobs have their bodies there. */
+  readonly firstOffset: Offset
+  /** The term of the entry before `firstOffset`. */
+  readonly previousTerm: Term
+  readonly logStart: Offset
+  /** The end of the last client-visible batch below `logStart`. */
+  readonly visibleStart: Offset
+  /** The end of the last client-visible batch below `end`. */
+  readonly visibleEnd: Offset
+}
+
+/** One partition. A coordinator's partition is only a snapshot: it has no chunks, and `firstOffset` equals `end`. */
+export interface PartitionCopy extends PartitionName, LogBounds {
+  /** The snapshot with which a replica starts its log at `firstOffset`, in the form that `reset-log` carries. */
+  readonly state: StoredObject
+  /** Contiguous and in order. The first may begin below `firstOffset`, and the last ends at `end`. */
+  readonly chunks: readonly Chunk[]
+  /** The lowest offset up to which a replica had compacted its log when any of the chunks was read from it. */
+  readonly cleanEnd: number
+}
+
+export interface Manifest {
+  /** The time of the cut and a random part, such as `20270104-031500-7f3a`. */
+  readonly id: string
+  readonly clusterId: string
+  /** Whether a running cluster was copied, or the folders of stopped brokers. */
+  readonly origin: 'cluster' | 'salvage'
+  /** The time of the cut, in milliseconds since 1970. */
+  readonly createdMs: number
+  /** The version of RingMQ that wrote the backup. */
+  readonly version: string
+  readonly featureLevel: number
+  readonly securityMode: SecurityMode
+  /** The snapshot of the metadata's state machine, without the Raft group's members. */
+  readonly metadata: StoredObject & LogEnd
+  /** A partition that the metadata names and this list lacks is restored empty, without its groups' offsets. */
+  readonly partitions: readonly PartitionCopy[]
+  /** The topics that were left out on purpose. */
+  readonly excluded: readonly string[]
+}

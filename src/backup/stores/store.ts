@@ -1,0 +1,30 @@
+/** The place where backups are kept: a folder or an S3 bucket. Names of objects are relative paths with slashes. */
+
+export interface ListedObject {
+  readonly name: string
+  readonly bytes: number
+  /** The time of the last write by the store's clock, in milliseconds since 1970. */
+  readonly modifiedMs: number
+}
+
+/**
+ * A store retries failures that may pass, within bounds, and then throws a `BackupError`. A write or removal that has
+ * failed or was retried may still take effect later, even after newer requests.
+ */
+export interface Store {
+  /** The store's path or URL, for messages. */
+  readonly url: string
+  /** Durably stores the parts as one object. Readers see the whole object, or else its previous version. */
+  put(name: string, parts: readonly Uint8Array[]): Promise<void>
+  /** Returns undefined if there is no such object. */
+  get(name: string): Promise<Uint8Array | undefined>
+  /**
+   * Lists all objects below a folder, at any depth and in no particular order.
+   * @param folder  ends with a slash
+   */
+  list(folder: string): AsyncIterable<ListedObject>
+  /** Durably removes an object. A missing object is not an error. */
+  remove(name: string): Promise<void>
+  /** Ends the store's connections. Requests in flight fail. */
+  close(): void
+}
