@@ -53,7 +53,7 @@ export interface PartitionCopy extends PartitionName, LogBounds {
 }
 
 export interface Manifest {
-  /** The time of the cut and a random part, such as `20270104-031500-7f3a`. */
+  /** The time of the cut and a random part, such as `20270104-031500-250f3a`. Ids sort by time. */
   readonly id: string
   readonly clusterId: string
   /** Whether a running cluster was copied, or the folders of stopped brokers. */

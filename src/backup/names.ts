@@ -1,0 +1,43 @@
+/**
+ * The layout of a store. Several clusters can share one, because each name includes the cluster's id.
+ *
+ * ```
+ * backups/CLUSTER/ID.json                             the manifest of a finished backup
+ * drafts/CLUSTER/ID.json                              what an unfinished run has uploaded so far
+ * data/CLUSTER/TOPIC_ID-PARTITION/START-END-RANDOM    a chunk
+ * data/CLUSTER/TOPIC_ID-PARTITION/state-RANDOM        a partition's snapshot
+ * data/CLUSTER/metadata/state-RANDOM                  the metadata's snapshot
+ * ```
+ */
+import { type RandomSource, uuidHex } from '../base/prng.ts'
+import type { PartitionName } from './manifest.ts'
+
+export const manifestsFolder = 'backups/'
+export const draftsFolder = (clusterId: string): string => `drafts/${clusterId}/`
+export const dataFolder = (clusterId: string): string => `data/${clusterId}/`
+
+export const manifestName = (clusterId: string, id: string): string => `${manifestsFolder}${clusterId}/${id}.json`
+
+/** Returns an id such as `20270104-031500-250f3a`: the time in UTC, its milliseconds and a random part. */
+export function newBackupId (wallMs: number, random: RandomSource): string {
+  const time = new Date(wallMs).toISOString().replace(/[-:Z]/g, '').replace(/[T.]/g, '-')
+  return time + uuidHex(random).slice(0, 3)
+}
+
+export function chunkName (
+  clusterId: string,
+  partition: PartitionName,
+  start: number,
+  end: number,
+  random: RandomSource
+): string {
+  return `${folderOf(clusterId, partition)}${start}-${end}-${uuidHex(random).slice(0, 16)}`
+}
+
+export function stateName (clusterId: string, log: PartitionName | 'metadata', random: RandomSource): string {
+  return `${folderOf(clusterId, log)}state-${uuidHex(random).slice(0, 16)}`
+}
+
+function folderOf (clusterId: string, log: PartitionName | 'metadata'): string {
+  return `${dataFolder(clusterId)}${log === 'metadata' ? log : `${log.topicId}-${log.partition}`}/`
+}

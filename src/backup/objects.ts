@@ -1,0 +1,85 @@
+/** Writes and reads a store's objects with their SHA-256, so that a reader never uses one that has changed. */
+import { createHash } from 'node:crypto'
+import { BackupError } from './backup-error.ts'
+import type { Manifest, StoredObject } from './manifest.ts'
+import { dataFolder } from './names.ts'
+import type { Store } from './stores/store.ts'
+
+/** The version of the store's layout and of its JSON documents. */
+const format = 1
+
+export function sha256Of (parts: ReadonlyArray<Uint8Array | string>): string {
+  const hash = createHash('sha256')
+  for (const part of parts) hash.update(part)
+  return hash.digest('hex')
+}
+
+export async function putObject (store: Store, name: string, parts: readonly Uint8Array[]): Promise<StoredObject> {
+  const object = { name, bytes: parts.reduce((sum, part) => sum + part.length, 0), sha256: sha256Of(parts) }
+  await store.put(name, parts)
+  return object
+}
+
+/** @throws BackupError  `damaged` if the object is missing or has changed */
+export async function getObject (store: Store, { name, sha256 }: StoredObject): Promise<Uint8Array> {
+  const bytes = await store.get(name)
+  if (bytes === undefined) throw new BackupError('damaged', `${store.url}/${name} is missing`)
+  if (sha256Of([bytes]) !== sha256) throw damaged(store, name)
+  return bytes
+}
+
+export function objectsOf ({ metadata, partitions }: Manifest): StoredObject[] {
+  return [metadata, ...partitions.flatMap(({ state, chunks }) => [state, ...chunks])]
+}
+
+/**
+ * Checks that the store lists every object of a backup with the right size. It downloads nothing.
+ * @throws BackupError  `damaged`
+ */
+export async function checkPresent (store: Store, manifest: Manifest): Promise<void> {
+  const missing = new Map(objectsOf(manifest).map(({ name, bytes }) => [name, bytes]))
+  for await (const { name, bytes } of store.list(dataFolder(manifest.clusterId))) {
+    const expected = missing.get(name) ?? bytes
+    if (bytes !== expected) throw damaged(store, name, `it has ${bytes} bytes instead of ${expected}`)
+    missing.delete(name)
+  }
+  const [first] = missing.keys()
+  if (first === undefined) return
+  const others = missing.size > 1 ? `, and ${missing.size - 1} more of its objects` : ''
+  throw new BackupError('damaged', `backup ${manifest.id} is incomplete: ${store.url}/${first} is missing${others}`)
+}
+
+/** Stores a value as JSON with its own checksum, for objects such as manifests whose hash no other object records. */
+export async function putDocument (store: Store, name: string, content: object): Promise<void> {
+  const text = JSON.stringify(content)
+  await store.put(name, [Buffer.from(`{"format":${format},"sha256":"${sha256Of([text])}","content":${text}}\n`)])
+}
+
+/**
+ * Reads what {@link putDocument} has stored, or returns undefined if there is no such object. The checksum covers the
+ * value and not its layout, so a document that an editor has reformatted is still valid.
+ * @throws BackupError  `damaged`, or `rejected` if the document has a newer format
+ */
+export async function getDocument<Content> (store: Store, name: string): Promise<Content | undefined> {
+  const bytes = await store.get(name)
+  if (bytes === undefined) return undefined
+  let document: { readonly format?: number, readonly sha256?: string, readonly content?: Content }
+  try {
+    document = JSON.parse(new TextDecoder().decode(bytes)) ?? {}
+  } catch {
+    throw damaged(store, name, 'it is not valid JSON')
+  }
+  if ((document.format ?? 0) > format) {
+    throw new BackupError(
+      'rejected',
+      `${store.url}/${name} was written by a newer version of RingMQ, in backup format ${document.format}; ` +
+        `this version reads format ${format}, so upgrade it`
+    )
+  }
+  if (sha256Of([JSON.stringify(document.content ?? null)]) !== document.sha256) throw damaged(store, name)
+  return document.content
+}
+
+function damaged (store: Store, name: string, reason = 'its content does not match its SHA-256'): BackupError {
+  return new BackupError('damaged', `${store.url}/${name} is damaged: ${reason}`)
+}

@@ -1,0 +1,129 @@
+/** A store in a folder. Only its owner can read it, because a backup holds all messages and password verifiers. */
+import { type FileHandle, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { cryptoRandom } from '../../base/prng.ts'
+import { errorCode, isMissing, privateModes } from '../../disk/disk.ts'
+import { BackupError } from '../backup-error.ts'
+import type { ListedObject, Store } from './store.ts'
+
+/** Another run's {@link FolderStore.remove} can remove a folder just after it was made. It is then made again. */
+const createAttemptsMax = 3
+
+export class FolderStore implements Store {
+  readonly url: string
+
+  private constructor (root: string) {
+    this.url = root
+  }
+
+  /** @param root  an absolute path */
+  static async open (root: string, create: boolean): Promise<FolderStore> {
+    const store = new FolderStore(root)
+    const found = await store.#explained(orAbsent(stat(root)))
+    if (found?.isDirectory() === false) throw new BackupError('usage', `the store ${root} is a file, not a folder`)
+    if (found !== undefined) return store
+    if (!create) throw new BackupError('notFound', `the store ${root} does not exist`)
+    const firstMade = await store.#explained(mkdir(root, { recursive: true, mode: privateModes.folder }))
+    await store.#explained(syncFolders(dirname(root), dirname(firstMade ?? root)))
+    return store
+  }
+
+  async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
+    const path = this.#pathOf(name)
+    await this.#explained(replaceFile(path, parts))
+    // The parents are synced too, because a put that is still in flight may have made them.
+    await this.#explained(syncFolders(dirname(path), this.url))
+  }
+
+  async get (name: string): Promise<Uint8Array | undefined> {
+    return await this.#explained(orAbsent(readFile(this.#pathOf(name))))
+  }
+
+  /** Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. */
+  async *list (folder: string): AsyncIterable<ListedObject> {
+    for (const entry of await this.#explained(orAbsent(readdir(this.#pathOf(folder)))) ?? []) {
+      const name = folder + entry
+      const found = await this.#explained(orAbsent(stat(this.#pathOf(name))))
+      if (found?.isDirectory() === true) yield* this.list(`${name}/`)
+      else if (found !== undefined) yield { name, bytes: found.size, modifiedMs: found.mtimeMs }
+    }
+  }
+
+  async remove (name: string): Promise<void> {
+    const path = this.#pathOf(name)
+    const folder = dirname(path)
+    await this.#explained(rm(path, { force: true }))
+    await this.#explained(orAbsent(syncFolders(folder, folder)))
+    // This fails unless the folder is now empty. Without it, each deleted topic would leave its folders behind.
+    if (folder !== this.url) await rmdir(folder).catch(() => {})
+  }
+
+  close (): void {}
+
+  #pathOf (name: string): string {
+    if (name.split(/[/\\]/).includes('..')) throw new BackupError('damaged', `"${name}" lies outside ${this.url}`)
+    return join(this.url, name)
+  }
+
+  async #explained<Result> (work: Promise<Result>): Promise<Result> {
+    return await work.catch((cause: Error) => {
+      const isDenied = errorCode(cause) === 'EACCES' || errorCode(cause) === 'EPERM'
+      const advice = isDenied ? `; the store must belong to the user of this process (id ${process.getuid?.()})` : ''
+      const message = `cannot use the store ${this.url}: ${cause.message}${advice}`
+      throw new BackupError(isDenied ? 'denied' : 'failed', message, { cause })
+    })
+  }
+}
+
+async function replaceFile (path: string, parts: readonly Uint8Array[]): Promise<void> {
+  const temporary = `${path}.${cryptoRandom.uint32().toString(16)}.tmp`
+  try {
+    const file = await createFile(temporary)
+    try {
+      const { bytesWritten } = await file.writev(parts)
+      // `writev` stops early without an error when the disk fills. Writing a copy of the rest reveals the error.
+      if (bytesWritten < parts.reduce((sum, part) => sum + part.length, 0)) {
+        await file.writeFile(Buffer.concat(parts).subarray(bytesWritten))
+      }
+      await file.datasync()
+    } finally {
+      await file.close()
+    }
+    await rename(temporary, path)
+  } catch (error) {
+    await rm(temporary, { force: true }).catch(() => {})
+    throw error
+  }
+}
+
+async function createFile (path: string): Promise<FileHandle> {
+  for (let attempt = 1;; attempt++) {
+    try {
+      await mkdir(dirname(path), { recursive: true, mode: privateModes.folder })
+      return await open(path, 'wx', privateModes.file)
+    } catch (error) {
+      if (!isMissing(error) || attempt === createAttemptsMax) throw error
+    }
+  }
+}
+
+/** Syncs a folder and its parents, up to and including `top`. */
+async function syncFolders (folder: string, top: string): Promise<void> {
+  const handle = await open(folder, 'r')
+  try {
+    await handle.sync()
+  } catch (error) {
+    // Some network file systems cannot sync a folder, and report EINVAL.
+    if (errorCode(error) !== 'EINVAL') throw error
+  } finally {
+    await handle.close()
+  }
+  if (folder !== top) await syncFolders(dirname(folder), top)
+}
+
+async function orAbsent<Result> (work: Promise<Result>): Promise<Result | undefined> {
+  return await work.catch((error: unknown) => {
+    if (!isMissing(error)) throw error
+    return undefined
+  })
+}

@@ -1,0 +1,90 @@
+/** Opens the store that a user has named: a path, a `file://` URL or `s3://BUCKET/PREFIX`. */
+import { resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { expandHome } from '../../config/home-path.ts'
+import { BackupError } from '../backup-error.ts'
+import { FolderStore } from './folder-store.ts'
+import { type S3Place, type S3Retries, S3Store } from './s3-store.ts'
+import type { Store } from './store.ts'
+
+type Environment = Readonly<Record<string, string | undefined>>
+
+export interface StoreOptions {
+  /** Whether a missing folder is made. A bucket must always exist. */
+  readonly create?: boolean
+  /** Holds the `AWS_*` variables; by default the process's environment. */
+  readonly env?: Environment
+  readonly retries?: S3Retries
+}
+
+/** No error repeats the URL, because a user may have put a secret into it. */
+const invalid = (message: string): BackupError => new BackupError('usage', message)
+
+/** @throws BackupError  if the URL is invalid, or the store cannot be used */
+export async function openStore (url: string, options: StoreOptions = {}): Promise<Store> {
+  const { create = false, env = process.env, retries } = options
+  const text = url.trim()
+  if (/^s3:\/\//i.test(text)) return await S3Store.open(placeOf(text.slice('s3://'.length), env), retries)
+  return await FolderStore.open(resolve(pathOf(text)), create)
+}
+
+function pathOf (text: string): string {
+  if (/^file:\//i.test(text)) {
+    try {
+      return fileURLToPath(text)
+    } catch {
+      throw invalid('a file URL needs an absolute path, as in file:///var/backups/ringmq')
+    }
+  }
+  // A mistyped URL such as "s3:/bucket" must not become a local folder, where nobody would look for the backups.
+  if (text === '' || /^[a-z][a-z\d+.-]+:/i.test(text)) {
+    throw invalid(
+      "a store is a folder's path or s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names a server other than Amazon's"
+    )
+  }
+  return expandHome(text)
+}
+
+function placeOf (text: string, env: Environment): S3Place {
+  const [path = '', query] = text.split('?')
+  const [bucket = '', ...folders] = path.split('/')
+  if (bucket.includes('@') || (bucket.includes(':') && path.includes('@'))) {
+    throw invalid("a store's URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead")
+  }
+  if (!/^[\w.-]+$/.test(bucket) || folders.some(folder => /^\.\.?$/.test(folder))) {
+    throw invalid("an S3 store has the form s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names a server other than Amazon's")
+  }
+  if (query !== undefined && query !== 'credentials=auto') {
+    throw invalid("the only option in an S3 store's URL is ?credentials=auto; the AWS_* variables set everything else")
+  }
+  const endpoint = variable(env, 'AWS_ENDPOINT_URL_S3') ?? variable(env, 'AWS_ENDPOINT_URL')
+  if (endpoint !== undefined && !(/^https?:\/\/[^@]+$/i.test(endpoint) && URL.canParse(endpoint))) {
+    throw invalid('AWS_ENDPOINT_URL must be a URL such as https://s3.example.net, without credentials')
+  }
+  return {
+    bucket,
+    prefix: folders.filter(folder => folder !== '').map(folder => `${folder}/`).join(''),
+    endpoint,
+    region: variable(env, 'AWS_REGION') ?? variable(env, 'AWS_DEFAULT_REGION') ?? 'us-east-1',
+    credentials: query === undefined ? credentialsOf(env) : undefined
+  }
+}
+
+/** The S3 client's own search for credentials must be asked for, because it contacts the machine's metadata service. */
+function credentialsOf (env: Environment): S3Place['credentials'] {
+  const accessKeyId = variable(env, 'AWS_ACCESS_KEY_ID')
+  const secretAccessKey = variable(env, 'AWS_SECRET_ACCESS_KEY')
+  const sessionToken = variable(env, 'AWS_SESSION_TOKEN')
+  if (accessKeyId === undefined || secretAccessKey === undefined) {
+    throw invalid(
+      'an S3 store needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; to use an AWS profile or the role of a machine ' +
+        "or pod instead, add ?credentials=auto to the store's URL"
+    )
+  }
+  return { accessKeyId, secretAccessKey, ...sessionToken === undefined ? {} : { sessionToken } }
+}
+
+/** Trims the value, because one that comes from a file often ends with a line break. An empty value counts as unset. */
+function variable (env: Environment, name: string): string | undefined {
+  return env[name]?.trim() || undefined
+}
