@@ -65,6 +65,7 @@ import { listOffsets } from './apis/list-offsets.ts'
 import { listPartitionReassignments } from './apis/list-partition-reassignments.ts'
 import { listTransactions } from './apis/list-transactions.ts'
 import { metadata } from './apis/metadata.ts'
+import { noteBackup } from './apis/note-backup.ts'
 import { offsetCommit } from './apis/offset-commit.ts'
 import { offsetDelete } from './apis/offset-delete.ts'
 import { offsetFetch } from './apis/offset-fetch.ts'
@@ -161,6 +162,7 @@ export const apis = {
   delayedRelease,
   scheduleControl,
   orderedRelease,
+  noteBackup,
   admitBroker,
   describeHistory,
   describeAlerts,

@@ -145,7 +145,8 @@ export function clusterImage (
     self: self.nodeId,
     featureLevel: state.featureLevel,
     ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs },
-    ...state.silences.length === 0 ? {} : { silences: state.silences }
+    ...state.silences.length === 0 ? {} : { silences: state.silences },
+    ...state.lastBackup && { lastBackup: state.lastBackup }
   }
 }
 

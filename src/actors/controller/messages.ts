@@ -4,17 +4,14 @@ import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { BrokerConfigs } from '../../config/replication-rates.ts'
 import type { Acl } from '../../domain/acl.ts'
 import type { Silence } from '../../domain/alert.ts'
+import type { BackupNote } from '../../domain/backup-note.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/ids.ts'
 import type { SlotRelease, SlotTable } from '../../domain/message-slots.ts'
 import type { SecurityEdit } from '../../security/edit.ts'
 import type { SecurityRecord } from '../../security/records.ts'
 import type { PackedSecurity } from '../../security/tables.ts'
-
-/** The outcome of a request. */
-export interface Outcome {
-  readonly errorCode: number
-  readonly errorMessage: string | null
-}
+import type { AlterSilence, NoteBackup, NoteDecided, SilenceAltered } from './monitor-messages.ts'
+import type { Outcome } from './outcome.ts'
 
 export interface TopicRequest {
   readonly name: string
@@ -216,19 +213,6 @@ export interface SecurityAltered extends Reply, Outcome {
   readonly kind: 'security-altered'
   /** The result for each edit. Empty if the whole request failed. */
   readonly results: readonly SecurityResult[]
-}
-
-/**
- * Stores a silence, which mutes matching alerts for a time. If its end time equals its start time, the stored silence
- * with the same id is removed instead. Since feature level 12. The reply is {@link SilenceAltered}.
- */
-export interface AlterSilence extends Request {
-  readonly kind: 'alter-silence'
-  readonly silence: Silence
-}
-
-export interface SilenceAltered extends Reply, Outcome {
-  readonly kind: 'silence-altered'
 }
 
 /** The result for one partition of a request. */
@@ -571,6 +555,7 @@ export interface ClusterImage {
   readonly brokerConfigs?: BrokerConfigs
   /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
   readonly silences?: readonly Silence[]
+  readonly lastBackup?: BackupNote
 }
 
 export interface PartitionImage {
@@ -654,6 +639,7 @@ export type ControllerRequest =
   AlterConfigs |
   AlterSecurity |
   AlterSilence |
+  NoteBackup |
   AlterReassignments |
   ListReassignments |
   ElectLeaders |
@@ -678,6 +664,7 @@ export type ControllerReply =
   ConfigsAltered |
   SecurityAltered |
   SilenceAltered |
+  NoteDecided |
   ReassignmentsAltered |
   ReassignmentsListed |
   ElectionsHeld |

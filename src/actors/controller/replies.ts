@@ -74,6 +74,8 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
       return { kind: 'security-altered', ...problem, results: [] }
     case 'alter-silence':
       return { kind: 'silence-altered', ...problem }
+    case 'note-backup':
+      return { kind: 'note-decided', ...problem }
     case 'alter-reassignments':
       return { kind: 'reassignments-altered', ...problem, results: [] }
     case 'list-reassignments':

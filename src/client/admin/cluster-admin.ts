@@ -1,4 +1,5 @@
 /** The requests behind the `cluster` commands: cluster status, replica placement and reassignments. */
+import type { BackupNote } from '../../domain/backup-note.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { levelFeature } from '../../base/versions.ts'
@@ -9,6 +10,7 @@ import { clusterStatus } from '../../protocol/apis/cluster-status.ts'
 import { drainBroker } from '../../protocol/apis/drain-broker.ts'
 import { electLeaders } from '../../protocol/apis/elect-leaders.ts'
 import { listPartitionReassignments } from '../../protocol/apis/list-partition-reassignments.ts'
+import { noteBackup } from '../../protocol/apis/note-backup.ts'
 import { unregisterBroker } from '../../protocol/apis/unregister-broker.ts'
 import { updateFeatures } from '../../protocol/apis/update-features.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
@@ -167,6 +169,14 @@ export class ClusterAdmin {
       timeoutMs: this.#cluster.timeoutMs,
       features: [{ name: levelFeature, maxVersionLevel: level }],
       validateOnly
+    })
+  }
+
+  /** Tells the cluster that a backup has finished. Repeating this is harmless, so all passing failures are retried. */
+  async noteBackup (backup: BackupNote): Promise<void> {
+    await retrying(this.#cluster.timeoutMs, async () => {
+      const { errorCode, errorMessage } = await (await this.#cluster.any()).request(noteBackup, 0, backup)
+      check(errorCode, errorMessage, { cluster: 'ClusterAction', user: this.#cluster.username })
     })
   }
 

@@ -127,6 +127,7 @@ export const routes: Routes = {
   describeHistory: loadedLate('describeHistory'),
   describeAlerts: loadedLate('describeAlerts'),
   alterSilence: loadedLate('alterSilence'),
+  noteBackup: loadedLate('noteBackup'),
   testWebhooks: loadedLate('testWebhooks'),
   describeBroker: handleDescribeBroker,
   admitBroker: handleAdmitBroker,

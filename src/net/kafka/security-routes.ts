@@ -6,6 +6,7 @@ import {
   handleAlterSilence,
   handleDescribeAlerts,
   handleDescribeHistory,
+  handleNoteBackup,
   handleTestWebhooks
 } from './requests/admin/monitor.ts'
 import {
@@ -28,6 +29,7 @@ export const securityRoutes = {
   describeAlerts: handleDescribeAlerts,
   alterSilence: handleAlterSilence,
   testWebhooks: handleTestWebhooks,
+  noteBackup: handleNoteBackup,
   describeAcls: handleDescribeAcls,
   createAcls: handleCreateAcls,
   deleteAcls: handleDeleteAcls,

@@ -248,6 +248,9 @@ const clusterCases = [
   ...casesOf('alterSilence', {
     'an unknown one': { needs: ['Cluster Alter'], request: () => ({ id: 'none', durationMs: 0 }) }
   }),
+  ...casesOf('noteBackup', {
+    one: { needs: ['Cluster ClusterAction'], request: () => ({ id: 'nightly', createdMs: Date.now(), bytes: 1 }) }
+  }),
   ...casesOf('testWebhooks', { all: { needs: ['Cluster Alter'], request: () => ({}) } }),
   ...casesOf('whoAmI', { oneself: { needs: [], request: () => ({}) } }),
   ...casesOf('describeBroker', {

@@ -15,6 +15,7 @@ import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {
   commonLevel,
   decideAdmission,
+  decideBackupNote,
   decideDrain,
   decideFeature,
   decideReassignments,
@@ -222,6 +223,10 @@ export class Active {
       case 'alter-silence': {
         const [records, verdict] = splitVerdict(decideSilence(request.silence, state))
         return [records, { kind: 'silence-altered', ...verdict }]
+      }
+      case 'note-backup': {
+        const [records, verdict] = splitVerdict(decideBackupNote(request, state))
+        return [records, { kind: 'note-decided', ...verdict }]
       }
       case 'alter-reassignments': {
         const { records, results } = decideReassignments(request, state)

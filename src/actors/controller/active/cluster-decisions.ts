@@ -1,4 +1,4 @@
-/** Decides requests about brokers, feature levels and reassignments. These functions change no state. */
+/** Decides requests about brokers, feature levels, reassignments and backups. These functions change no state. */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
@@ -15,6 +15,7 @@ import type {
 } from '../messages.ts'
 import type { MetadataRecord, PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState } from '../metadata/state.ts'
+import type { NoteBackup } from '../monitor-messages.ts'
 import { brokersNeeded, replicasLeft } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
@@ -210,4 +211,24 @@ export function listReassignments (
     }
   }
   return listed
+}
+
+/**
+ * Records a backup if it is the newest. A time in the future comes from a wrong clock, and would make all later backups
+ * look older. Such a time is therefore lowered to the present in a request, and ignored in the stored backup.
+ */
+export function decideBackupNote (
+  { backup, nowMs }: Pick<NoteBackup, 'backup' | 'nowMs'>,
+  { lastBackup: last }: MetadataState
+): Verdict {
+  if (!/^[\w-]{1,64}$/.test(backup.id)) {
+    return denied(ErrorCode.INVALID_REQUEST, 'the id of a backup has 1 to 64 letters, digits, "_" or "-"')
+  }
+  if (backup.createdMs < 0 || backup.bytes < 0) {
+    return denied(ErrorCode.INVALID_REQUEST, 'the time and the size of a backup cannot be negative')
+  }
+  const createdMs = Math.min(backup.createdMs, nowMs)
+  const isOlder = last !== undefined && createdMs < last.createdMs && last.createdMs <= nowMs
+  if (isOlder || backup.id === last?.id) return allowed()
+  return allowed({ kind: 'backup-noted', backup: { ...backup, createdMs } })
 }

@@ -14,7 +14,8 @@ import {
   type SecurityTables,
   userBytes
 } from '../../../security/tables.ts'
-import type { AlterSecurity, Outcome, SecurityResult } from '../messages.ts'
+import type { AlterSecurity, SecurityResult } from '../messages.ts'
+import type { Outcome } from '../outcome.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import { problem, type Problem } from './draft.ts'
 

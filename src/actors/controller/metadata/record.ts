@@ -3,6 +3,7 @@
  * fields.
  */
 import type { Silence } from '../../../domain/alert.ts'
+import type { BackupNote } from '../../../domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -142,6 +143,12 @@ export interface SilencesChanged {
   readonly added: readonly Silence[]
 }
 
+/** Replaces what the cluster knows of its newest backup. Since feature level 14. */
+export interface BackupNoted {
+  readonly kind: 'backup-noted'
+  readonly backup: BackupNote
+}
+
 /** Raises the cluster to a feature level that all brokers support. */
 export interface FeatureFinalized {
   readonly kind: 'feature-finalized'
@@ -171,6 +178,7 @@ export type MetadataRecord =
   SlotsTaken |
   SlotReleaseChanged |
   SilencesChanged |
+  BackupNoted |
   FeatureFinalized |
   ProducerIdsReserved |
   SecurityRecord

@@ -7,6 +7,7 @@ import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
 import type { BrokerConfigs } from '../../../config/replication-rates.ts'
 import type { Silence } from '../../../domain/alert.ts'
+import type { BackupNote } from '../../../domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../domain/message-slots.ts'
 import { admissionLevel, firstFeatureLevel } from '../../../base/versions.ts'
@@ -90,6 +91,8 @@ export interface MetadataTables {
   readonly security?: PackedSecurity
   /** The silences that mute alerts. Omitted if there are none. */
   readonly silences?: readonly Silence[]
+  /** Omitted until the first backup has finished. */
+  readonly lastBackup?: BackupNote
 }
 
 /** How many replicas and preferred leaderships a member will have once all reassignments are complete. */
@@ -132,6 +135,7 @@ export class MetadataState {
   brokerConfigs: BrokerConfigs = {}
   /** The silences that mute alerts. The list is replaced, never modified, because clones of this state share it. */
   silences: readonly Silence[] = []
+  lastBackup: BackupNote | undefined
   security = new SecurityTables()
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
@@ -158,6 +162,7 @@ export class MetadataState {
       featureLevel,
       ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs },
       ...this.silences.length === 0 ? {} : { silences: this.silences },
+      ...this.lastBackup && { lastBackup: this.lastBackup },
       ...this.security.version === 0 ? {} : { security: this.security.pack() }
     }
   }
@@ -191,6 +196,7 @@ export class MetadataState {
     this.featureLevel = featureLevel
     this.brokerConfigs = brokerConfigs
     this.silences = tables.silences ?? []
+    this.lastBackup = tables.lastBackup
     this.security = security === undefined ? new SecurityTables() : SecurityTables.unpack(security)
   }
 
@@ -209,6 +215,7 @@ export class MetadataState {
     copy.featureLevel = this.featureLevel
     copy.brokerConfigs = this.brokerConfigs
     copy.silences = this.silences
+    copy.lastBackup = this.lastBackup
     copy.security = new SecurityTables(this.security)
     return copy
   }
@@ -315,6 +322,9 @@ export class MetadataState {
         return this.#configureBroker(record.broker, record.config)
       case 'silences-changed':
         this.silences = [...this.silences.filter(({ id }) => !record.removed.includes(id)), ...record.added]
+        return { brokers: true }
+      case 'backup-noted':
+        this.lastBackup = record.backup
         return { brokers: true }
       case 'feature-finalized':
         return this.#raiseLevel(record.level)

@@ -5,7 +5,7 @@ import { audited, changeOf } from './changes.ts'
 import { cluster, group, named, type Need, needs, type Resource, shows, topic } from './needs.ts'
 import { chain, listing, type Request, type Rules, whole } from './rule.ts'
 
-const { Alter, Describe } = Operation
+const { Alter, ClusterAction, Describe } = Operation
 
 /** The ACL resource that protects a metric series, by scope. The series' key names the topic, group or tube. */
 const resources: Readonly<Record<SeriesScope, Resource<string>>> = {
@@ -29,7 +29,9 @@ const describesSeries: Need<Request<'describeHistory'>> = (exchange, { names, ke
   return undefined
 }
 
-export const monitorRules: Rules<'describeHistory' | 'describeAlerts' | 'alterSilence' | 'testWebhooks'> = {
+type MonitorApi = 'describeHistory' | 'describeAlerts' | 'alterSilence' | 'noteBackup' | 'testWebhooks'
+
+export const monitorRules: Rules<MonitorApi> = {
   describeHistory: chain<'describeHistory'>(
     whole<'describeHistory'>(describesSeries, denial => denial),
     listing<'describeHistory', 'series'>(
@@ -47,6 +49,10 @@ export const monitorRules: Rules<'describeHistory' | 'describeAlerts' | 'alterSi
         : `silence ${id}: ${rule || 'all rules'} of ${subject || 'everything'} for ${durationMs} ms`
       return [changeOf(cluster, clusterResource, detail)]
     })
+  ),
+  noteBackup: chain(
+    whole(needs(ClusterAction, cluster), denial => denial),
+    audited(({ id }) => [changeOf(cluster, clusterResource, `finish backup ${id}`)])
   ),
   testWebhooks: chain(
     whole(needs(Alter, cluster), denial => denial),

@@ -1,10 +1,12 @@
-/** The APIs for history, alerts, silences and webhooks. */
-import type { SilenceAltered } from '../../../../actors/controller/messages.ts'
+/** The APIs for history, alerts, silences and webhooks, and the one that reports a finished backup. */
+import type { NoteDecided, SilenceAltered } from '../../../../actors/controller/monitor-messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { historyRanges, isSeriesName } from '../../../../base/metrics/series.ts'
+import { backupLevel } from '../../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterSilence } from '../../../../protocol/apis/alter-silence.ts'
 import type { describeHistory } from '../../../../protocol/apis/describe-history.ts'
+import type { noteBackup } from '../../../../protocol/apis/note-backup.ts'
 import type { testWebhooks } from '../../../../protocol/apis/test-webhooks.ts'
 import { monitorHost, type MonitorQuery, type MonitorResponded } from '../../../gateway/monitor-queries.ts'
 import type { RequestContext } from '../../request-context.ts'
@@ -65,6 +67,28 @@ export function handleAlterSilence (
       errorMessage,
       silences: errorCode === ErrorCode.NONE && durationMs > 0 ? [silence] : []
     })
+  )
+  return true
+}
+
+export function handleNoteBackup (
+  exchange: Exchange,
+  { id, createdMs, bytes }: RequestOf<typeof noteBackup>,
+  context: RequestContext
+): boolean {
+  const { featureLevel } = context.metadata.cluster
+  if (featureLevel < backupLevel) {
+    const cause = `backups need feature level ${backupLevel}, and the cluster is at ${featureLevel}`
+    exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: `${cause}; upgrade all brokers` })
+    return true
+  }
+  askController<NoteDecided, ResponseOf<typeof noteBackup>>(
+    exchange,
+    context,
+    { kind: 'note-backup', backup: { id, createdMs, bytes }, nowMs: Math.floor(context.options.wallMs?.() ?? 0) },
+    deadlineMs,
+    (errorCode, errorMessage) => ({ errorCode, errorMessage }),
+    ({ errorCode, errorMessage }) => ({ errorCode, errorMessage })
   )
   return true
 }

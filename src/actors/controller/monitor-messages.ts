@@ -1,0 +1,30 @@
+/** The controller's requests that store what alerts depend on: silences, and the newest backup. */
+import type { Silence } from '../../domain/alert.ts'
+import type { BackupNote } from '../../domain/backup-note.ts'
+import type { Reply, Request } from '../../runtime/actor.ts'
+import type { Outcome } from './outcome.ts'
+
+/**
+ * Stores a silence, which mutes matching alerts for a time. If its end time equals its start time, the stored silence
+ * with the same id is removed instead. Since feature level 12. The reply is {@link SilenceAltered}.
+ */
+export interface AlterSilence extends Request {
+  readonly kind: 'alter-silence'
+  readonly silence: Silence
+}
+
+export interface SilenceAltered extends Reply, Outcome {
+  readonly kind: 'silence-altered'
+}
+
+/** Records a finished backup, unless a newer one is known. Since feature level 14. The reply is {@link NoteDecided}. */
+export interface NoteBackup extends Request {
+  readonly kind: 'note-backup'
+  readonly backup: BackupNote
+  /** The time on the requesting broker, because the controller has no wall clock. */
+  readonly nowMs: number
+}
+
+export interface NoteDecided extends Reply, Outcome {
+  readonly kind: 'note-decided'
+}

@@ -1,0 +1,23 @@
+/**
+ * Tells the cluster that a backup has finished, so that it can show its newest backup and alert when that is old. A
+ * repeated request, or one for an older backup, succeeds and changes nothing. It needs feature level 14.
+ */
+import { defineApi } from '../api.ts'
+import { int16, int32, int64, string } from '../schema.ts'
+
+export const noteBackup = defineApi({
+  key: 10039,
+  name: 'noteBackup',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    id: string(),
+    createdMs: int64(),
+    bytes: int64()
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable()
+  }
+})
