@@ -1,4 +1,5 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
+import { BackupError } from '../backup/backup-error.ts'
 import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { AccessError } from '../client/errors/access-error.ts'
@@ -82,6 +83,7 @@ const absent = new Set([
 
 function codeOf (error: unknown): number {
   if (error instanceof CliError) return error.code
+  if (error instanceof BackupError) return exitCode[error.problem]
   if (!(error instanceof RingMQError)) return exitCode.failed
   const { code, canRetry } = error
   if (code === 'INVALID_ARGUMENT') return exitCode.usage
