@@ -1,0 +1,94 @@
+/** What a backup is copied from: single logs, and a running cluster. See docs/internals/backup.md. */
+import type { Offset, Term } from '../base/ids.ts'
+import type { RandomSource } from '../base/prng.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
+import type { LogBounds, LogEnd, Manifest, PartitionName } from './manifest.ts'
+
+/** One replica's log at one moment. */
+export interface LogStatus {
+  /** The first stored offset. It may fall as well as rise, because another replica may serve the next call. */
+  readonly firstOffset: Offset
+  /** The end of the committed batches. */
+  readonly end: Offset
+  /** The size of the log's files. */
+  readonly bytes: number
+  /** The replica has compacted its log below this offset. */
+  readonly cleanEnd: number
+  /** The replica may have removed tombstones and transaction markers below this offset. It is at most `cleanEnd`. */
+  readonly purgeEnd: number
+}
+
+/** The result of a read, with the status of the log from which the batches came. */
+export interface LogRead extends LogStatus {
+  /**
+   * Whole stored batches, which the caller must check and may keep. The first contains the requested offset, and the
+   * last begins below the requested end, so a gap may straddle either. They are empty only if the offset lies outside
+   * `[firstOffset, end)`.
+   */
+  readonly batches: Uint8Array
+  /** The term of the entry before the requested offset, if the log knows it. */
+  readonly previousTerm: Term | undefined
+}
+
+/** The committed part of one partition's log. Calls may overlap. */
+export interface LogSource {
+  status(): Promise<LogStatus>
+  /** Returns undefined outside `[firstOffset - 1, end)`. */
+  termAt(offset: Offset): Promise<Term | undefined>
+  /** Reads from `offset` towards `end`. It may return less than `bytesMax`, and more only if one batch is larger. */
+  read(offset: Offset, end: Offset, bytesMax: number): Promise<LogRead>
+}
+
+/** Thrown by a log of {@link ClusterSource.describe} whose topic has been deleted. The copier skips that log. */
+export class TopicDeleted extends Error {
+  override name = 'TopicDeleted'
+}
+
+export type ClusterFacts = Pick<Manifest, 'clusterId' | 'featureLevel' | 'securityMode'>
+
+export interface SourcePartition extends PartitionName {
+  readonly log: LogSource
+}
+
+/** A partition at the cut. Its `log` always has the `firstOffset` and `end` of `bounds`. A coordinator's is empty. */
+export interface CutPartition extends SourcePartition {
+  readonly bounds: LogBounds
+  /** Downloads the snapshot with which a replica starts its log at `bounds.firstOffset`. */
+  state(): Promise<Uint8Array>
+}
+
+/** A consistent state of the whole cluster. The brokers keep its data until the cut is released. */
+export interface Cut extends ClusterFacts {
+  readonly createdMs: number
+  /** An upper bound on how long transactions were paused. */
+  readonly pauseMs: number
+  readonly metadata: LogEnd & { readonly state: Uint8Array }
+  readonly partitions: readonly CutPartition[]
+}
+
+export interface ClusterSource {
+  /** Lists the partitions that have batches to copy, which are all but the coordinators'. Reads follow the leaders. */
+  describe(): Promise<ClusterFacts & { readonly partitions: readonly SourcePartition[] }>
+  /**
+   * Takes a cut, keeps it while `copy` runs, and releases it. If a broker loses its part of the cut, reads of that
+   * part throw. `copy` must then end its other work and pass the error on, and is called again with a new cut.
+   * @param excluded  the names of the topics to leave out
+   * @throws BackupError  after the fifth failed cut, with the names of the partitions
+   */
+  withCut<Result>(excluded: readonly string[], copy: (cut: Cut) => Promise<Result>): Promise<Result>
+}
+
+/** All that a {@link ClusterSource} needs from its surroundings, so that the simulator can run it. */
+export interface ClusterPort {
+  /** Returns the ids of the brokers. @throws like {@link request} */
+  brokers(): Promise<readonly number[]>
+  /**
+   * Sends version 0 of a request once, and waits a bounded time for the response. Calls may overlap.
+   * @throws BackupError  `unreachable` if a retry may help. Any other error ends the backup.
+   */
+  request<A extends AnyApi>(broker: number, api: A, request: RequestToWrite<A>): Promise<ResponseToRead<A>>
+  /** Resolves after `ms`, and may do so earlier once `signal` is aborted. */
+  sleep(ms: number, signal?: AbortSignal): Promise<void>
+  readonly clock: { wallMs(): number, monotonicMs(): number }
+  readonly random: RandomSource
+}
