@@ -2,6 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
+import { findTimestamp } from '../../../src/log/reading/timestamp-search.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { batchOf } from '../../log/kit.ts'
 import { clientId } from '../../replica/kit.ts'
@@ -45,6 +46,27 @@ t.test('acks: all waits for a majority, the leader alone for its own disk, nobod
   await cluster.until(() => cluster.respond(leader, all) !== undefined, 'it is committed')
   t.match(cluster.respond(leader, all), { errorCode: 0, baseOffset: 5, logStartOffset: 0 })
   t.ok(leader.replica.highWatermark >= 6)
+  await done(cluster)
+})
+
+t.test('a search by time finds a message that the followers committed before the leader wrote it', async t => {
+  const { cluster, leader } = await setUp({}, 0)
+  const { disk } = leader
+  const later = disk.later.bind(disk)
+  const held: Array<Parameters<typeof later>> = []
+  disk.later = (...operation) => held.push(operation)
+  const produced = cluster.produce(leader, ['x'])
+  await cluster.until(() => cluster.respond(leader, produced)?.errorCode === ErrorCode.NONE, 'it is acknowledged')
+  t.equal(leader.log.durableEndOffset, 0)
+  const searches = [0, offsetQuery.maxTimestamp].map(timestamp =>
+    cluster.ask(leader, { kind: 'list-offset', timestamp, leaderEpoch: -1 })
+  )
+  disk.later = later
+  for (const operation of held) later(...operation)
+  for (const search of searches) {
+    await cluster.until(() => cluster.respond(leader, search) !== undefined, 'the search is planned')
+    t.match(await cluster.within(findTimestamp(disk, cluster.respond(leader, search).plan)), { offset: 0 })
+  }
   await done(cluster)
 })
 

@@ -1,6 +1,6 @@
 /**
- * Handles fetches, and requests for the offset at which a leader's term (epoch) ended. A reply may have to wait until
- * there is something to read, or until this replica has confirmed that it still leads.
+ * Handles fetches and requests for offsets. A reply may have to wait until there is something to read, or until this
+ * replica has confirmed that it still leads.
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -11,6 +11,8 @@ import type { Reads } from './reads.ts'
 
 /** The maximum number of fetches that wait at one partition, per isolation level. */
 const fetchWaitersMax = 10_000
+/** The maximum number of searches by time that wait at one partition. Further ones are told to retry. */
+const searchesMax = 1000
 
 export class Fetches {
   readonly #reads: Reads
@@ -18,6 +20,8 @@ export class Fetches {
   readonly #watching = new FetchWaiters(fetchWaitersMax)
   /** The read-committed fetches. Writes of an open transaction do not wake them. */
   readonly #watchingStable = new FetchWaiters(fetchWaitersMax)
+  /** Searches by time, each of which waits until the log's files reach its `end`. */
+  readonly #searches: Array<{ readonly request: ListOffset, readonly end: number }> = []
 
   constructor (reads: Reads, rejections: ConfirmedRejections) {
     this.#reads = reads
@@ -45,7 +49,14 @@ export class Fetches {
 
   listOffset (request: ListOffset, out: Outbox): void {
     if (request.confirmsLeader === true) this.#rejections.reject(request, out)
-    else this.#reads.listOffset(request, out)
+    else this.#listWhenWritten(request, out)
+  }
+
+  #listWhenWritten (request: ListOffset, out: Outbox): void {
+    const end = this.#reads.searchedEnd(request)
+    if (end <= this.#reads.readableEnd) this.#reads.listOffset(request, out)
+    else if (this.#searches.length < searchesMax) this.#searches.push({ request, end })
+    else this.#reads.listOffset(request, out, true)
   }
 
   unwatch ({ replyTo, correlation }: Unwatch): void {
@@ -54,8 +65,11 @@ export class Fetches {
     this.#rejections.remove(replyTo, correlation)
   }
 
-  /** Wakes waiting fetches after the high watermark or the durable end offset may have moved. */
+  /** Wakes waiting requests after the high watermark or the durable end offset may have moved. */
   advanced (out: Outbox): void {
+    while (this.#searches.length > 0 && this.#searches[0]!.end <= this.#reads.readableEnd) {
+      this.#reads.listOffset(this.#searches.shift()!.request, out)
+    }
     if (this.#watching.count + this.#watchingStable.count === 0) return
     for (const fetch of this.#watching.take(this.#reads.visibleEnd)) this.#reads.respondToFetch(fetch, out)
     for (const fetch of this.#watchingStable.take(this.#reads.visibleLastStableOffset)) {
@@ -64,6 +78,7 @@ export class Fetches {
   }
 
   deposed (out: Outbox): void {
+    for (const { request } of this.#searches.splice(0)) this.#reads.listOffset(request, out, true)
     for (const fetch of [...this.#watching.takeAll(), ...this.#watchingStable.takeAll()]) {
       this.#reads.respondToFetch(fetch, out)
     }
@@ -72,7 +87,8 @@ export class Fetches {
   /** Answers a request that waited for a leadership check. `confirmed` says whether this replica still leads. */
   respondRejected (rejected: Fetch | EpochEnd | ListOffset, confirmed: boolean, out: Outbox): void {
     if (rejected.kind === 'fetch') this.#reads.respondToFetch(rejected, out, confirmed)
-    else if (rejected.kind === 'list-offset') this.#reads.listOffset(rejected, out, !confirmed)
-    else this.#reads.epochEnd(rejected, out, confirmed)
+    else if (rejected.kind === 'epoch-end') this.#reads.epochEnd(rejected, out, confirmed)
+    else if (confirmed) this.#listWhenWritten(rejected, out)
+    else this.#reads.listOffset(rejected, out, true)
   }
 }

@@ -31,6 +31,10 @@ export class Reads {
     this.#offsets = offsets
   }
 
+  get readableEnd (): Offset {
+    return this.#offsets.readableEnd
+  }
+
   /** The offset after the last readable batch that clients can see. Only the broker's internal batches follow it. */
   get visibleEnd (): Offset {
     return this.#offsets.visibleEnd(this.#offsets.readableEnd)
@@ -169,7 +173,16 @@ export class Reads {
     return end.term < lastFetchedEpoch || end.endOffset < offset ? { epoch: end.term, endOffset: end.endOffset } : null
   }
 
-  /** @param isInDoubt whether the request asked to confirm leadership first, and that confirmation failed */
+  /**
+   * Returns how far the log must be readable before the request is served, or 0 if it reads no files. Followers can
+   * commit a batch before the leader has written it, and a search by time would then miss an acknowledged message.
+   */
+  searchedEnd ({ timestamp }: ListOffset): number {
+    const isSearch = timestamp >= 0 || timestamp === offsetQuery.maxTimestamp
+    return isSearch && this.#replica.role === 'leader' ? this.#replica.highWatermark : 0
+  }
+
+  /** @param isInDoubt whether the result could be outdated, so that the client must retry */
   listOffset (request: ListOffset, out: Outbox, isInDoubt = false): void {
     const { replyTo, correlation, timestamp, leaderEpoch, committedOnly, visibleOnly } = request
     const { log, term, highWatermark, established } = this.#replica
