@@ -186,7 +186,9 @@ export class S3Store implements Store {
         `the certificate of ${endpoint} is not trusted (${detail}); NODE_EXTRA_CA_CERTS can name its CA`
       ]
     }
-    if (status < 300) return ['unreachable', `the request to ${endpoint} failed (${detail})`]
+    // Whatever its status, a response that broke off does not tell what the server meant.
+    const isBroken = status < 300 || code === 'ECONNRESET' || name === 'TimeoutError'
+    if (isBroken) return ['unreachable', `the request to ${endpoint} failed (${detail})`]
     const response = `${endpoint} responded with ${status} ${name} (${detail})`
     if (status >= 500 || status === 408 || status === 429 || passingErrors.has(name)) return ['unreachable', response]
     if (status !== 401 && status !== 403) return ['failed', response]

@@ -1,0 +1,106 @@
+/** Tests the S3 store against SeaweedFS, directly and through a proxy that disturbs its requests. */
+import { randomBytes } from 'node:crypto'
+import t, { type Test } from 'tap'
+import { openStore } from '../../src/backup/stores/open-store.ts'
+import type { Store } from '../../src/backup/stores/store.ts'
+import { freePort } from '../ports.ts'
+import { until } from '../until.ts'
+import { hangs, quickFaults, S3Proxy } from './s3-proxy.ts'
+import { needsSeaweed, startSeaweed } from './seaweed.ts'
+import { checkStore, namesIn } from './store-contract.ts'
+
+const retries = { attemptsMax: 20, backOff: { firstMs: 1, msMax: 10 }, idleMs: 30_000 }
+
+t.test('S3', needsSeaweed, async t => {
+  const server = await startSeaweed()
+  const proxy = await S3Proxy.start(server.port)
+  t.teardown(async () => {
+    proxy.close()
+    await server.close()
+  })
+  const proxied = { ...server.env, AWS_ENDPOINT_URL: proxy.endpoint }
+  const open = async (t: Test, url: string, env = server.env, idleMs = retries.idleMs): Promise<Store> => {
+    const store = await openStore(url, { env, retries: { ...retries, idleMs } })
+    t.teardown(() => store.close())
+    return store
+  }
+  t.beforeEach(() => {
+    proxy.fault = () => undefined
+  })
+
+  await t.test('objects are stored under any prefix', async t => {
+    await checkStore(t, await open(t, 's3://backups'))
+    await checkStore(t, await open(t, 's3://backups/my störe+&/a'))
+    const env = { ...server.env, AWS_SECRET_ACCESS_KEY: `${server.env.AWS_SECRET_ACCESS_KEY}\r\n`, AWS_REGION: '' }
+    t.same(await namesIn(await open(t, 'S3://backups//my störe+&/a/', env), 'data/'), ['data/ab/other'])
+  })
+
+  await t.test('a listing continues beyond its first page', async t => {
+    const store = await open(t, 's3://backups/pages')
+    const names = Array.from({ length: 1010 }, (_, index) => `data/t-${index % 12}/${index}`)
+    const left = names.values()
+    await Promise.all(Array.from({ length: 8 }, async () => {
+      for (const name of left) await store.put(name, [])
+    }))
+    t.same(await namesIn(store, 'data/'), names.sort())
+  })
+
+  await t.test('a wrong bucket, key or address is named when the store is opened', async t => {
+    await t.rejects(open(t, 's3://bakcups/a'), { problem: 'notFound', message: /has no bucket "bakcups"/ })
+    await t.rejects(open(t, server.url, { ...server.env, AWS_SECRET_ACCESS_KEY: 'wrong' }), { problem: 'denied' })
+    const closed = { ...server.env, AWS_ENDPOINT_URL: `http://127.0.0.1:${await freePort()}` }
+    await t.rejects(open(t, server.url, closed), { problem: 'unreachable', message: /ECONNREFUSED/ })
+  })
+
+  for (const fault of quickFaults) {
+    await t.test(`every second request: ${fault}`, async t => {
+      let count = 0
+      proxy.fault = () => count++ % 2 === 0 ? fault : undefined
+      await checkStore(t, await open(t, `s3://backups/${fault}`, proxied))
+    })
+  }
+
+  await t.test('requests that hang are retried', async t => {
+    const stores = await Promise.all(
+      hangs.map(async (_, index) => await open(t, `s3://backups/hang${index}`, proxied, 2000))
+    )
+    const content = randomBytes(8 << 20)
+    for (const store of stores) await Promise.all([store.put('a/read', [content]), store.put('b/removed', [])])
+    const seen = new Set<string>()
+    proxy.fault = ({ url }) => {
+      if (seen.has(url!)) return undefined
+      seen.add(url!)
+      return hangs[Number(/hang(\d)/.exec(url!)![1])]
+    }
+    await Promise.all(stores.map(async store => {
+      const work = [
+        store.get('a/read'),
+        namesIn(store, 'a/'),
+        store.put('b/put', [content]),
+        store.remove('b/removed')
+      ] as const
+      const [read, names] = await Promise.all(work)
+      t.ok(content.equals(read!))
+      t.same(names, ['a/read'])
+    }))
+    proxy.fault = () => undefined
+    for (const store of stores) t.same(await namesIn(store, 'b/'), ['b/put'])
+  })
+
+  await t.test('retries end, and closing ends a request that hangs', async t => {
+    const store = await open(t, server.url, proxied)
+    proxy.fault = () => 'busy'
+    await t.rejects(store.put('a', []), { problem: 'unreachable', message: /in 20 attempts.*503 SlowDown/ })
+    proxy.fault = () => 'web page'
+    await t.rejects(namesIn(store, 'backups/'), /listing is incomplete/)
+    let hasArrived = false
+    proxy.fault = () => {
+      hasArrived = true
+      return 'silence'
+    }
+    const reading = store.get('a')
+    await until(() => hasArrived)
+    store.close()
+    await t.rejects(reading, /aborted/)
+  })
+})
