@@ -50,6 +50,10 @@ export interface PartitionCopy extends PartitionName, LogBounds {
   readonly chunks: readonly Chunk[]
   /** The lowest offset up to which a replica had compacted its log when any of the chunks was read from it. */
   readonly cleanEnd: number
+  /** The highest offset below which one of those replicas may have removed tombstones. */
+  readonly purgeEnd?: number
+  /** The checksum of the last batch, unless compaction had reached it. The next backup compares it with the log's. */
+  readonly lastCrc?: number | undefined
 }
 
 export interface Manifest {

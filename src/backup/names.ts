@@ -7,6 +7,7 @@
  * data/CLUSTER/TOPIC_ID-PARTITION/START-END-RANDOM    a chunk
  * data/CLUSTER/TOPIC_ID-PARTITION/state-RANDOM        a partition's snapshot
  * data/CLUSTER/metadata/state-RANDOM                  the metadata's snapshot
+ * data/CLUSTER/FOLDER/OBJECT.damaged                  an empty mark, which keeps new backups from using that object
  * ```
  */
 import { type RandomSource, uuidHex } from '../base/prng.ts'
@@ -15,6 +16,7 @@ import type { PartitionName } from './manifest.ts'
 export const manifestsFolder = 'backups/'
 export const draftsFolder = (clusterId: string): string => `drafts/${clusterId}/`
 export const dataFolder = (clusterId: string): string => `data/${clusterId}/`
+export const damageSuffix = '.damaged'
 
 export const manifestName = (clusterId: string, id: string): string => `${manifestsFolder}${clusterId}/${id}.json`
 

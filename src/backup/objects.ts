@@ -32,6 +32,12 @@ export function objectsOf ({ metadata, partitions }: Manifest): StoredObject[] {
   return [metadata, ...partitions.flatMap(({ state, chunks }) => [state, ...chunks])]
 }
 
+export const sizeOf = (objects: ReadonlyArray<{ readonly bytes: number }>): number =>
+  objects.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** Returns the size of a backup, including the objects that it shares with others. */
+export const bytesOf = (manifest: Manifest): number => sizeOf(objectsOf(manifest))
+
 /**
  * Checks that the store lists every object of a backup with the right size. It downloads nothing.
  * @throws BackupError  `damaged`

@@ -1,0 +1,276 @@
+/**
+ * Copies logs into a store. A copy extends the one that the draft holds, as long as the two together still form a valid
+ * log. Reading continues while full chunks are uploaded.
+ */
+import type { Offset, Term } from '../../base/ids.ts'
+import { crcOf } from '../../record/record-batch.ts'
+import { BackupError } from '../backup-error.ts'
+import { checkBatches, trimBatches } from '../batches.ts'
+import type { Chunk, PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
+import { chunkName, stateName } from '../names.ts'
+import { putObject, sha256Of, sizeOf } from '../objects.ts'
+import type { ClusterPort, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
+import { forEach, Semaphore } from './concurrency.ts'
+import { type Draft, emptyCopy, type LogCopy } from './draft.ts'
+import { copyTuning } from './tuning.ts'
+
+/** How often a copy is attempted while retention, compaction or a new leader keeps changing its log. */
+const attemptsMax = 3
+/** After a wait for the store or the brokers, reads may exceed their rate to make up for at most this much time. */
+const catchUpMs = 100
+
+export interface CopierOptions {
+  readonly port: Pick<ClusterPort, 'clock' | 'random' | 'sleep'>
+  readonly bytesPerSecond?: number | undefined
+  /** Stops the work after the requests in flight. */
+  readonly signal?: AbortSignal | undefined
+  readonly onCopied?: ((bytes: number) => void) | undefined
+}
+
+/** Where a copy ends, and what the next batches must agree with. The copy is empty if `start` equals `end`. */
+interface Tip extends Pick<LogCopy, 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'lastCrc'> {
+  readonly start: Offset
+  readonly end: Offset
+}
+
+export class Copier {
+  uploadedBytes = 0
+  readonly #draft: Draft
+  readonly #options: CopierOptions
+  readonly #chunksInMemory = new Semaphore(copyTuning.chunksMax)
+  /** The chunks that this run has uploaded, or has compared with the log. */
+  readonly #confirmed = new WeakSet<Chunk>()
+  #failure: unknown
+  #nextReadMs = -Infinity
+
+  constructor (draft: Draft, options: CopierOptions) {
+    this.#draft = draft
+    this.#options = options
+  }
+
+  /** Works on several logs at a time. The first failure stops the others at their next read, and is then thrown. */
+  async map<Item, Result> (items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {
+    const results: Result[] = []
+    this.#failure = undefined
+    await forEach([...items.keys()], copyTuning.partitionsMax, async index => {
+      this.#options.signal?.throwIfAborted()
+      results[index] = await work(items[index]!).catch((error: unknown) => {
+        throw this.#failure ??= error
+      })
+    })
+    return results
+  }
+
+  /** Copies a log that may change meanwhile, up to its present end if possible. {@link finish} copies the rest. */
+  async advance (partition: SourcePartition): Promise<void> {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const status = await partition.log.status()
+      // The copy may even be ahead, because a new leader does not know at once how much is committed.
+      if (tipOf(this.#draft.get(partition), status).end >= status.end || await this.#extend(partition, status)) return
+    }
+  }
+
+  /** Completes the copy of a log whose bounds no longer change, and stores its state. */
+  async finish (partition: CutPartition): Promise<PartitionCopy> {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const status = await partition.log.status()
+      if (!await this.#extend(partition, status) || !await this.#addHead(partition, status)) continue
+      const copy = this.#draft.get(partition)
+      const state = await this.storeState(partition, await partition.state(), copy.state)
+      const finished = { ...copy, ...partition.bounds, state }
+      await this.#record(finished)
+      return finished
+    }
+    throw new BackupError('failed', `${describe(partition)} kept changing while it was copied`)
+  }
+
+  /** Uploads a snapshot, unless `earlier` has the same content. */
+  async storeState (log: PartitionName | 'metadata', state: Uint8Array, earlier?: StoredObject): Promise<StoredObject> {
+    if (earlier?.sha256 === sha256Of([state])) return earlier
+    return await this.#upload(stateName(this.#draft.clusterId, log, this.#options.port.random), [state])
+  }
+
+  /** Whether the log has lost the copy's last entry, and has another one at that offset. */
+  isRewritten (tip: Tip, term: Term | undefined, crc = tip.lastCrc): boolean {
+    return term !== tip.lastTerm || crc !== tip.lastCrc
+  }
+
+  /** Whether the log may have removed a tombstone that the copy lacks, and whose key still has a value in the copy. */
+  mayMissDeletion (tip: Tip, { purgeEnd }: LogStatus): boolean {
+    return purgeEnd > tip.end && purgeEnd > tip.cleanEnd
+  }
+
+  /** Returns false if the log changed before the copy reached its end. */
+  async #extend ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
+    const copy = await this.#reusablePart(this.#draft.get(name), log, status)
+    this.#draft.set(copy)
+    return await this.#append(copy, log, status, async longer => await this.#record(longer))
+  }
+
+  async #reusablePart (earlier: LogCopy, log: LogSource, status: LogStatus): Promise<LogCopy> {
+    let copy: LogCopy = { ...earlier, chunks: earlier.chunks.filter(({ end }) => end > status.firstOffset) }
+    const { start, end, purgeEnd = 0 } = tipOf(copy, status)
+    const isWasteful = sizeOf(copy.chunks) > 2 * status.bytes
+    // Batches from before the copy's start could bring back a key whose tombstone the copy no longer has.
+    const needsUnsafeHead = status.firstOffset < start && purgeEnd > start
+    if (start === end || end > status.end || isWasteful || needsUnsafeHead) return emptyCopy(copy)
+    if (!await this.#endsLikeLog(copy, log, status)) return emptyCopy(copy)
+    if (end < status.end) copy = await withoutSmallChunks(copy, log)
+    return this.mayMissDeletion(tipOf(copy, status), status) ? emptyCopy(copy) : copy
+  }
+
+  /**
+   * Compares the copy's last batch with the log's. Terms alone are not enough for a copy from an earlier run, because
+   * a broker that was put back to an older copy of its folder uses the same terms again.
+   */
+  async #endsLikeLog (copy: LogCopy, log: LogSource, status: LogStatus): Promise<boolean> {
+    const tip = tipOf(copy, status)
+    const [lastOffset, lastChunk] = [tip.end - 1 as Offset, copy.chunks.at(-1)!]
+    let crc: number | undefined
+    if (tip.lastCrc !== undefined && !this.#confirmed.has(lastChunk)) {
+      const { batches, cleanEnd } = await this.#read(log, lastOffset, tip.end, 1)
+      // Compaction changes the checksums of batches.
+      if (batches.length > 0 && cleanEnd < tip.end) crc = crcOf(batches, 0)
+    }
+    if (this.isRewritten(tip, await log.termAt(lastOffset), crc)) return false
+    this.#confirmed.add(lastChunk)
+    return true
+  }
+
+  /** Copies the batches before the copy's start, which this replica has kept longer than the one that was read. */
+  async #addHead ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
+    const copy = this.#draft.get(name)
+    const { start } = tipOf(copy, status)
+    return await this.#append(emptyCopy(copy), log, { ...status, end: start }, async head => {
+      if (tipOf(head, status).end < start) return
+      await this.#record({ ...copy, ...compactionOf(copy, head), chunks: [...head.chunks, ...copy.chunks] })
+    })
+  }
+
+  /**
+   * Appends chunks to a copy, up to `status.end`. Returns false if the log stopped continuing the copy.
+   * @param onStored  receives the longer copy after each chunk, in order
+   */
+  async #append (
+    copy: LogCopy,
+    log: LogSource,
+    status: LogStatus,
+    onStored: (copy: LogCopy) => Promise<void>
+  ): Promise<boolean> {
+    let tip = tipOf(copy, status)
+    let stored = Promise.resolve()
+    try {
+      while (tip.end < status.end) {
+        const filled = await this.#fillChunk(copy, log, tip, status.end)
+        if (filled === undefined) return false
+        const { start: _, end, ...facts } = filled.tip
+        const start = tip.end
+        const name = chunkName(this.#draft.clusterId, copy, start, end, this.#options.port.random)
+        const [earlier, upload] = [stored, this.#upload(name, filled.parts).finally(filled.release)]
+        stored = Promise.allSettled([earlier, upload]).then(async () => {
+          await earlier
+          const chunk = { ...await upload, start, end }
+          this.#confirmed.add(chunk)
+          await onStored(copy = { ...copy, ...facts, chunks: [...copy.chunks, chunk] })
+        })
+        stored.catch((error: unknown) => {
+          this.#failure ??= error
+        })
+        tip = filled.tip
+      }
+      return true
+    } finally {
+      await stored
+    }
+  }
+
+  /**
+   * Reads the batches of one chunk, or returns undefined if the log does not continue `tip`. The chunk counts towards
+   * `chunksMax` until `release` is called. A remainder of one read does not count, so many small uploads can overlap.
+   */
+  async #fillChunk (name: PartitionName, log: LogSource, tip: Tip, end: Offset) {
+    const parts: Uint8Array[] = []
+    let [bytes, isCounted, isFilled] = [0, false, false]
+    const release = (): void => {
+      if (isCounted) this.#chunksInMemory.release()
+      parts.length = 0
+    }
+    try {
+      while (tip.end < end && bytes < copyTuning.chunkBytes) {
+        const read = await this.#read(log, tip.end, end, Math.min(copyTuning.readBytes, copyTuning.chunkBytes))
+        const isEmpty = tip.start === tip.end
+        if (read.batches.length === 0) return undefined
+        if (!isEmpty && (this.isRewritten(tip, read.previousTerm) || this.mayMissDeletion(tip, read))) return undefined
+        const found = checkBatches(read.batches, describe(name))
+        if (found.start > tip.end || found.end <= tip.end) {
+          throw new BackupError('damaged', `${describe(name)} has no batch at offset ${tip.end}`)
+        }
+        const part = trimBatches(read.batches, { start: tip.end, end }, describe(name))
+        tip = {
+          start: tip.start,
+          end: Math.min(found.end, end) as Offset,
+          lastTerm: found.lastTerm,
+          lastCrc: read.cleanEnd < found.end ? crcOf(read.batches, found.lastAt) : undefined,
+          ...compactionOf(isEmpty ? read : tip, read)
+        }
+        parts.push(part)
+        bytes += part.length
+        this.#options.onCopied?.(part.length)
+        if (isCounted || tip.end === end) continue
+        await this.#chunksInMemory.acquire()
+        isCounted = true
+      }
+      isFilled = true
+      return { parts, tip, release }
+    } finally {
+      if (!isFilled) release()
+    }
+  }
+
+  async #read (log: LogSource, offset: Offset, end: Offset, bytesMax: number): Promise<LogRead> {
+    const { port, signal, bytesPerSecond = Infinity } = this.#options
+    signal?.throwIfAborted()
+    if (this.#failure !== undefined) throw this.#failure
+    const read = await log.read(offset, end, Math.min(bytesMax, bytesPerSecond))
+    const nowMs = port.clock.monotonicMs()
+    this.#nextReadMs = Math.max(this.#nextReadMs, nowMs - catchUpMs) + 1000 * read.batches.length / bytesPerSecond
+    if (this.#nextReadMs > nowMs) await port.sleep(this.#nextReadMs - nowMs, signal)
+    return read
+  }
+
+  async #upload (name: string, parts: readonly Uint8Array[]): Promise<StoredObject> {
+    const object = await putObject(this.#draft.store, name, parts)
+    this.uploadedBytes += object.bytes
+    return object
+  }
+
+  async #record (copy: LogCopy): Promise<void> {
+    this.#draft.set(copy)
+    await this.#draft.saveIfDue()
+  }
+}
+
+const describe = ({ topic, partition }: PartitionName): string => `partition ${partition} of ${topic}`
+
+function tipOf (copy: LogCopy, { firstOffset }: LogStatus): Tip {
+  return { ...copy, start: copy.chunks[0]?.start ?? firstOffset, end: copy.chunks.at(-1)?.end ?? firstOffset }
+}
+
+type Compaction = Pick<LogCopy, 'cleanEnd' | 'purgeEnd'>
+
+/** Returns how far a copy that consists of two parts is certainly compacted, and how far it may be purged. */
+function compactionOf (a: Compaction, b: Compaction): Compaction {
+  return { cleanEnd: Math.min(a.cleanEnd, b.cleanEnd), purgeEnd: Math.max(a.purgeEnd ?? 0, b.purgeEnd ?? 0) }
+}
+
+/** Each run adds a small chunk to a quiet partition. Once there are many, this drops them, to be copied as one. */
+async function withoutSmallChunks (copy: LogCopy, log: LogSource): Promise<LogCopy> {
+  const { chunkBytes, smallChunksMax } = copyTuning
+  const chunks = copy.chunks.slice(
+    0,
+    copy.chunks.findLastIndex(({ bytes }) => bytes >= chunkBytes / smallChunksMax) + 1
+  )
+  if (copy.chunks.length - chunks.length <= smallChunksMax) return copy
+  const lastTerm = chunks.length === 0 ? undefined : await log.termAt(chunks.at(-1)!.end - 1 as Offset)
+  return lastTerm === undefined ? emptyCopy(copy) : { ...copy, chunks, lastTerm, lastCrc: undefined }
+}

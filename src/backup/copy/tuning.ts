@@ -1,0 +1,16 @@
+/** The sizes and intervals of a backup. Tests and simulations lower them, because their logs and runs are short. */
+export const copyTuning = {
+  /** A chunk ends with the read that takes it to this size. */
+  chunkBytes: 16 * 1024 ** 2,
+  readBytes: 1024 ** 2,
+  /** How many partitions are copied at a time. Each holds one read in memory, unless it is filling a chunk. */
+  partitionsMax: 16,
+  /** How many chunks of all partitions together are being filled, uploaded or verified at a time. */
+  chunksMax: 4,
+  /** A copy that ends with more small chunks than this has them replaced. This many would fit into one chunk. */
+  smallChunksMax: 32,
+  /** The shortest time between two saves of a draft. */
+  draftIntervalMs: 5000,
+  /** A draft of this age belongs to a dead run, and so does an object of this age that no document names. */
+  abandonedMs: 86_400_000
+}

@@ -1,0 +1,142 @@
+/** Implements `ringmq backup create`, which makes one backup or repeats it at an interval. */
+import { clusterPort } from '../../backup/cluster/cluster-port.ts'
+import { RunningCluster } from '../../backup/cluster/running-cluster.ts'
+import { Pruning } from '../../backup/copy/prune.ts'
+import { createBackup, type CreatedBackup } from '../../backup/create.ts'
+import { bytesOf } from '../../backup/objects.ts'
+import type { ClusterPort } from '../../backup/source.ts'
+import { openStore } from '../../backup/stores/open-store.ts'
+import type { Store } from '../../backup/stores/store.ts'
+import { formatBytes, parseSize } from '../../base/text/units.ts'
+import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
+import { internalTopic } from '../../domain/internal-topics.ts'
+import { placeOf, type Session } from '../client-session.ts'
+import { CliError, describeFailure } from '../failure.ts'
+import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { showProgress } from '../terminal/progress.ts'
+import { StopSignal } from '../terminal/stop-signal.ts'
+import { plural } from '../terminal/table.ts'
+import { parseSpan, reject, spanAsText } from '../terminal/times.ts'
+
+/** A longer interval would overflow the timers of Node.js. */
+const everyMsMax = 24 * 86_400_000
+/** A failed backup is repeated after this time if the interval is longer, so a short outage does not cost a day. */
+const retryMs = 5 * 60_000
+const bytesPerSecondMin = 1000
+
+export interface CreateFlags {
+  readonly store: string
+  readonly every?: string
+  readonly keep?: string
+  readonly rate?: string
+  readonly exclude?: readonly string[]
+  readonly full?: boolean
+  readonly json?: boolean
+}
+
+interface Run extends ReturnType<typeof parseFlags> {
+  readonly session: Session
+  readonly port: ClusterPort
+  readonly store: Store
+  readonly signal: AbortSignal
+}
+
+export async function createBackups (session: Session, flags: CreateFlags): Promise<void> {
+  const settings = parseFlags(flags)
+  const store = await openStore(flags.store, { create: true })
+  const stop = new StopSignal()
+  const run = { ...settings, session, store, port: clusterPort(session.cluster), signal: stop.signal }
+  try {
+    if (run.everyMs !== undefined) return await repeat(run, run.everyMs)
+    await report(run, await copy(run))
+  } catch (error) {
+    if (stop.code === undefined) throw error
+    throw new CliError('stopped; the next backup continues where this one ended', stop.code)
+  } finally {
+    stop.release()
+    store.close()
+  }
+}
+
+function parseFlags ({ every, keep, rate, exclude = [], full, json }: CreateFlags) {
+  const everyMs = every === undefined ? undefined : parseSpan('--every', every)
+  if (everyMs !== undefined && (everyMs < 1000 || everyMs > everyMsMax)) reject('--every', every!, '1s to 24d')
+  if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) reject('--keep', keep, 'a number of backups, at least 1')
+  const bytesPerSecond = rate === undefined ? Infinity : parseSize(rate.replace(/\/s$/, '')) ?? 0
+  if (bytesPerSecond < bytesPerSecondMin) reject('--rate', rate!, 'a size such as 50MB, at least 1KB')
+  const excluded = [...new Set(exclude.flatMap(names => names.match(/[^,\s]+/g) ?? []))]
+  for (const name of excluded) {
+    if (internalTopic(name) !== undefined) reject('--exclude', name, 'any topic that is not internal')
+  }
+  return { everyMs, keep: keep === undefined ? undefined : Number(keep), bytesPerSecond, excluded, full, json }
+}
+
+/** Makes backups until a signal arrives. That is the normal end of a service, so it is no failure. */
+async function repeat (run: Run, everyMs: number): Promise<void> {
+  const { port, signal, session } = run
+  while (!signal.aborted) {
+    let nextMs = port.clock.monotonicMs() + everyMs
+    let backup: CreatedBackup | undefined
+    try {
+      await report(run, backup = await copy(run))
+    } catch (error) {
+      if (signal.aborted) return
+      if (backup === undefined) nextMs = Math.min(nextMs, port.clock.monotonicMs() + retryMs)
+      session.logger?.error({ error }, 'backup failed')
+      const { text } = describeFailure(error, placeOf(session.config))
+      const wait = spanAsText(Math.max(0, nextMs - port.clock.monotonicMs()))
+      warn(`${backup === undefined ? 'the backup failed: ' : ''}${text}; the next one starts in ${wait}`)
+    }
+    await port.sleep(Math.max(0, nextMs - port.clock.monotonicMs()), signal)
+  }
+}
+
+async function copy ({ store, port, signal, excluded, full, bytesPerSecond }: Run): Promise<CreatedBackup> {
+  const bar = await showProgress('copying {bar} {percentage}% {copied}', 100, { copied: '' })
+  let [copiedBytes, estimatedBytes] = [0, 0]
+  return await createBackup({
+    source: new RunningCluster(port, { signal }),
+    store,
+    port,
+    signal,
+    excluded,
+    full,
+    bytesPerSecond,
+    onWarning: warn,
+    onEstimate: bar && (bytes => {
+      estimatedBytes = bytes
+    }),
+    onCopied: bytes => {
+      copiedBytes += bytes
+      bar?.update(Math.min(99, 100 * copiedBytes / estimatedBytes), { copied: formatBytes(copiedBytes) })
+    }
+  }).then(backup => {
+    bar?.update(100)
+    return backup
+  }).finally(() => bar?.stop())
+}
+
+/** Reports a finished backup to the user and to the cluster, and then removes old ones. */
+async function report (run: Run, { manifest, uploadedBytes, pauseMs }: CreatedBackup): Promise<void> {
+  const { session, store, signal, keep, json } = run
+  const { id, clusterId, createdMs } = manifest
+  const bytes = bytesOf(manifest)
+  const result = { id, clusterId, createdMs, bytes, uploadedBytes, pauseMs }
+  session.logger?.info(result, 'backup created')
+  if (json !== true) printLine(`created backup ${id}: ${formatBytes(bytes)}, ${formatBytes(uploadedBytes)} uploaded`)
+  else if (run.everyMs === undefined) printJson(result)
+  else console.log(JSON.stringify(result))
+  await new ClusterAdmin(session.cluster).noteBackup({ id, createdMs, bytes }).catch((error: Error) =>
+    warn(`the backup is complete, but the cluster could not record it for its console and alerts: ${error.message}`)
+  )
+  if (keep === undefined) return
+  const { removed, freedBytes } = await new Pruning(store, manifest, signal).run(keep).catch((error: unknown) => {
+    const { text, code } = describeFailure(error)
+    throw new CliError(`backup ${id} is complete, but old backups could not be removed: ${text}`, code)
+  })
+  if (removed.length === 0 && freedBytes === 0) return
+  const print = json === true ? printNote : printLine
+  print(`removed ${plural(removed.length, 'old backup')}, and ${formatBytes(freedBytes)} of unused data`)
+}
+
+const warn = (text: string): void => printNote(`ringmq: ${text}`)
