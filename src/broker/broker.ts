@@ -373,7 +373,7 @@ async function findPlace (
     if (directory !== undefined) logger.info(sizingFields(sizing), sizing.explanation)
     const exposure = exposureWarning(config)
     if (exposure !== undefined) logger.warn({}, exposure)
-    const membership = await findMembership({
+    const options = {
       config,
       directory,
       calls,
@@ -382,10 +382,17 @@ async function findPlace (
       random: cryptoRandom,
       client: { host, port },
       features: featureRange
-    })
+    }
+    const membership = directory !== undefined && (config.restoreFrom !== '' || await directory.isRestoring())
+      ? await (await import('./restore/open-restore.ts')).openRestore(
+        { ...options, directory, lowerSecurity },
+        poolSize()
+      ).findMembership()
+      : await findMembership(options)
     return { directory, listeners, membership }
   } catch (error) {
-    await directory?.close(false)
+    // No log has been opened, so keep the folder's record of whether the last run stopped cleanly.
+    await directory?.close(directory.cleanStop)
     throw error
   }
 }

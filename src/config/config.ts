@@ -6,6 +6,7 @@ import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { coordinatorProblems, coordinatorSettings } from './coordinator-settings.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems, monitorSettings } from './monitor-settings.ts'
+import { restoreProblems, restoreSettings } from './restore-settings.ts'
 import { missingSecuritySettings, securitySettings } from './security-settings.ts'
 import { suggestion } from '../base/text/nearest.ts'
 import {
@@ -428,6 +429,7 @@ export const settings = {
     duration(1),
     'Timeout of requests to etcd, and to other brokers while joining a cluster'
   ),
+  ...restoreSettings,
   ...securitySettings,
   ...monitorSettings,
 
@@ -592,6 +594,7 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
   if (config.discoveryType !== undefined && config.discoveryEndpoints !== undefined) checkDiscovery(config, problems)
   if (problems.length === 0) {
     problems.push(...missingSecuritySettings(config), ...monitorProblems(config), ...coordinatorProblems(config))
+    problems.push(...restoreProblems(config))
   }
   if (problems.length > 0) throw new ConfigError(problems)
   const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')

@@ -9,6 +9,7 @@ const patterns = Object.entries({
   Storage: /^log\./,
   Cluster: /^(advertised_)?raft_addr|^(discovery\.|rack|cluster_|controller_|broker_|enable_follower_)/,
   Replication: /^(raft\.|replica|performance\.max_batch)/,
+  Restore: /^restore\./,
   Security: /^security\./,
   Console: /^http\./,
   Logging: /^(log_dir|logging\.)/,

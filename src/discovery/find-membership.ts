@@ -9,7 +9,8 @@
  * | no cluster | a list of brokers | a founder or a new member: listed-brokers.ts |
  * | no cluster | etcd | the founder or a new member: etcd-cluster.ts |
  *
- * The result is on disk before `findMembership` returns.
+ * The result is on disk before `findMembership` returns. A founder that restores a backup writes its logs first, so a
+ * folder that belongs to a cluster never holds half a backup.
  */
 import type { FeatureRange } from '../actors/controller/messages.ts'
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
@@ -26,13 +27,15 @@ import {
   clusterRecordOf,
   DiscoveryError,
   clusterMismatch,
+  discoveredOf,
   founderOf,
   type Joined,
   joinedOf,
   type Membership,
-  membershipOf
+  membershipOf,
+  originOf
 } from './membership.ts'
-import { endpointsOf, type Newcomer, raftAddresses } from './newcomer.ts'
+import { endpointsOf, type Newcomer, raftAddresses, type Restore } from './newcomer.ts'
 import type { Discovered, PeerCalls } from './peer-calls.ts'
 import { type Sleep, Waiting, within } from './waiting.ts'
 
@@ -68,6 +71,7 @@ export interface FindOptions {
   /** The address advertised to clients. The join request carries this address and `features`. */
   readonly client: HostPort
   readonly features: FeatureRange
+  readonly restore?: Restore | undefined
   readonly sleep?: Sleep
   readonly clock?: Pick<Clock, 'monotonicMs'>
   /** A stand-in that tests provide for the etcd at `discovery.endpoints`. */
@@ -81,7 +85,7 @@ export interface FindOptions {
  * @throws the reason of `signal`
  */
 export async function findMembership (options: FindOptions): Promise<Membership> {
-  const { config, directory, random } = options
+  const { config, directory, random, restore } = options
   const isAlone = config.discoveryType === 'memory' && config.discoveryEndpoints.length === 0
   const addresses = raftAddresses(config)
   const directoryId = directory?.identity.directoryId ?? uuidHex(random)
@@ -108,7 +112,9 @@ export async function findMembership (options: FindOptions): Promise<Membership>
       throw new DiscoveryError('raft_addr is needed in a cluster: the address at which other brokers reach this one')
     }
     const membership = aloneIn(uuidHex(random), config.nodeId, directoryId, true)
-    await directory.identify(membership.clusterId, membership.nodeId)
+    const { clusterId, nodeId, member } = membership
+    await restore?.fill(membership)
+    await directory.identify(clusterId, nodeId, { member, founders: [], peers: [], ...originOf(restore) })
     return membership
   }
   if (isAlone) {
@@ -121,6 +127,12 @@ export async function findMembership (options: FindOptions): Promise<Membership>
   const joined = config.discoveryType === 'etcd'
     ? await byEtcd(options, newcomer(options, directoryId, addresses))
     : await new (await import('./listed-brokers.ts')).ListedBrokers(newcomer(options, directoryId, addresses)).join()
+  if (restore !== undefined) {
+    // Keep responding to probes, because the other founders begin their restore only when they learn of the cluster.
+    const self = discoveredOf(joined, { nodeName: config.nodeId, directoryId, address: addresses.address })
+    const listener = await options.calls.listen(addresses.bind, () => self)
+    await restore.fill(membershipOf(joined, true)).finally(async () => await listener.close())
+  }
   await directory.identify(joined.clusterId, joined.nodeId, joined)
   options.logger.info({ cluster: joined.clusterId, nodeId: joined.nodeId, member: joined.member }, 'joined the cluster')
   return membershipOf(joined, true)
@@ -156,7 +168,7 @@ function newcomer (
   directoryId: string,
   { bind, address }: { readonly bind: HostPort, readonly address: HostPort }
 ): Newcomer {
-  const { config, client, features, calls, logger } = options
+  const { config, client, features, calls, logger, restore } = options
   return {
     nodeName: config.nodeId,
     directoryId,
@@ -175,7 +187,8 @@ function newcomer (
     },
     calls,
     waiting: new Waiting(options),
-    logger
+    logger,
+    restore
   }
 }
 

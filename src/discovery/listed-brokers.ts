@@ -28,7 +28,15 @@
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/ids.ts'
 import { readDiscovered } from './responses.ts'
-import { DiscoveryError, foundedBy, type FoundingBroker, type Joined, mixUp } from './membership.ts'
+import {
+  DiscoveryError,
+  foundedBy,
+  type FoundingBroker,
+  type Joined,
+  mixUp,
+  type Origin,
+  originOf
+} from './membership.ts'
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'
 
@@ -76,13 +84,31 @@ export class ListedBrokers {
     }
   }
 
+  /** Founders must restore the same backup, or none. Otherwise equal offsets and terms would hold different batches. */
+  namesSameBackup ({ backupId }: Origin): boolean {
+    return backupId === this.#self.restore?.backupId
+  }
+
+  /** @throws DiscoveryError  if another founder restores a different backup */
+  #checkBackup (other: Discovered): void {
+    if (this.namesSameBackup(other)) return
+    throw new DiscoveryError(
+      `the broker at ${where(other)} starts from ${backupText(other)}, and this one from ` +
+        `${backupText(this.#self.restore)}: start all first brokers of a cluster with the same --restore-backup`
+    )
+  }
+
   async #find (): Promise<Joined> {
-    const { waiting } = this.#self
+    const { waiting, restore } = this.#self
     for (;;) {
       const results = await this.#probeAll()
       const members = [...results.values()].filter(isMember)
       // No member responded, so forget any cluster found earlier. That is safe here, because no probe is in flight.
-      if (members.length === 0) this.#found = undefined
+      if (members.length === 0) {
+        this.#found = undefined
+        // The backup is checked only now, because a broker that joins a running cluster does not need it.
+        if (restore !== undefined) await waiting.unlessStopped(restore.check())
+      }
       const joined = members.length > 0 ? await this.#enter(members) : await this.#foundWith(results)
       if (typeof joined !== 'string') return joined
       await waiting.pause(joined)
@@ -100,7 +126,8 @@ export class ListedBrokers {
       clusterId: this.#found?.clusterId,
       member: 0,
       nodeId: 0,
-      founders: []
+      founders: [],
+      ...originOf(this.#self.restore)
     }
   }
 
@@ -161,8 +188,9 @@ export class ListedBrokers {
           `cluster ${clusterId} was founded with this data_dir as node_id "${founder.nodeName}": start it with that`
         )
       }
+      this.#checkBackup(members[0]!)
       const { nodeId, member } = founder
-      return { clusterId: clusterId!, nodeId, member, founders, peers: [] }
+      return { clusterId: clusterId!, nodeId, member, founders, peers: [], ...originOf(this.#self.restore) }
     }
     const joined = await askToJoin(this.#self, clusterId!, members)
     return typeof joined === 'string' ? `cluster ${clusterId} to register this broker (${joined})` : joined
@@ -181,7 +209,7 @@ export class ListedBrokers {
     if (typeof again === 'string') return again
     if (JSON.stringify(again) !== JSON.stringify(brokers)) return 'brokers that have restarted'
     if (this.#others.length === 0) await this.#expectMembers()
-    const founded = foundedBy(brokers)
+    const founded = foundedBy(brokers, this.#self.restore)
     this.#self.logger.info(
       { cluster: founded.clusterId, brokers: this.#self.endpoints },
       'all brokers of discovery.endpoints are up; created the cluster'
@@ -241,7 +269,10 @@ export class ListedBrokers {
             endpoints.join(',')
           } here and ${one.endpoints.join(',') || 'empty'} there`
         )
-      } else brokers.push({ endpoint, nodeName: one.nodeName, directoryId: one.directoryId })
+      } else {
+        if (isListed) this.#checkBackup(one)
+        brokers.push({ endpoint, nodeName: one.nodeName, directoryId: one.directoryId })
+      }
     }
     if (silent.size > 0) return [...silent].map(([reason, from]) => `${from.join(', ')}: ${reason}`).join('; ')
     const mixedUp = mixUp(brokers)
@@ -257,4 +288,5 @@ export class ListedBrokers {
 
 const isMember = (results: ProbeResult): results is Discovered =>
   typeof results !== 'string' && results.clusterId !== undefined && results.member > 0
+const backupText = ({ backupId }: Origin = {}): string => backupId === undefined ? 'no backup' : `backup ${backupId}`
 const where = (address: HostPort): string => formatAddress(address)

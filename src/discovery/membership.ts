@@ -4,8 +4,15 @@ import type { MemberId, NodeId } from '../base/ids.ts'
 import type { DirectoryIdentity } from '../disk/data-directory.ts'
 import type { Discovered } from './peer-calls.ts'
 
+export interface Origin {
+  /** The backup from which the cluster is restored. Omitted if the cluster begins empty. */
+  readonly backupId?: string
+}
+
+export const originOf = ({ backupId }: Origin = {}): Origin => backupId === undefined ? {} : { backupId }
+
 /** The state that is saved to disk before the broker acts as a member. */
-export interface Joined {
+export interface Joined extends Origin {
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly member: MemberId
@@ -14,7 +21,7 @@ export interface Joined {
   readonly peers: readonly PeerAddress[]
 }
 
-export interface Membership {
+export interface Membership extends Origin {
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly member: MemberId
@@ -70,14 +77,16 @@ export function membershipOf (joined: Joined, fresh: boolean): Membership {
     member,
     metadataInitialVoters: founders,
     peers: others([...founders, ...peers], nodeId),
-    fresh
+    fresh,
+    ...originOf(joined)
   }
 }
 
 /** Returns the membership saved in the data folder, or undefined if the folder belongs to no cluster yet. */
-export function joinedOf ({ clusterId, nodeNumber, member, founders, peers }: DirectoryIdentity): Joined | undefined {
+export function joinedOf (identity: DirectoryIdentity): Joined | undefined {
+  const { clusterId, nodeNumber, member, founders, peers } = identity
   if (clusterId === undefined || nodeNumber === undefined || member === undefined) return undefined
-  return { clusterId, nodeId: nodeNumber as NodeId, member: member as MemberId, founders, peers }
+  return { clusterId, nodeId: nodeNumber as NodeId, member: member as MemberId, founders, peers, ...originOf(identity) }
 }
 
 /** Returns what etcd stores about the cluster: its id, and the identity and address of its first founding broker. */
@@ -107,7 +116,8 @@ export function discoveredOf (
     clusterId,
     nodeId,
     member,
-    founders
+    founders,
+    ...originOf(joined)
   }
 }
 
@@ -134,15 +144,19 @@ export interface FoundingBroker {
 
 /**
  * Computes the id and members of the cluster that these brokers create together. The result depends only on their
- * addresses, names and data folders, so every computation gives the same cluster with the same members.
+ * addresses, names, data folders and backup, so every computation gives the same cluster with the same members.
  */
-export function foundedBy (brokers: readonly FoundingBroker[]): Pick<Joined, 'clusterId' | 'founders'> {
+export function foundedBy (
+  brokers: readonly FoundingBroker[],
+  origin: Origin = {}
+): Pick<Joined, 'clusterId' | 'founders' | 'backupId'> {
   const inOrder = brokers.toSorted((a, b) => a.endpoint < b.endpoint ? -1 : 1)
   // Load node:crypto only here, because the worker threads import this file too and do not need that module.
   const { createHash } = process.getBuiltinModule('node:crypto')
   const hash = createHash('sha256').update(inOrder.map(({ directoryId }) => directoryId).sort().join(' '))
   return {
-    clusterId: hash.digest('hex').slice(0, 32),
+    ...originOf(origin),
+    clusterId: hash.update(origin.backupId ?? '').digest('hex').slice(0, 32),
     founders: inOrder.map(({ endpoint, nodeName, directoryId }, index) => ({
       member: index + 1 as MemberId,
       nodeId: index + 1 as NodeId,

@@ -5,9 +5,18 @@ import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { MemberId, NodeId } from '../base/ids.ts'
 import { readJoinResponse } from './responses.ts'
-import { DiscoveryError, type Joined, sortedEndpoints } from './membership.ts'
+import { DiscoveryError, type Joined, type Membership, originOf, sortedEndpoints } from './membership.ts'
 import type { Discovered, JoinRequest, PeerCalls } from './peer-calls.ts'
 import type { Waiting } from './waiting.ts'
+
+/** The steps by which a broker restores a backup while it founds a cluster. */
+export interface Restore {
+  readonly backupId: string
+  /** Throws if the backup cannot be restored. Only the first call contacts the store. */
+  check(): Promise<void>
+  /** Durably writes the logs with which this member begins. A member that is not a founder begins with none. */
+  fill(membership: Membership): Promise<void>
+}
 
 export interface Newcomer {
   readonly nodeName: string
@@ -22,6 +31,7 @@ export interface Newcomer {
   readonly calls: PeerCalls
   readonly waiting: Waiting
   readonly logger: Logger
+  readonly restore?: Restore | undefined
 }
 
 /**
@@ -52,10 +62,16 @@ export async function askToJoin (
   clusterId: string,
   members: readonly Discovered[]
 ): Promise<Joined | string> {
-  const { calls, request, timeoutMs, waiting } = newcomer
+  const { calls, request, timeoutMs, waiting, restore } = newcomer
   const reasons: string[] = []
   for (const address of members) {
     const at = formatAddress(address)
+    if (restore !== undefined && address.backupId !== restore.backupId) {
+      throw new DiscoveryError(
+        `the broker at ${at} belongs to cluster ${clusterId}, which was not restored from backup ${restore.backupId}: ` +
+          'a restore creates a new cluster, so all its brokers need an empty data_dir'
+      )
+    }
     let response
     try {
       response = readJoinResponse(await waiting.unlessStopped(calls.join(address, request, timeoutMs)))
@@ -71,7 +87,14 @@ export async function askToJoin (
     else if (response.clusterId !== clusterId) reasons.push(`${at}: belongs to cluster ${response.clusterId}`)
     else {
       const { nodeId, member, peers } = response
-      return { clusterId, nodeId: nodeId as NodeId, member: member as MemberId, founders: address.founders, peers }
+      return {
+        clusterId,
+        nodeId: nodeId as NodeId,
+        member: member as MemberId,
+        founders: address.founders,
+        peers,
+        ...originOf(address)
+      }
     }
   }
   return reasons.join('; ')

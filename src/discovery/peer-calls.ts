@@ -18,6 +18,8 @@ export interface Discovered extends HostPort {
   readonly member: number
   readonly nodeId: number
   readonly founders: readonly Founder[]
+  /** The backup from which a member's cluster was restored, or which a broker without a cluster wants to restore. */
+  readonly backupId?: string
 }
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */

@@ -33,7 +33,8 @@ export function readDiscovered (value: unknown): Discovered {
     clusterId,
     member: clusterId === undefined ? 0 : number(fields, 'member', 0),
     nodeId: clusterId === undefined ? 0 : number(fields, 'nodeId', 0),
-    founders: clusterId === undefined ? [] : list(fields, 'founders', readFounder)
+    founders: clusterId === undefined ? [] : list(fields, 'founders', readFounder),
+    ...fields.backupId !== undefined && { backupId: text(fields, 'backupId', idPattern) }
   }
 }
 

@@ -8,6 +8,7 @@
  * data_dir/meta/hard-state   Raft terms and votes
  * data_dir/meta/journal-*    the journals of the threads; removed by a clean stop
  * data_dir/meta/reserve      space that is released when the disk is full
+ * data_dir/meta/restoring    present while a backup is being restored
  * data_dir/meta/secured      present once the broker has run with security on
  * data_dir/topics/<topic id>-<partition>/
  * ```
@@ -55,10 +56,12 @@ export interface DirectoryIdentity {
   readonly founders: readonly Founder[]
   /** The last known addresses of the other members. */
   readonly peers: readonly PeerAddress[]
+  /** The backup from which the cluster was restored, if any. */
+  readonly backupId?: string
 }
 
 /** The part of the identity that describes membership in a cluster of several brokers. */
-export type ClusterPlace = Pick<DirectoryIdentity, 'founders' | 'peers'> & { readonly member: number }
+export type ClusterPlace = Pick<DirectoryIdentity, 'founders' | 'peers' | 'backupId'> & { readonly member: number }
 
 export interface DataDirectoryOptions {
   readonly path: string
@@ -172,6 +175,18 @@ export class DataDirectory {
     await this.#write({ clusterId, nodeNumber, ...place })
   }
 
+  /** Whether a restore has begun to write logs here. They are complete only if the folder belongs to a cluster. */
+  async isRestoring (): Promise<boolean> {
+    return await this.#disk.stat(join(this.metaFolder, 'restoring')) !== undefined
+  }
+
+  async setRestoring (isRestoring: boolean): Promise<void> {
+    const path = join(this.metaFolder, 'restoring')
+    if (isRestoring) await (await this.#disk.open(path, 'write')).close()
+    else await this.#disk.remove(path)
+    await this.#disk.syncFolder(this.metaFolder)
+  }
+
   /** Makes older releases, which do not replay journals, refuse this folder. See {@link markJournalUse}. */
   async markJournalUse (): Promise<void> {
     await markJournalUse(this.#disk, this.metaFolder)
@@ -279,9 +294,9 @@ type StoredIdentity =
   Pick<DirectoryIdentity, 'directoryId'>
 
 function identityOf (
-  { directoryId, clusterId, nodeNumber, member = nodeNumber, founders = [], peers = [] }: StoredIdentity
+  { directoryId, clusterId, nodeNumber, member = nodeNumber, founders = [], peers = [], backupId }: StoredIdentity
 ): DirectoryIdentity {
-  return { directoryId, clusterId, nodeNumber, member, founders, peers }
+  return { directoryId, clusterId, nodeNumber, member, founders, peers, ...backupId !== undefined && { backupId } }
 }
 
 /** The last queued change of an identity file in each file system. The next change waits for it. */

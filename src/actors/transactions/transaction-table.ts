@@ -49,7 +49,7 @@ export interface TransactionRow extends Owners {
 }
 
 type SavedIdentity = readonly [producerId: number, epoch: number] | null
-type SavedRow = readonly [
+export type SavedRow = readonly [
   id: string,
   timeoutMs: number,
   at: number,

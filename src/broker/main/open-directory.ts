@@ -14,7 +14,7 @@ import { makePrivate } from '../../disk/private-folder.ts'
 import { reportingDisk } from '../../disk/reporting-disk.ts'
 
 export interface OpenDirectoryOptions {
-  readonly config: Pick<BrokerConfig, 'dataDir' | 'securityMode'>
+  readonly config: Pick<BrokerConfig, 'dataDir' | 'securityMode'> & Partial<Pick<BrokerConfig, 'restoreFrom'>>
   /** Whether the operator has confirmed a lower security mode than that of the last run. */
   readonly lowerSecurity: boolean
   /** The size of libuv's thread pool. */
@@ -36,7 +36,7 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Dat
   })
   const directory = await DataDirectory.open({ path: dataDir, disk, random: cryptoRandom, lock: true })
   try {
-    await recordMode(disk, directory.metaFolder, options)
+    await recordMode(disk, directory, options)
     const failure = isPrivate ? await makePrivate(dataDir) : undefined
     if (failure !== undefined) {
       logger.warn(
@@ -55,8 +55,8 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Dat
 
 async function recordMode (
   disk: Disk,
-  metaFolder: string,
-  { config: { dataDir, securityMode }, lowerSecurity, logger }: OpenDirectoryOptions
+  { metaFolder, identity }: DataDirectory,
+  { config: { dataDir, securityMode, restoreFrom = '' }, lowerSecurity, logger }: OpenDirectoryOptions
 ): Promise<void> {
   const path = join(metaFolder, 'secured')
   const wasOn = await disk.stat(path) !== undefined
@@ -72,7 +72,9 @@ async function recordMode (
     await disk.syncFolder(metaFolder)
     return
   }
-  if (lowerSecurity) {
+  // A restore may need the flag, if the backup comes from a cluster with a higher mode.
+  const isRestoring = restoreFrom !== '' && identity.clusterId === undefined
+  if (lowerSecurity && !isRestoring) {
     logger.warn({}, '--lower-security is not needed; remove it, or a lost setting will open the broker')
   }
   if (securityMode === 'on' && !wasOn) await replaceWhole(disk, path, [new TextEncoder().encode(recordText)])

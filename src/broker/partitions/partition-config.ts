@@ -2,6 +2,7 @@
 import type { BrokerConfig } from '../../config/config.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
+import { suspendsExpiry } from '../../config/restore-settings.ts'
 import type { GroupConfig } from '../../actors/groups/group-config.ts'
 import type { CompactionConfig, PartitionConfig } from '../../actors/partition/messages.ts'
 import type { LogConfig } from '../../log/log.ts'
@@ -40,7 +41,7 @@ export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig 
     segmentBytesMax: Math.min(number(config, topic, 'segment.bytes'), holdsJobs ? jobsSegmentBytesMax : Infinity),
     segmentMs: Math.min(number(config, topic, 'segment.ms'), lagMsMax),
     indexIntervalBytes: Math.max(indexIntervalBytesMin, number(config, topic, 'index.interval.bytes')),
-    retentionMs: keepsAll ? -1 : number(config, topic, 'retention.ms'),
+    retentionMs: keepsAll || suspendsExpiry(config) ? -1 : number(config, topic, 'retention.ms'),
     retentionBytes: keepsAll ? -1 : number(config, topic, 'retention.bytes'),
     isCompacted
   }
@@ -118,6 +119,7 @@ export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
   return {
     sessionTimeoutMinMs: config.groupSessionMsMin,
     sessionTimeoutMaxMs: config.groupSessionMsMax,
-    transactionTimeoutMsMax: config.transactionTimeoutMsMax
+    transactionTimeoutMsMax: config.transactionTimeoutMsMax,
+    ...suspendsExpiry(config) && { offsetsRetentionMs: Infinity }
   }
 }

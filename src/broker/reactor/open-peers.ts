@@ -1,7 +1,7 @@
 /** Creates a thread's links to other brokers. A standalone broker never loads this code. */
 import { electionTimeoutMs } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { discoveredOf } from '../../discovery/membership.ts'
+import { discoveredOf, originOf } from '../../discovery/membership.ts'
 import { readJoinRequest } from '../../discovery/responses.ts'
 import type { PreparedHandle } from '../../net/client-socket.ts'
 import { PeerLinks } from '../../net/peers/peer-links.ts'
@@ -28,7 +28,7 @@ export async function openPeers (
     links: Array.from({ length: threads }, (_, index) => peersId(threads, index)),
     controller: controllerId(threads),
     listen,
-    discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers }, me),
+    discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers, ...originOf(membership) }, me),
     readJoin: readJoinRequest,
     remoteKinds,
     electionTimeoutMs: electionTimeoutMs(config),

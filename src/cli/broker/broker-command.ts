@@ -1,5 +1,6 @@
 /** `ringmq broker` starts a broker in this process, suggests commands to try, and stops the broker on a signal. */
 import { resolve } from 'node:path'
+import { BackupError } from '../../backup/backup-error.ts'
 import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { ConfigFile } from '../../config/config-file.ts'
@@ -152,6 +153,7 @@ function closeOnSignal (close: () => Promise<void>): Promise<void> {
 }
 
 function startFailure (error: NodeJS.ErrnoException & { readonly port?: number }, config: BrokerConfig): CliError {
+  if (error instanceof BackupError) return new CliError(`cannot restore: ${error.message}`, exitCode[error.problem])
   const port = error.port ?? config.bindPort
   const where = formatAddress({ host: config.bindAddr, port })
   const flag = port === config.jobsPort ? '--jobs-port' : port === config.bindPort ? '--bind-port' : '--thread-port'

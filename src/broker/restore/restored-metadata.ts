@@ -1,0 +1,52 @@
+/** Adapts a backup's metadata to the brokers that restore it. Every founder computes the same result. */
+import {
+  type Assignment,
+  MetadataState,
+  type MetadataTables,
+  targetOf
+} from '../../actors/controller/metadata/state.ts'
+import type { Manifest } from '../../backup/manifest.ts'
+import { objectsOf } from '../../backup/objects.ts'
+import type { Founder } from '../../base/address.ts'
+import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'
+
+/** How many producer ids and job ids a restore skips, because programs may hold ids issued after the backup. */
+export const skippedIds = 2 ** 32
+
+/** Replaces the brokers and all that names them. Topics, slots, users, ACLs, quotas and silences stay. */
+export function restoredMetadata (
+  saved: MetadataTables,
+  founders: readonly Founder[],
+  manifest: Manifest
+): MetadataTables {
+  const { id, createdMs, origin } = manifest
+  const bytes = objectsOf(manifest).reduce((sum, { bytes }) => sum + bytes, 0)
+  // The founders register themselves once they run, as in any new cluster.
+  const { brokers, members, names } = new MetadataState(founders).tables()
+  const defaults = saved.brokerConfigs?.[allBrokers]
+  let placedCount = 0
+  return {
+    ...saved,
+    brokers,
+    members,
+    names,
+    brokerConfigs: defaults === undefined ? {} : { [allBrokers]: defaults },
+    producerIdEnd: saved.producerIdEnd + skippedIds,
+    // The saved metadata knows only the backup before this one.
+    ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes } },
+    topics: saved.topics.map(topic => ({
+      ...topic,
+      config: Object.fromEntries(
+        Object.entries(topic.config).filter(([name, value]) => !isThrottledReplicas(name) || value === '*')
+      ),
+      partitions: topic.partitions.map(assignment => placed(assignment, founders, placedCount++))
+    }))
+  }
+}
+
+/** Places the replicas on consecutive founders. A partition that was being moved gets as many as its target had. */
+function placed (saved: Assignment, founders: readonly Founder[], first: number): Assignment {
+  const length = Math.min(targetOf(saved).length, founders.length)
+  const replicas = Array.from({ length }, (_, index) => founders[(first + index) % founders.length]!.member)
+  return { initial: replicas, departed: [], replicas, adding: [], removing: [], origin: null, generation: 0 }
+}

@@ -1,0 +1,39 @@
+/** The settings with which empty brokers restore a backup. */
+import { path, setting, text, type Values } from './setting.ts'
+
+export const restoreSettings = {
+  restoreFrom: setting(
+    'restore.from',
+    '',
+    path('a folder, s3://BUCKET/PREFIX, or empty'),
+    'Folder or `s3://BUCKET/PREFIX` from which a new cluster restores a backup. ' +
+      'While it is set, messages and committed offsets do not expire by age'
+  ),
+  restoreBackup: setting(
+    'restore.backup',
+    '',
+    text('the id of a backup, or empty'),
+    'Id of the backup to restore, as `ringmq backup list` shows it'
+  )
+} as const
+
+type RestoreConfig = Values<typeof restoreSettings>
+
+/** Retention would delete the messages and offsets of an old backup before the operator could read them. */
+export const suspendsExpiry = ({ restoreFrom }: RestoreConfig): boolean => restoreFrom !== ''
+
+export function restoreProblems (
+  { restoreFrom, restoreBackup, dataDir }: RestoreConfig & { readonly dataDir: string }
+): string[] {
+  if (restoreFrom === '' && restoreBackup === '') return []
+  if (restoreFrom === '') {
+    return ['restore.from: "" is not allowed; allowed: a folder or s3://BUCKET/PREFIX, as restore.backup is set']
+  }
+  if (!/^[\w-]{1,64}$/.test(restoreBackup)) {
+    return [
+      `restore.backup: "${restoreBackup}" is not allowed; ` +
+      'allowed: an id that ringmq backup list shows, as restore.from is set'
+    ]
+  }
+  return dataDir === 'memory' ? ['data_dir: "memory" is not allowed; allowed: a folder, as restore.from is set'] : []
+}
