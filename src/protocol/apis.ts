@@ -12,6 +12,8 @@ import { alterReplicaLogDirs } from './apis/alter-replica-log-dirs.ts'
 import { alterSilence } from './apis/alter-silence.ts'
 import { alterUserScramCredentials } from './apis/alter-user-scram-credentials.ts'
 import { apiVersions } from './apis/api-versions.ts'
+import { backupRead } from './apis/backup-read.ts'
+import { backupStep } from './apis/backup-step.ts'
 import { closeConnection } from './apis/close-connection.ts'
 import { clusterStatus } from './apis/cluster-status.ts'
 import { createAcls } from './apis/create-acls.ts'
@@ -162,6 +164,8 @@ export const apis = {
   delayedRelease,
   scheduleControl,
   orderedRelease,
+  backupRead,
+  backupStep,
   noteBackup,
   admitBroker,
   describeHistory,

@@ -79,6 +79,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   /** The number of calls of {@link decide} whose outcome has not been reported. */
   #waiting = 0
   #maintenanceSet = false
+  #defersWrites = false
   /** The outbox of the message that is being handled. */
   #out!: Outbox
 
@@ -146,6 +147,12 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     if (round <= this.#replica.confirmedRound) out.turnEnd()
   }
 
+  /** Starts or stops keeping proposals in memory instead of writing them. A full batch is written regardless. */
+  deferWrites (defers: boolean, out: Outbox): void {
+    this.#defersWrites = defers
+    if (!defers && this.#gathered.length > 0) out.turnEnd()
+  }
+
   /**
    * Handles the replica's messages and the host's own.
    * @returns the resulting log event, or 'none'
@@ -155,7 +162,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     let event: LogEvent = 'none'
     if (message.kind === 'machine-maintenance') this.#maintenance(out, now)
     else {
-      if (message.kind === 'turn-end' && this.#gathered.length > 0) this.#write(out)
+      if (message.kind === 'turn-end' && this.#gathered.length > 0 && !this.#defersWrites) this.#write(out)
       event = this.#replica.receive(message as ReplicaMessage, out)
       // A log that rejects appends on a full disk needs maintenance to notice when space is free again.
       if (this.#replica.log.needsMaintenance) this.#scheduleMaintenance(out)
@@ -258,7 +265,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
    * the log ends with them, this brings the applied offset up to the log's end.
    */
   #appendEmpty (out: Outbox): void {
-    if (this.#term === 0 || !this.#replica.canAppend) return
+    if (this.#term === 0 || !this.#replica.canAppend || this.#defersWrites) return
     const endOffset = this.#replica.append(logStartBatch(this.#replica.log.logStartOffset), out)
     this.#entries.add({ endOffset, entries: () => [], decided: [] })
   }

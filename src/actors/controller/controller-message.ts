@@ -1,5 +1,6 @@
 /** The messages that a controller receives. */
 import type { Message } from '../../base/effect.ts'
+import type { BackupMessage } from '../backup/messages.ts'
 import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messages.ts'
 import type { LeaderElected, PartitionStarted } from '../../replica/placement-messages.ts'
 import type { ControllerIn, MemberStatus } from '../../replica/link-messages.ts'
@@ -29,6 +30,7 @@ export type LeaderRequest = Exclude<ControllerRequest, BrokerLeaving | ReadMetad
 export type ControllerMessage =
   ControllerRequest |
   SubscribePeers |
+  BackupMessage |
   ControllerIn |
   MemberStatus |
   LeaderElected |

@@ -42,6 +42,7 @@ import { LocalReplicas, type RetryPlacement } from './local-replicas.ts'
 import { noActor, type BrokerLeaving, type BrokerRegistration, type SubscribePeers } from './messages.ts'
 import type { PartitionsPlaced } from './placement-messages.ts'
 import type { Metadata } from './metadata/metadata.ts'
+import { MetadataCuts } from './metadata/metadata-cuts.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 import type { Change, MetadataState, TopicState } from './metadata/state.ts'
 import { metadataGroupKey, type ControllerOptions } from './options.ts'
@@ -73,6 +74,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #peers: PeerList
   readonly #broker: SelfRegistration
   readonly #rejoin: Rejoin
+  readonly #cuts: MetadataCuts
   /** The members that are reachable and not shutting down. */
   readonly #present = new Set<MemberId>()
   /** The client port of each thread, for the brokers that let clients connect to their threads directly. */
@@ -142,6 +144,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#peers = new PeerList({ self, links: peers, state, known: knownPeers })
     this.#broker = new SelfRegistration(options, state)
     this.#rejoin = new Rejoin(options, state)
+    this.#cuts = new MetadataCuts(options, this.#metadata, leaders)
     this.#host = new StateMachineHost({
       // A broker with a full disk may lead the metadata log, because it takes a leader to confirm topic deletions and
       // so free space. The exception is a standalone broker that still keeps consumer groups in memory. On becoming
@@ -240,6 +243,11 @@ export class Controller implements Actor<ControllerMessage> {
         break
       case 'read-metadata':
         this.#metadata.respond(message, out)
+        break
+      case 'backup-step':
+      case 'backup-read':
+      case 'backup-check':
+        this.#cuts.receive(message, out, now)
         break
       case 'join-attempted':
         this.#onJoinAttempted(message)

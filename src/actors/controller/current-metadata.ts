@@ -29,6 +29,11 @@ export class CurrentMetadata {
     this.#publish = publish
   }
 
+  /** Whether so many reads wait that those of clients must be rejected. */
+  get isFull (): boolean {
+    return this.#waiting.length >= waitingMax
+  }
+
   read (done: Known): void {
     this.#waiting.push(done)
     if (!this.#isRequested) this.#next()
@@ -41,8 +46,8 @@ export class CurrentMetadata {
       const errorCode = known ? ErrorCode.NONE : ErrorCode.NOT_CONTROLLER
       out.tell<MetadataRead>(replyTo, { kind: 'metadata-read', correlation, errorCode, errorMessage: null })
     }
-    if (this.#waiting.length < waitingMax) this.read(done)
-    else done(false, out)
+    if (this.isFull) done(false, out)
+    else this.read(done)
   }
 
   #next (): void {

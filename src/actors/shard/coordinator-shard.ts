@@ -23,6 +23,8 @@ import {
   type Undeliverable,
   undeliverable
 } from '../../runtime/actor.ts'
+import { CoordinatorCuts, TransactionCuts } from '../backup/coordinator-cuts.ts'
+import { isBackupMessage } from '../backup/messages.ts'
 import { expectsReply, type PartitionConfigured, type PartitionRequest, rejection } from '../partition/messages.ts'
 
 /**
@@ -86,6 +88,8 @@ export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Ent
   /** Returns the log configuration for a topic's settings, with the broker's defaults for the rest. */
   readonly configOf: (settings: Readonly<Record<string, string>>) => LogConfig
   readonly metrics: CoordinatorShardMetrics
+  /** Whether the coordinator's writes must pause while a backup takes its cut. */
+  readonly pausesForCuts?: boolean
 }
 
 export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
@@ -94,6 +98,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   readonly #options: CoordinatorShardOptions<Entry, Machine, Coordinator>
   readonly #host: StateMachineHost<Entry, Machine>
   readonly #placed: PlacedReplica
+  readonly #cuts: CoordinatorCuts
   #coordinator: Coordinator | undefined
   #isRejecting = false
   /** The end of the log's entries, and the monotonic time when it last changed. */
@@ -113,6 +118,9 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
         this.#coordinator = undefined
       }
     })
+    this.#cuts = options.pausesForCuts === true
+      ? new TransactionCuts(options.replica, { host: this.#host, entries: options.entries })
+      : new CoordinatorCuts(options.replica)
     this.#placed = new PlacedReplica({ ...options, owner: this, onLeading: leads => options.metrics.leading(leads) })
   }
 
@@ -138,7 +146,8 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     ) {
       // The coordinator has handled the reply, or it was meant for an earlier coordinator and is dropped.
       this.advanced(out, now)
-    } else if ('replyTo' in message) this.#respondAsPartition(message as PartitionRequest, out)
+    } else if (isBackupMessage(message)) this.#cuts.receive(message, out, now)
+    else if ('replyTo' in message) this.#respondAsPartition(message as PartitionRequest, out)
     else if (message.kind === 'partition-configured') {
       this.#options.replica.log.configure(this.#options.configOf((message as PartitionConfigured).config))
     } else {
@@ -173,6 +182,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     this.#noteEntries(now)
     this.#host.follow(out, now)
     this.#coordinator?.settle(out, now)
+    this.#cuts.advanced(out)
     this.#watchLog()
   }
 

@@ -85,6 +85,7 @@ export function openShard (
       decisions: host
     }),
     takes: isTransactionMessage,
+    pausesForCuts: true,
     needsNoLog: () => false
   })
 }

@@ -11,7 +11,8 @@ export const roles: Readonly<Record<Role, string>> = {
   redrive: 'lists, redrives and drops the dead letters of a --topic and --group',
   worker: 'reserves, finishes and puts the jobs of a --tube',
   submitter: 'puts jobs into a --tube, waits for their results, and cancels or deletes them',
-  monitor: 'reads metrics, settings, offsets and lag, but no messages'
+  monitor: 'reads metrics, settings, offsets and lag, but no messages',
+  backup: 'makes backups, and can therefore read all messages and password verifiers'
 }
 
 const help = `

@@ -7,7 +7,15 @@ import { generatedIdPrefix } from '../../client/transactions/transactional-id.ts
 import { userNameProblem } from '../../security/caller.ts'
 import { CliError, exitCode } from '../failure.ts'
 
-export type Role = 'producer' | 'consumer' | 'retrying-consumer' | 'redrive' | 'worker' | 'submitter' | 'monitor'
+export type Role =
+  'producer' |
+  'consumer' |
+  'retrying-consumer' |
+  'redrive' |
+  'worker' |
+  'submitter' |
+  'monitor' |
+  'backup'
 
 /** The resources that an ACL applies to. */
 export type Pattern = Pick<Required<Acl>, 'resourceType' | 'resourceName' | 'patternType'>
@@ -40,7 +48,8 @@ const usage: Readonly<Record<Role, { needs: readonly ResourceFlag[][], accepts: 
   redrive: { needs: [['topic'], ['group']], accepts: ['deadLetterSuffix'] },
   worker: { needs: [['tube']], accepts: [] },
   submitter: { needs: [['tube']], accepts: [] },
-  monitor: { needs: [], accepts: [] }
+  monitor: { needs: [], accepts: [] },
+  backup: { needs: [], accepts: [] }
 }
 
 export const clusterPattern: Pattern = {
@@ -106,6 +115,8 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
       return allow(tubes, 'Read', 'Write')
     case 'submitter':
       return allow(tubes, 'Read', 'Write', 'Delete')
+    case 'backup':
+      return allow([clusterPattern], 'ClusterAction')
     case 'monitor':
       return [
         ...allow([clusterPattern, literal('Topic', wildcard)], 'Describe', 'DescribeConfigs'),

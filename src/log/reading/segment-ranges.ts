@@ -94,7 +94,7 @@ export class SegmentRanges {
     const end = plan.position + plan.bytes
     if (fd === undefined || end - position < rangeBytesMin || maxBytes < rangeBytesMin) return undefined
     // Send only committed batches, which never change: the kernel may still read the file after `sendfile` returns.
-    if (!plan.visibleOnly || plan.endOffset > plan.highWatermark) return undefined
+    if (plan.endOffset > plan.highWatermark) return undefined
     const lent = this.#lent.get(open) ?? 0
     if (lent === 0 && this.#lent.size >= this.parts.filesMax) return undefined
 
@@ -120,7 +120,7 @@ export class SegmentRanges {
       if (at === start && baseOffsetOf(header, 0) > plan.offset) return undefined
       if (baseOffsetOf(header, 0) >= plan.endOffset) break
       if (at + size - start > maxBytes && !(at === start && minOneBatch)) break
-      if (isHidden(header, 0) || aborted?.has(header, 0) === true) return undefined
+      if ((isHidden(header, 0) && plan.visibleOnly) || aborted?.has(header, 0) === true) return undefined
       last.position = at
       last.nextOffset = nextOffset
       last.term = leaderEpochOf(header, 0)

@@ -1,4 +1,5 @@
 /** The requests that the gateway sends to actors, before it adds `replyTo` and `correlation`. */
+import type { BackupRequest } from '../../actors/backup/messages.ts'
 import type { ControllerRequest } from '../../actors/controller/messages.ts'
 import type { GroupRequest } from '../../actors/groups/messages.ts'
 import type { JobRequest } from '../../actors/jobs/messages.ts'
@@ -18,6 +19,7 @@ export interface ReportTubes extends Request {
 export type ActorRequest = RequestBody<
   PartitionRequest |
   ControllerRequest |
+  BackupRequest |
   GroupRequest |
   JobRequest |
   TransactionRequest |

@@ -127,6 +127,8 @@ export const routes: Routes = {
   describeHistory: loadedLate('describeHistory'),
   describeAlerts: loadedLate('describeAlerts'),
   alterSilence: loadedLate('alterSilence'),
+  backupRead: loadedLate('backupRead'),
+  backupStep: loadedLate('backupStep'),
   noteBackup: loadedLate('noteBackup'),
   testWebhooks: loadedLate('testWebhooks'),
   describeBroker: handleDescribeBroker,

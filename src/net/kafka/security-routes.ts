@@ -1,4 +1,5 @@
-/** The handlers of the APIs for users, ACLs, quotas, connections, the audit log, the security status and alerts. */
+/** The handlers for users, ACLs, quotas, connections, the audit log, the security status, alerts and backups. */
+import { handleBackupRead, handleBackupStep } from './requests/admin/backup.ts'
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/security/acls.ts'
 import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/security/client-quotas.ts'
 import { handleCloseConnection, handleListAudit, handleListConnections } from './requests/security/clients.ts'
@@ -29,6 +30,8 @@ export const securityRoutes = {
   describeAlerts: handleDescribeAlerts,
   alterSilence: handleAlterSilence,
   testWebhooks: handleTestWebhooks,
+  backupRead: handleBackupRead,
+  backupStep: handleBackupStep,
   noteBackup: handleNoteBackup,
   describeAcls: handleDescribeAcls,
   createAcls: handleCreateAcls,

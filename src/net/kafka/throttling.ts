@@ -49,10 +49,10 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
     return true
   }
   const startedMs = throttle.beginWork()
-  if (exchange.api === apis.fetch) {
+  if (exchange.api === apis.fetch || exchange.api === apis.backupRead) {
     // Limit the fetch to one second's worth of the quota, so that the pause which follows it is short.
-    const fetch = request as RequestOf<typeof apis.fetch>
-    fetch.maxBytes = Math.min(fetch.maxBytes, throttle.valueOf('consumer_byte_rate') ?? Infinity)
+    const fetch = request as { maxBytes: number }
+    fetch.maxBytes = Math.min(fetch.maxBytes, Math.ceil(throttle.valueOf('consumer_byte_rate') ?? Infinity))
   }
   if (!handler(exchange, request, context)) return false
   // Schedules are not charged here, because the leader may reject the first attempt while it loads the scheduling code.
@@ -79,7 +79,7 @@ export function throttleResponse (throttle: Throttle, exchange: Throttled): void
 /** Whether a request lets a client read the same message or job bodies repeatedly, so the consumer quota applies. */
 function asksForContent (api: AnyApi, request: unknown): boolean {
   if (api === apis.delayedQuery) return (request as RequestOf<typeof apis.delayedQuery>).withContent
-  if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck) return true
+  if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck || api === apis.backupRead) return true
   if (api === apis.jobReserve) return (request as RequestOf<typeof apis.jobReserve>).id !== 0
   if (api === apis.jobFind) return (request as RequestOf<typeof apis.jobFind>).withBody
   return api === apis.scheduleControl && (request as RequestOf<typeof apis.scheduleControl>).action === 'show'
@@ -95,6 +95,8 @@ function consumedBytes ({ api, response }: Throttled): number {
     for (const { partitions } of (response as ResponseOf<typeof apis.delayedQuery>).topics) {
       for (const { content } of partitions.flatMap(({ messages = [] }) => messages)) bytes += content?.length ?? 0
     }
+  } else if (api === apis.backupRead) {
+    bytes = (response as ResponseOf<typeof apis.backupRead>).data?.length ?? 0
   } else if (api === apis.jobFind) {
     for (const { body } of (response as ResponseOf<typeof apis.jobFind>).jobs ?? []) bytes += body.length
   } else if (api === apis.scheduleControl) {

@@ -1,16 +1,19 @@
 /** The access rules for the APIs that describe and change brokers, replica placement, users, ACLs and quotas. */
 import { clusterResource, Operation } from '../../../domain/acl.ts'
+import { noCut } from '../../../domain/cut-steps.ts'
 import { withClusterOperations } from './authorized-operations.ts'
 import { audited, type Change, changeOf } from './changes.ts'
 import { cluster, depending, needs, topic } from './needs.ts'
 import { deniedTopics } from './partition-rows.ts'
 import { amended, chain, type Rules, whole } from './rule.ts'
 
-const { Alter, Describe, DescribeConfigs, AlterConfigs } = Operation
+const { Alter, Describe, DescribeConfigs, AlterConfigs, ClusterAction } = Operation
 
 const describes = needs(Describe, cluster)
 const alters = needs(Alter, cluster)
 const altersSecurity = needs(Alter, cluster, 'allowsStrictly')
+/** A backup contains the password verifiers, so its right is enforced in the mode `migrate` too. */
+const backsUp = needs(ClusterAction, cluster, 'allowsStrictly')
 
 const clusterChange = (detail: string): Change[] => [changeOf(cluster, clusterResource, detail)]
 
@@ -25,6 +28,7 @@ type ClusterApi =
   'closeConnection' |
   'listAudit' |
   'ownAcls' |
+  `backup${'Read' | 'Step'}` |
   'admitBroker' |
   'drainBroker' |
   'unregisterBroker' |
@@ -51,6 +55,14 @@ export const clusterRules: Rules<ClusterApi> = {
   listConnections: whole(describes, denial => denial),
   listAudit: whole(altersSecurity, denial => denial),
   ownAcls: next => next,
+  backupRead: whole(backsUp, denial => denial),
+  backupStep: chain(
+    whole(backsUp, denial => denial),
+    audited(({ cutId, step, partitions }) => {
+      if (step === 'hold') return clusterChange(`cut ${cutId}: hold ${partitions.length} partitions`)
+      return step === 'describe' && cutId !== noCut ? clusterChange(`cut ${cutId}: hold the metadata`) : []
+    })
+  ),
   admitBroker: chain(
     whole(alters, denial => denial),
     audited(({ brokerId, name }) => clusterChange(`admit broker ${name ?? brokerId}`))

@@ -1,0 +1,146 @@
+/** Sends a backup's requests, and separates the failures that may pass from those that end the backup. */
+import { backOffMs } from '../../base/back-off.ts'
+import type { TopicId } from '../../base/ids.ts'
+import { ErrorCode, errorName } from '../../domain/error-code.ts'
+import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
+import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import type { backupRead } from '../../protocol/apis/backup-read.ts'
+import { backupStep } from '../../protocol/apis/backup-step.ts'
+import { BackupError } from '../backup-error.ts'
+import type { LogBounds, PartitionName } from '../manifest.ts'
+import type { ClusterFacts, ClusterPort } from '../source.ts'
+
+/** How long a backup waits for the cluster. Tests lower these. */
+export const clusterWaits = {
+  /** For a partition's leader or the active controller. It covers an election, or the restart of a single broker. */
+  leaderMs: 60_000,
+  /** For a replica that has a hold. It is short, because a new cut can use another replica. */
+  holderMs: 5000,
+  retry: { firstMs: 20, msMax: 1000 },
+  /** Between two cuts. */
+  repeat: { firstMs: 1000, msMax: 8000 }
+}
+
+/** A partition, and the broker to which requests for it go. */
+export interface Located extends PartitionName {
+  /** A node id, or -1 if the partition has no leader. */
+  readonly broker: number
+  /** The kind of state in an internal topic, or ''. */
+  readonly holds: string
+  readonly slotRelease: string
+}
+
+export interface Description {
+  readonly facts: ClusterFacts
+  /** All partitions with their leaders, by {@link keyOf}. */
+  readonly partitions: ReadonlyMap<string, Located>
+  /** The broker that responded, and the bounds of its snapshot of the metadata if it took one. */
+  readonly broker: number
+  readonly bounds: LogBounds | undefined
+}
+
+export const keyOf = ({ topicId, partition }: PartitionName): string => `${topicId}-${partition}`
+export const nameOf = ({ topic, partition }: PartitionName): string => `${topic}-${partition}`
+export const isCoordinator = ({ holds }: Located): boolean =>
+  holds === groupsTopic.holds || holds === transactionsTopic.holds
+
+/** A failure of the cluster that a retry or a new cut may overcome. */
+export class Unavailable extends BackupError {
+  readonly errorCode: number | undefined
+
+  constructor (message: string, errorCode?: number) {
+    super('unreachable', message)
+    this.errorCode = errorCode
+  }
+}
+
+const reasons: Readonly<Record<number, string>> = {
+  [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'is no longer the leader',
+  [ErrorCode.NOT_CONTROLLER]: 'cannot reach the active controller; a majority of the brokers may be down',
+  [ErrorCode.RESOURCE_NOT_FOUND]: 'no longer holds the data; it may have restarted, or its disk may be nearly full',
+  [ErrorCode.INVALID_TXN_STATE]: 'had to resume transactions before the cut was complete',
+  [ErrorCode.CONCURRENT_TRANSACTIONS]: 'has just paused transactions for another cut',
+  [ErrorCode.REQUEST_TIMED_OUT]: 'did not finish in time',
+  [ErrorCode.KAFKA_STORAGE_ERROR]: 'cannot read its log'
+}
+
+export const reasonOf = (broker: number, errorCode: number): string =>
+  `broker ${broker} ${reasons[errorCode] ?? `responded with ${errorName(errorCode)}`}`
+
+export class Brokers {
+  readonly port: ClusterPort
+  readonly #signal: AbortSignal | undefined
+  /** Selects the broker that describes the cluster. It advances when that broker fails. */
+  #turn = 0
+
+  constructor (port: ClusterPort, signal?: AbortSignal) {
+    this.port = port
+    this.#signal = signal
+  }
+
+  /** Sends a request once. @throws Unavailable, or another error if a retry is pointless */
+  async request<Api extends typeof backupRead | typeof backupStep> (
+    broker: number,
+    api: Api,
+    request: RequestToWrite<Api>
+  ): Promise<ResponseToRead<Api>> {
+    if (broker < 0) throw new Unavailable('there is no leader')
+    const response = await this.port.request(broker, api, request).catch(rethrow)
+    const { errorCode, errorMessage } = response as ResponseToRead<typeof backupStep>
+    switch (errorCode) {
+      case ErrorCode.NONE:
+        return response
+      case ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+        throw new BackupError(
+          'denied',
+          'a backup needs ClusterAction on the cluster; grant it with: ringmq acl grant --user NAME --role backup'
+        )
+      case ErrorCode.UNSUPPORTED_VERSION:
+      case ErrorCode.INVALID_REQUEST:
+        throw new BackupError('rejected', errorMessage ?? reasonOf(broker, errorCode))
+      default:
+        throw new Unavailable(reasonOf(broker, errorCode) + (errorMessage ? `: ${errorMessage}` : ''), errorCode)
+    }
+  }
+
+  /** Reads the current metadata once. Unless `cutId` is `noCut`, the broker holds a snapshot of it. */
+  async describe (cutId: number): Promise<Description> {
+    const brokers = await this.port.brokers().catch(rethrow)
+    const broker = brokers[this.#turn % brokers.length] ?? -1
+    const response = await this.request(broker, backupStep, { cutId, step: 'describe' }).catch((error: unknown) => {
+      this.#turn++
+      throw error
+    })
+    const { topics, ...facts } = response.cluster!
+    const partitions = topics.flatMap(({ name: topic, topicId, leaders, ...rest }) =>
+      leaders.map((broker, partition) => ({ topic, topicId: topicId as TopicId, partition, broker, ...rest }))
+    )
+    return {
+      facts: facts as ClusterFacts,
+      partitions: new Map(partitions.map(located => [keyOf(located), located])),
+      broker,
+      bounds: response.partitions[0]?.bounds as LogBounds | undefined
+    }
+  }
+
+  /** Repeats `attempt` while it throws {@link Unavailable}, for `waitMs` after its first failure. */
+  async retrying<Result> (waitMs: number, attempt: (isRetry: boolean) => Promise<Result>): Promise<Result> {
+    const { clock, random } = this.port
+    let untilMs: number | undefined
+    for (let failures = 1;; failures++) {
+      this.#signal?.throwIfAborted()
+      try {
+        return await attempt(failures > 1)
+      } catch (error) {
+        // A lost hold never returns.
+        if (!(error instanceof Unavailable) || error.errorCode === ErrorCode.RESOURCE_NOT_FOUND) throw error
+        if (clock.monotonicMs() >= (untilMs ??= clock.monotonicMs() + waitMs)) throw error
+      }
+      await this.port.sleep(backOffMs(clusterWaits.retry, failures, random), this.#signal)
+    }
+  }
+}
+
+function rethrow (error: unknown): never {
+  throw error instanceof BackupError && error.problem === 'unreachable' ? new Unavailable(error.message) : error
+}

@@ -1,0 +1,46 @@
+/** Connects a backup to real brokers through the SDK. */
+import { systemClock } from '../../base/clock.ts'
+import { cryptoRandom } from '../../base/prng.ts'
+import { backupLevel } from '../../base/versions.ts'
+import type { Cluster } from '../../client/cluster/cluster.ts'
+import type { Connection } from '../../client/cluster/connection.ts'
+import { requestExtension } from '../../client/cluster/extension-apis.ts'
+import { isRetriable } from '../../client/deadlines.ts'
+import { sleep } from '../../client/timers.ts'
+import { BackupError } from '../backup-error.ts'
+import type { ClusterPort } from '../source.ts'
+
+const backups = { name: 'backups', level: backupLevel }
+/** A broker responds to a step within 10 s, even if a replica does not. */
+const silenceMs = 15_000
+
+/** The port's connections stay open until the cluster is closed, so use one port for all runs. */
+export function clusterPort (cluster: Cluster): ClusterPort {
+  // Each API has its own connection, so that the steps of a cut never wait behind large or throttled reads.
+  const connections = new Map<string, Promise<Connection>>()
+  const connect = (broker: number, key: string): Promise<Connection> => {
+    const open = (): Promise<Connection> =>
+      cluster.openTo(broker, silenceMs).catch((error: unknown) => {
+        connections.delete(key)
+        throw error
+      })
+    const connection = connections.get(key)?.then(known => known.isOpen ? known : open()) ?? open()
+    connections.set(key, connection)
+    return connection
+  }
+  const fail = (subject: string) => (error: Error): never => {
+    // If no broker has ever responded, the address is probably wrong, and retries would only delay the message.
+    if (!isRetriable(error) || cluster.brokerCount === 0) throw error
+    throw new BackupError('unreachable', `${subject} is unreachable (${error.message})`, { cause: error })
+  }
+  return {
+    brokers: async () => (await cluster.brokers().catch(fail('the cluster'))).map(({ id }) => id),
+    request: (broker, api, request) =>
+      connect(broker, `${broker}/${api.name}`)
+        .then(connection => requestExtension(connection, api, request, backups))
+        .catch(fail(`broker ${broker}`)),
+    sleep,
+    clock: systemClock,
+    random: cryptoRandom
+  }
+}

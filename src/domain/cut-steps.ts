@@ -1,0 +1,21 @@
+/** The steps that a replica performs for a backup's cut. See docs/internals/backup.md. */
+export const cutSteps = ['hold', 'mark', 'resume', 'confirm', 'renew', 'release'] as const
+export type CutStep = typeof cutSteps[number]
+
+/** The cut id of a request that belongs to no cut. */
+export const noCut = 0
+
+/** The limits on what a backup may cost a broker. Simulations lower them. */
+export const cutLimits = {
+  /** A hold ends if it is not renewed for this long. */
+  holdMs: 60_000,
+  /** A replica keeps this many holds, and snapshots of this total size. Only its newest hold may exceed the size. */
+  holdsMax: 8,
+  snapshotBytesMax: 64 << 20,
+  /** A hold that keeps expired segments ends when the disk has less free space than this. */
+  freeBytesMin: 256 << 20,
+  /** The longest pause of a transaction coordinator. It is below the 2 s for which requests wait for each other. */
+  pauseMsMax: 1500,
+  /** The most bytes of a snapshot in one response. */
+  pieceBytesMax: 1 << 20
+}

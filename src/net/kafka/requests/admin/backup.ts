@@ -1,0 +1,127 @@
+/** BackupStep passes a step of a cut to this broker's replicas. BackupRead sends their batches as Fetch does. */
+import type { BackupFound, BackupStepped } from '../../../../actors/backup/messages.ts'
+import { noActor } from '../../../../actors/controller/messages.ts'
+import type { ActorId, TopicId } from '../../../../base/ids.ts'
+import { backupLevel } from '../../../../base/versions.ts'
+import { cutSteps, noCut } from '../../../../domain/cut-steps.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { backupRead } from '../../../../protocol/apis/backup-read.ts'
+import type { backupStep } from '../../../../protocol/apis/backup-step.ts'
+import { zeroUuid } from '../../../../protocol/schema.ts'
+import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
+import type { ReadLease } from '../../fetch-reader.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askOne } from '../ask-one.ts'
+import { askSeveral } from '../ask-several.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+
+type StepResponse = ResponseOf<typeof backupStep>
+type ReadResponse = ResponseOf<typeof backupRead>
+
+const deadlineMs = 10_000
+/** Limits the read memory that one response holds. A larger batch is still returned whole. */
+const responseBytesMax = 4 << 20
+
+export function handleBackupStep (
+  exchange: Exchange,
+  request: RequestOf<typeof backupStep>,
+  context: RequestContext
+): boolean {
+  if (rejectsLevel(exchange, context)) return true
+  const { cutId } = request
+  if (request.step === 'describe') return describe(exchange, cutId, context)
+  const step = cutSteps.find(step => step === request.step)
+  if (step === undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the step is unknown')
+  if (cutId === noCut) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the step needs a cut id')
+  const actors = request.partitions.map(partition => actorOf(partition, context))
+  const targets = [...new Set(actors)].filter(actor => actor !== noActor)
+  const requests = targets.map(target => ({ target, body: { kind: 'backup-step', cutId, step } as const }))
+  askSeveral(exchange, context, requests, deadlineMs, (replies): StepResponse => {
+    const results = new Map(replies.map((reply, index) => [targets[index], resultOf<BackupStepped>(reply)]))
+    return { partitions: actors.map(actor => results.get(actor) ?? { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }) }
+  })
+  return true
+}
+
+function describe (exchange: Exchange, cutId: number, context: RequestContext): true {
+  const { broker: { clusterId }, security } = context.options
+  askOne<BackupStepped, StepResponse>(
+    exchange,
+    context,
+    context.gateway.controller,
+    { kind: 'backup-step', cutId, step: 'describe' },
+    deadlineMs,
+    errorCode => ({ errorCode }),
+    ({ errorCode, metadata, bounds }) => ({
+      errorCode,
+      cluster: metadata && { clusterId, securityMode: security?.mode ?? 'off', ...metadata },
+      partitions: bounds && [{ errorCode, bounds }]
+    })
+  )
+  return true
+}
+
+export function handleBackupRead (
+  exchange: Exchange,
+  request: RequestOf<typeof backupRead>,
+  context: RequestContext
+): boolean {
+  if (rejectsLevel(exchange, context)) return true
+  const { cutId, topicId, partition, isSnapshot, offset, end, maxBytes } = request
+  if (offset < 0 || maxBytes < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the offset or size is negative')
+  const actor = actorOf(request, context)
+  if (actor === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  const { session } = exchange
+  if (!session.beginFetch()) return false
+  let lease: ReadLease<unknown> | undefined
+  exchange.work = {
+    abandoned: () => {},
+    release: () => {
+      lease?.release()
+      session.fetchEnded()
+    }
+  }
+  const bytesMax = Math.min(maxBytes, responseBytesMax)
+  context.gateway.call(actor, { kind: 'backup-read', cutId, isSnapshot, offset, end, bytesMax }, deadlineMs, reply => {
+    const { plan, ...found } = resultOf<BackupFound>(reply)
+    if (plan === undefined) return exchange.respond(found satisfies ReadResponse)
+    const directory = context.options.partitionDirectory(topicId as TopicId, partition)
+    const method = session.connection.sendsFiles ? 'readOrLend' : 'read'
+    context.reader[method](directory, plan, bytesMax, true, (error, read, position = 0) => {
+      lease = read
+      // The data may be a file range. The cast is safe: the encoder writes only its length and passes it on unread.
+      if (read !== undefined) exchange.respond({ ...found, data: read.bytes as Uint8Array } satisfies ReadResponse)
+      // The file was replaced or removed after the read was planned, so the client must ask again.
+      else if (position < 0) reject(exchange, ErrorCode.OFFSET_NOT_AVAILABLE)
+      else reject(exchange, ErrorCode.KAFKA_STORAGE_ERROR, error?.message ?? `the log is damaged at offset ${offset}`)
+    })
+  })
+  return true
+}
+
+function actorOf (
+  { topicId, partition }: { readonly topicId: string, readonly partition: number },
+  { gateway, metadata }: RequestContext
+): ActorId {
+  return topicId === zeroUuid ? gateway.controller : metadata.byId(topicId)?.partitions[partition]?.actor ?? noActor
+}
+
+function resultOf<Result extends Reply> (reply: Reply): Partial<Result> & { readonly errorCode: number } {
+  const result = reply.kind === 'undeliverable' ? { errorCode: undeliverableCode(reply as Undeliverable) } : reply
+  return result as Result & { errorCode: number }
+}
+
+function rejectsLevel (exchange: Exchange, { metadata: { cluster: { featureLevel } } }: RequestContext): boolean {
+  return featureLevel < backupLevel && reject(
+    exchange,
+    ErrorCode.UNSUPPORTED_VERSION,
+    `backups need feature level ${backupLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
+  )
+}
+
+function reject (exchange: Exchange, errorCode: number, errorMessage: string | null = null): true {
+  exchange.respond({ errorCode, errorMessage } satisfies StepResponse & ReadResponse)
+  return true
+}

@@ -1,0 +1,39 @@
+/**
+ * Reads committed batches as the log stores them, from `offset` towards `end`. It needs feature level 14. If `cutId` is
+ * 0, the broker must lead the partition. Otherwise its replica must have a marked hold for that cut.
+ *
+ * The response also describes the log. `previousTerm` is the term before `offset`, or -1. `data` is empty if the range
+ * is empty or begins outside the log.
+ *
+ * With `isSnapshot`, it reads the hold's snapshot instead: `offset` counts bytes, and `bytes` is the whole size.
+ */
+import { defineApi } from '../api.ts'
+import { bool, byteString, int16, int32, int64, string, uuid } from '../schema.ts'
+
+export const backupRead = defineApi({
+  key: 10024,
+  name: 'backupRead',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    cutId: int64().or(0),
+    topicId: uuid(),
+    partition: int32(),
+    isSnapshot: bool().or(false),
+    offset: int64(),
+    end: int64().or(0),
+    maxBytes: int32()
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16(),
+    errorMessage: string().nullable(),
+    firstOffset: int64().or(0),
+    end: int64().or(0),
+    bytes: int64().or(0),
+    cleanEnd: int64().or(0),
+    purgeEnd: int64().or(0),
+    previousTerm: int32().or(-1),
+    data: byteString().or(new Uint8Array(0))
+  }
+})

@@ -1,0 +1,53 @@
+/**
+ * Performs one step of a backup's cut. It needs feature level 14. The client chooses `cutId` at random.
+ *
+ * The step `describe` fills in `cluster` from the current metadata. Unless `cutId` is 0, the broker also holds a
+ * snapshot of that metadata, and returns its bounds as the only partition.
+ *
+ * The steps `hold`, `mark`, `resume`, `confirm`, `renew` and `release` go to this broker's replicas of `partitions`,
+ * whose results come in the same order. The zero topic id stands for the metadata. RESOURCE_NOT_FOUND means that the
+ * replica has no hold for the cut.
+ */
+import { defineApi } from '../api.ts'
+import { array, int16, int32, int64, string, struct, uuid } from '../schema.ts'
+
+export const backupStep = defineApi({
+  key: 10025,
+  name: 'backupStep',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    cutId: int64(),
+    step: string(),
+    partitions: array({ topicId: uuid(), partition: int32() }).or([])
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    errorCode: int16().or(0),
+    errorMessage: string().nullable(),
+    cluster: struct({
+      clusterId: string(),
+      featureLevel: int16(),
+      securityMode: string(),
+      topics: array({
+        name: string(),
+        topicId: uuid(),
+        holds: string(),
+        slotRelease: string(),
+        leaders: array(int32())
+      })
+    }).nullable(),
+    partitions: array({
+      errorCode: int16(),
+      bounds: struct({
+        firstOffset: int64(),
+        previousTerm: int32(),
+        logStart: int64(),
+        visibleStart: int64(),
+        visibleEnd: int64(),
+        end: int64(),
+        lastTerm: int32()
+      }).nullable()
+    }).or([])
+  }
+})
