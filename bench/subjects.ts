@@ -68,6 +68,8 @@ export interface RingmqOptions {
   readonly node?: readonly string[]
   /** Needed to see that the broker is ready, if the flags turn security on. */
   readonly login?: Login
+  /** The longest wait until the broker is ready. */
+  readonly withinMs?: number
 }
 
 /** Starts the broker as its users do. */
@@ -95,7 +97,7 @@ export async function startRingmq (options: RingmqOptions): Promise<Subject> {
     cwd: root,
     ...options.env === undefined ? {} : { env: options.env },
     logFile: `${dataDir}.log`
-  }, async () => await answersKafka(port, options.login))
+  }, async () => await answersKafka(port, options.login), options.withinMs)
   return { name: 'ringmq', port, server, stop: async signal => await server.stop(signal) }
 }
 

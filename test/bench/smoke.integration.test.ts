@@ -69,6 +69,12 @@ t.test('one-partition', async t => {
   t.same(stdout.match(/[\w-]+(?=(?: \| [\d,.]+){4} \|$)/gm), ['records-os', 'batches-os'])
 })
 
+t.test('backup', async t => {
+  const { stdout } = await runProgram(process.execPath, ['bench/backup.ts', '--smoke'], { withinMs: 300_000 })
+  t.match(stdout, /^\| second backup after 1 MB of writes, MB uploaded \| 1\.\d+ \|$/m)
+  t.match(stdout, /^\| peak memory of the restoring broker, MiB \| \d/m)
+})
+
 t.test('peers', async t => {
   const args = [
     '--smoke',

@@ -1,0 +1,148 @@
+/** Runs that are killed, fail or overlap, and the pruning between them. */
+import assert from 'node:assert/strict'
+import { setImmediate as turn } from 'node:timers/promises'
+import t from 'tap'
+import { writeManifest } from '../../../src/backup/catalog.ts'
+import type { DraftContent } from '../../../src/backup/copy/draft.ts'
+import { Pruning } from '../../../src/backup/copy/prune.ts'
+import { copyTuning } from '../../../src/backup/copy/tuning.ts'
+import { getDocument, objectsOf } from '../../../src/backup/objects.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
+import { testSeeds } from '../../seeds.ts'
+import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
+
+t.beforeEach(t => t.teardown(shrinkChunks()))
+
+/** Returns a world with two backups that share nothing. Their objects are old enough to be pruned. */
+async function withOldBackups (): Promise<World> {
+  const world = new World()
+  world.log.append(20)
+  await world.backUp()
+  await world.backUp({ full: true })
+  world.nowMs += 2 * dayMs
+  return world
+}
+
+for (const fault of ['killed before', 'killed after', 'fails at', 'sees a late effect of'] as const) {
+  t.test(`a run that ${fault.replace('killed', 'is killed')} any store operation harms no backup`, async t => {
+    const resumedEnds = new Set<number>()
+    for (let at = 0;; at++) {
+      const world = await withOldBackups()
+      const kept = (await world.ids())[1]!
+      world.log.append(40)
+      let count = 0
+      let late: (() => Promise<unknown>) | undefined
+      const store = intercepted(world.store, async operation => {
+        const index = count++
+        if (index < at || (index > at && !fault.startsWith('killed'))) return await operation()
+        if (index === at && fault === 'killed after') await operation()
+        if (fault.startsWith('killed')) return await new Promise(() => {})
+        if (fault !== 'fails at') late = operation
+        throw new Error('the store failed')
+      })
+      const run = world.backUp({ store, keep: 2 }).catch(error => assert.equal(error.message, 'the store failed'))
+      await (fault.startsWith('killed') ? turn() : run)
+      if (count <= at) {
+        t.pass(`${count} operations`)
+        break
+      }
+      assert((await world.ids()).includes(kept))
+      assert.deepEqual(await world.problems(), [])
+
+      const draft = await getDocument<DraftContent>(world.store, world.names('drafts/')[0] ?? '')
+      const savedEnd = (await world.ids()).at(-1) === kept ? draft?.copies[0]!.chunks.at(-1)!.end ?? 20 : 60
+      const next = await world.backUp({ keep: 2 })
+      assert.equal(next.uploadedBytes, (60 - savedEnd) * batchBytes + metadataBytes, 'the next run resumes')
+      assert.deepEqual(await world.restored(next.manifest), world.log.content)
+      resumedEnds.add(savedEnd)
+
+      await world.backUp({ keep: 1, full: true })
+      await late?.()
+      assert.deepEqual(await world.problems(), [])
+      world.nowMs += 2 * dayMs
+      const { manifest } = await world.backUp({ keep: 1 })
+      assert.deepEqual(world.names('d'), objectsOf(manifest).map(({ name }) => name).sort(), 'no leftovers remain')
+    }
+    t.same([...resumedEnds].sort(), [20, 30, 40, 50, 60], 'runs have resumed after each chunk')
+  })
+}
+
+t.test('an aborted run saves its draft, which is still used after a month', async t => {
+  copyTuning.draftIntervalMs = Infinity
+  const world = await withOldBackups()
+  const stop = new AbortController()
+  world.log.append(40).beforeRead = offset => offset === 44 && stop.abort()
+  await t.rejects(world.backUp({ signal: stop.signal }), { name: 'AbortError' })
+  world.nowMs += 30 * dayMs
+  t.equal((await world.backUp({ keep: 1 })).uploadedBytes, 20 * batchBytes + metadataBytes)
+  t.same(await world.problems(), [])
+})
+
+t.test('runs that keep failing leave only one draft', async t => {
+  const world = new World()
+  world.log.append(1).beforeRead = () => assert.fail('no leader')
+  for (let i = 0; i < 3; i++) await t.rejects(world.backUp(), /no leader/)
+  t.equal(world.names('drafts/').length, 1)
+})
+
+t.test('overlapping runs that prune all succeed, and leave only whole backups', async t => {
+  for (const seed of testSeeds(200)) {
+    const random = seededRandom(seed)
+    const world = await withOldBackups()
+    const waiting: Array<Array<() => void>> = [[], [], []]
+    const runs = Promise.all(waiting.map(async (queue, index) => {
+      const store = intercepted(world.store, async operation => {
+        await new Promise<void>(resolve => queue.push(resolve))
+        return await operation()
+      })
+      await world.backUp({ store, keep: 1, full: index === 0 || random.next() < 0.3 })
+    }))
+    await turn()
+    // One run takes many steps in a row, because the dangerous orders need another run to stand still for long.
+    for (let running = 0; waiting.some(queue => queue.length > 0); await turn()) {
+      if (random.next() < 0.1 || waiting[running]!.length === 0) running = random.uint32() % waiting.length
+      world.nowMs++
+      waiting[running]!.shift()?.()
+    }
+    await runs
+    assert.notEqual((await world.ids()).length, 0, `seed ${seed}`)
+    assert.deepEqual(await world.problems(), [], `seed ${seed}`)
+  }
+  t.pass('200 orders')
+})
+
+t.test("pruning keeps other clusters' backups, and does not count a salvage", async t => {
+  const world = await withOldBackups()
+  const { manifest } = await world.backUp()
+  await writeManifest(world.store, { ...manifest, id: `${manifest.id}s`, origin: 'salvage' })
+  const newest = (await world.backUp({ keep: 2 })).manifest
+  world.clusterId = 'second'
+  const other = (await world.backUp({ keep: 1 })).manifest
+  t.same(await world.ids(), [manifest.id, `${manifest.id}s`, newest.id, other.id])
+  t.same(await world.problems(), [])
+})
+
+t.test('an unreadable manifest stops pruning, but not the backup', async t => {
+  const world = await withOldBackups()
+  await world.store.put(world.names('backups/')[1]!, [Buffer.from('{')])
+  const { manifest, uploadedBytes } = await world.backUp()
+  t.equal(uploadedBytes, metadataBytes, 'the backup before it is extended')
+  const before = world.names('')
+  await t.rejects(new Pruning(world.store, manifest).run(2), { problem: 'damaged' })
+  t.same(world.names(''), before)
+})
+
+t.test("a wrong clock removes neither another run's uploads nor the newest backup", async t => {
+  const world = await withOldBackups()
+  await world.store.put('data/first/orders-0/in-flight', [])
+  world.skewMs = 365 * dayMs
+  const future = await world.backUp({ keep: 1 })
+  t.ok(world.store.objects.has('data/first/orders-0/in-flight'))
+  world.skewMs = 0
+  for (let i = 0; i < 2; i++) {
+    world.log.append(5)
+    const { manifest, uploadedBytes } = await world.backUp({ keep: 1 })
+    t.equal(uploadedBytes, 5 * batchBytes + metadataBytes)
+    t.same(await world.ids(), [manifest.id, future.manifest.id])
+  }
+})
