@@ -69,6 +69,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
   [/^topic create /, async () => {
     for (const topic of ['demo', 'prices']) await run(`delete-topic --topic ${topic}`)
   }],
+  [/^backup salvage --data-dir /, async () => await (await openBroker(t, { dataDir: 'survivor-1' })).close()],
   [/^consume /, async () => {
     await run('produce --topic demo --partition 0 --message hello --count 200')
   }],

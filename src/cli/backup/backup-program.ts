@@ -4,6 +4,8 @@ import { addClientCommand } from '../client-command.ts'
 import { collect } from '../command.ts'
 import { examples } from '../help.ts'
 import type { CreateFlags } from './create-command.ts'
+import type { ReplayFlags } from './replay-command.ts'
+import type { SalvageFlags } from './salvage-command.ts'
 
 export interface StoreFlags {
   readonly store: string
@@ -42,4 +44,26 @@ export function addBackupCommands (program: Command): void {
     .action(async (id: string | undefined, flags: StoreFlags) =>
       await (await import('./store-commands.ts')).verify(id, flags)
     )
+
+  addClientCommand<ReplayFlags>(
+    backup,
+    'replay [id]',
+    "produce a topic's messages from a backup into a new topic (default: the newest backup that has it)",
+    ['replay --store backups --topic orders --as orders-2'],
+    async (...given) => await (await import('./replay-command.ts')).replayTopic(...given)
+  )
+    .requiredOption(...storeFlag)
+    .option('--topic <name>', 'the topic in the backup')
+    .option('--as <name>', 'the topic to create, which must not exist (default: the same name)')
+
+  addStoreCommand(
+    'salvage',
+    'make a backup from the data folders of stopped brokers, after a majority is lost',
+    ['salvage --data-dir survivor-1 --store backups', 'salvage --finish --store backups']
+  )
+    .option('--data-dir <folder>', "first, for each survivor: upload this copy of the broker's data folder")
+    .option('--finish', 'then, once: make a backup from the newest copy of each partition, and list the losses')
+    .option('--cluster <id>', 'with --finish: the cluster, if the store has survivors of several')
+    .addHelpText('after', '\nFor all steps, see docs/operations/disasters.md.')
+    .action(async (flags: SalvageFlags) => await (await import('./salvage-command.ts')).salvage(flags))
 }

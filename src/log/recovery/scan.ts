@@ -204,15 +204,35 @@ async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
 
 /** Returns the end offset of the last valid batch from position `from` on, skipping damage; `offset` if none. */
 export async function endOfBatchesAfter (disk: Disk, path: string, from: number, offset: Offset): Promise<Offset> {
+  await walkValidBatches(disk, path, from, offset, batch => {
+    offset = nextOffsetOf(batch, 0) as Offset
+    return offset
+  })
+  return offset
+}
+
+/**
+ * Calls `visit` for each valid batch from position `from` on, and skips the damage between them.
+ * @param offset  the lowest base offset that the first batch may have. `visit` returns that of the next one.
+ */
+export async function walkValidBatches (
+  disk: Disk,
+  path: string,
+  from: number,
+  offset: Offset,
+  visit: (batch: Uint8Array, position: number) => Offset
+): Promise<void> {
   const file = await disk.open(path, 'read')
   try {
     const { size } = await file.stat()
     const window = new Window(file, from, size)
     for (let position = from;;) {
       position = await findValidBatch(window, position, offset, size)
-      if (position < 0) return offset
-      offset = nextOffsetOf(window.bytes, position - window.position) as Offset
-      position += batchBytesOf(window.bytes, position - window.position)
+      if (position < 0) return
+      const at = position - window.position
+      const batch = window.bytes.subarray(at, at + batchBytesOf(window.bytes, at))
+      offset = visit(batch, position)
+      position += batch.length
     }
   } finally {
     await file.close()

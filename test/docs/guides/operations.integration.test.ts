@@ -88,6 +88,10 @@ t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
   })
 })
 
+t.test('disasters', needs('jq'), async t => {
+  await followGuide(t, 'docs/operations/disasters.md', { ...ownBrokers, before: noJobsPort, repeat: /cluster status/ })
+})
+
 t.test('a secured cluster', needs('openssl'), async t => {
   await followGuide(t, 'docs/operations/secure-cluster.md', {
     ...ownBrokers,

@@ -1,0 +1,117 @@
+/** Produces the committed messages of one topic of a backup into a new topic of a running cluster. */
+import type { Cluster } from '../../client/cluster/cluster.ts'
+import { HeaderBlock } from '../../client/producer/header-block.ts'
+import type { Compression } from '../../client/producer/producer-options.ts'
+import { TopicWriter } from '../../client/producer/topic-writer.ts'
+import { readTopicSetting } from '../../config/topic-config.ts'
+import { Codec, decompress } from '../../record/compression.ts'
+import {
+  baseOffsetOf,
+  baseTimestampOf,
+  batchHeaderBytes,
+  codecOf,
+  isLogAppendTime,
+  maxTimestampOf,
+  recordCountOf
+} from '../../record/record-batch.ts'
+import { readRecords } from '../../record/records.ts'
+import type { PartitionCopy } from '../manifest.ts'
+import type { Store } from '../stores/store.ts'
+import { committedBatches } from './committed-batches.ts'
+
+const unpackedBytesMax = 256 << 20
+const compressions = Object.keys(Codec) as Compression[]
+
+/** Retention would delete the old messages at once, so it stays off after the replay. */
+const noRetention = { 'retention.ms': '-1', 'retention.bytes': '-1' }
+/** Until the replay ends, the topic accepts every message as it is: it neither delays, drops nor stamps any. */
+const acceptingAll = { 'max.message.bytes': `${2 ** 31 - 1}`, 'message.timestamp.after.max.ms': `${2n ** 63n - 1n}` }
+/** These settings name brokers or another topic's consumer group, and do not apply to the new topic. */
+const notCopied = /^ringmq\.retry\.|\.throttled\.replicas$/
+
+/** A topic as a backup holds it. */
+export interface StoredTopic {
+  readonly partitionCount: number
+  readonly replicas: number
+  readonly config: Readonly<Record<string, string>>
+  readonly copies: readonly PartitionCopy[]
+  /** See {@link committedBatches}. */
+  readonly committing: ReadonlySet<number>
+}
+
+export class TopicReplay {
+  readonly #store: Store
+  readonly #topic: StoredTopic
+  readonly #cluster: Cluster
+  readonly #target: string
+  messages = 0
+
+  constructor (store: Store, topic: StoredTopic, cluster: Cluster, target: string) {
+    this.#store = store
+    this.#topic = topic
+    this.#cluster = cluster
+    this.#target = target
+  }
+
+  /** Creates the target, with the original's number of replicas if the cluster has enough brokers. */
+  async create (): Promise<void> {
+    const replicas = Math.min(this.#topic.replicas, (await this.#cluster.brokers()).length)
+    const settings = asSettings({ ...noRetention, ...acceptingAll })
+    await this.#cluster.createTopic(this.#target, this.#topic.partitionCount, replicas, settings)
+  }
+
+  /** @param onProgress  receives the number of offsets that have been passed in all partitions */
+  async produce (onProgress: (offsets: number) => void): Promise<void> {
+    let passed = 0
+    for (const copy of this.#topic.copies) {
+      await this.#producePartition(copy, offset => onProgress(passed + offset - copy.logStart))
+      passed += copy.end - copy.logStart
+    }
+  }
+
+  /** Gives the target the original's settings, except for retention. */
+  async configure (): Promise<void> {
+    const defaults = Object.keys(acceptingAll).map(name => [name, null])
+    const copied = Object.entries(this.#topic.config).filter(([name, value]) =>
+      !notCopied.test(name) && readTopicSetting(name, value).problem === undefined
+    )
+    const settings = asSettings<string | null>({ ...Object.fromEntries([...defaults, ...copied]), ...noRetention })
+    await this.#cluster.alterTopicSettings(this.#target, settings)
+  }
+
+  async #producePartition (copy: PartitionCopy, onOffset: (offset: number) => void): Promise<void> {
+    let writer: TopicWriter | undefined
+    let codec: number = Codec.none
+    for await (const batch of committedBatches(this.#store, copy, this.#topic.committing)) {
+      // The first codec that the partition uses serves for the rest of it, because each change needs a new writer.
+      if (writer === undefined || (codec === Codec.none && codecOf(batch, 0) !== Codec.none)) {
+        await writer?.flush()
+        codec = codecOf(batch, 0)
+        const [topic, compression] = [this.#target, compressions[codec]!]
+        writer = await TopicWriter.open(this.#cluster, { topic, partition: copy.partition, acks: -1, compression })
+      }
+      await this.#produceBatch(batch, copy.logStart, writer)
+      onOffset(Math.max(copy.logStart, baseOffsetOf(batch, 0)))
+    }
+    await writer?.flush()
+  }
+
+  async #produceBatch (batch: Uint8Array, logStart: number, writer: TopicWriter): Promise<void> {
+    const block = new HeaderBlock()
+    const payload = decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), unpackedBytesMax)
+    for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(payload, recordCountOf(batch, 0))) {
+      if (baseOffsetOf(batch, 0) + offsetDelta < logStart) continue
+      const timestamp = isLogAppendTime(batch, 0)
+        ? maxTimestampOf(batch, 0)
+        : baseTimestampOf(batch, 0) + timestampDelta
+      block.clear()
+      for (const header of headers) block.add(header.key, header.value)
+      while (!writer.offer(key, value, timestamp, block)) await writer.waitForCapacity()
+      this.messages++
+    }
+  }
+}
+
+function asSettings<Value> (config: Readonly<Record<string, Value>>): Array<{ name: string, value: Value }> {
+  return Object.entries(config).map(([name, value]) => ({ name, value }))
+}

@@ -1,0 +1,117 @@
+/**
+ * Finds every intact batch in the segments of a log. A broker refuses a damaged log, because another replica can
+ * replace it. A salvage may be reading the last copy, so it skips the damage and puts a gap in its place.
+ */
+import type { Offset, Term } from '../../base/ids.ts'
+import { readAt } from '../../disk/checked-file.ts'
+import { type Disk, errorCode } from '../../disk/disk.ts'
+import { walkValidBatches } from '../../log/recovery/scan.ts'
+import { segmentPath } from '../../log/segments/segment.ts'
+import { gapBatch } from '../../record/gap-batch.ts'
+import { baseOffsetOf, batchBytesOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
+
+/** The size of one read. */
+const extentBytes = 1 << 20
+
+/** The offsets `[start, end)`. */
+export interface OffsetRange {
+  readonly start: Offset
+  readonly end: Offset
+}
+
+/** Consecutive batches of one term in one file. Without a path, the extent stands for lost offsets. */
+interface Extent extends OffsetRange {
+  end: Offset
+  bytes: number
+  readonly term: Term
+  readonly path: string | undefined
+  readonly position: number
+}
+
+export class IntactBatches {
+  readonly #disk: Disk
+  readonly #extents: Extent[] = []
+  end: Offset
+
+  constructor (disk: Disk, firstOffset: Offset) {
+    this.#disk = disk
+    this.end = firstOffset
+  }
+
+  get bytes (): number {
+    return this.#extents.reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /** The lost offsets between intact batches. */
+  get holes (): OffsetRange[] {
+    return this.#extents.filter(({ path }) => path === undefined).map(({ start, end }) => ({ start, end }))
+  }
+
+  /**
+   * Adds the next segment, and passes each of its intact batches to `visit`. Offsets that were already found are
+   * skipped, because an interrupted compaction leaves its inputs beside its output.
+   */
+  async scan (directory: string, base: Offset, visit: (batch: Uint8Array) => void): Promise<void> {
+    const path = segmentPath(directory, base, 'log')
+    let nextPosition = 0
+    const nextOffset = (): Offset => Math.max(base, this.end) as Offset
+    try {
+      await walkValidBatches(this.#disk, path, 0, nextOffset(), (batch, position) => {
+        // No checksum covers a batch's offset and term, so they must fit those of the batch before it.
+        const fits = position > nextPosition || baseOffsetOf(batch, 0) === nextOffset()
+        if (fits && leaderEpochOf(batch, 0) >= (this.#extents.at(-1)?.term ?? 0)) {
+          this.#add(path, position, batch)
+          nextPosition = position + batch.length
+          visit(batch)
+        }
+        return nextOffset()
+      })
+    } catch (error) {
+      // The rest of a segment that the disk cannot read counts as lost.
+      if (errorCode(error) !== 'EIO') throw error
+    }
+  }
+
+  #add (path: string, position: number, batch: Uint8Array): void {
+    const [start, end] = [baseOffsetOf(batch, 0) as Offset, nextOffsetOf(batch, 0) as Offset]
+    const term = leaderEpochOf(batch, 0) as Term
+    if (start > this.end) this.#extents.push({ start: this.end, end: start, term, path: undefined, position, bytes: 0 })
+    const last = this.#extents.at(-1)
+    const continues = last?.path === path && last.term === term && last.position + last.bytes === position
+    if (continues && last.bytes < extentBytes) {
+      last.end = end
+      last.bytes += batch.length
+    } else this.#extents.push({ start, end, term, path, position, bytes: batch.length })
+    this.end = end
+  }
+
+  termAt (offset: number): Term | undefined {
+    return this.#extentAt(offset)?.term
+  }
+
+  /** Returns at least the batch that holds `offset`, and no batch that begins at or after `endOffset`. */
+  async read (offset: Offset, endOffset: Offset): Promise<Uint8Array> {
+    const { path, position, bytes: size, end, term } = this.#extentAt(offset)!
+    if (path === undefined) return gapBatch({ offset, endOffset: end, term, forgottenMax: -1 })
+    const bytes = new Uint8Array(size)
+    const file = await this.#disk.open(path, 'read')
+    await readAt(file, bytes, position).finally(() => file.close())
+    let from = 0
+    while (from < size && nextOffsetOf(bytes, from) <= offset) from += batchBytesOf(bytes, from)
+    let to = from
+    while (to < size && baseOffsetOf(bytes, to) < endOffset) to += batchBytesOf(bytes, to)
+    return bytes.subarray(from, to)
+  }
+
+  #extentAt (offset: number): Extent | undefined {
+    let [low, high] = [0, this.#extents.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      const extent = this.#extents[middle]!
+      if (offset < extent.start) high = middle
+      else if (offset >= extent.end) low = middle + 1
+      else return extent
+    }
+    return undefined
+  }
+}

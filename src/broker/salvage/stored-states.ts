@@ -1,0 +1,32 @@
+/** Loads the snapshots of partitions, coordinators and the metadata outside a running broker. */
+import { Metadata } from '../../actors/controller/metadata/metadata.ts'
+import type { MetadataRecord } from '../../actors/controller/metadata/record.ts'
+import { decode } from '../../base/encoding/msgpack.ts'
+import { type InternalTopic, internalTopics } from '../../domain/internal-topics.ts'
+import { LogEntries } from '../../replica/log-entries.ts'
+import { type DerivedState, ReplicaState } from '../../replica/replica-state.ts'
+
+export type MetadataEntries = LogEntries<MetadataRecord, Metadata>
+
+export function metadataEntries (snapshot?: Uint8Array): MetadataEntries {
+  const entries: MetadataEntries = new LogEntries(new Metadata([]))
+  if (snapshot !== undefined) entries.restore(snapshot)
+  return entries
+}
+
+/** Loads a replica's snapshot into `owner`. The group's members do not matter, because a restore replaces them. */
+export function replicaState (owner: DerivedState, snapshot: Uint8Array | undefined): ReplicaState {
+  const state = new ReplicaState({ voters: [], outgoing: [], learners: [] }, owner)
+  if (snapshot !== undefined) state.restore(snapshot)
+  return state
+}
+
+/** Recognizes a coordinator's log without the metadata, by the form of its snapshot, such as `groups-1`. */
+export function coordinatorTopicOf (snapshot: Uint8Array | undefined): InternalTopic | undefined {
+  let form = ''
+  const restore = (bytes: Uint8Array): void => {
+    form = String(decode<unknown[]>(bytes)[0])
+  }
+  replicaState({ apply: () => {}, snapshot: () => new Uint8Array(0), restore }, snapshot)
+  return internalTopics.find(({ holds }) => form.startsWith(`${holds}-`))
+}

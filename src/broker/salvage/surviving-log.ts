@@ -1,0 +1,160 @@
+/** Reads one log in the folder of a stopped broker, and takes all of its entries as committed. */
+import { PartitionState } from '../../actors/partition/partition-state.ts'
+import type { LogBounds } from '../../backup/manifest.ts'
+import type { Offset, Term } from '../../base/ids.ts'
+import { readChecked } from '../../disk/checked-file.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { readCleaned } from '../../log/compaction/cleaned-file.ts'
+import type { JournalReplay } from '../../log/journal/journal-replay.ts'
+import { LeaderEpochs } from '../../log/leader-epochs.ts'
+import { type CheckpointState, readCheckpoint } from '../../log/recovery/checkpoint.ts'
+import { finishRestart } from '../../log/recovery/log-restart.ts'
+import { epochsFormatVersion, epochsPath } from '../../log/recovery/recovery.ts'
+import { StateSnapshots } from '../../log/recovery/state-snapshots.ts'
+import { SegmentSyncs } from '../../log/segments/segment-syncs.ts'
+import { offsetOfName } from '../../log/segments/segment.ts'
+import { baseOffsetOf, isHidden, nextOffsetOf } from '../../record/record-batch.ts'
+import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
+import { visibleStartIn } from '../../replica/replica-state.ts'
+import { IntactBatches, type OffsetRange } from './intact-batches.ts'
+import { replicaState } from './stored-states.ts'
+
+export interface SurvivingFiles {
+  readonly disk: Disk
+  readonly directory: string
+  readonly bases: readonly Offset[]
+  readonly checkpoint: CheckpointState | undefined
+  readonly epochs: LeaderEpochs
+  readonly snapshot: { readonly bytes: Uint8Array, readonly offset: Offset } | undefined
+  readonly hasLostJournal: boolean
+}
+
+export interface SurvivingLog {
+  readonly bounds: LogBounds
+  /** The state with which a replica starts its log at the first offset. */
+  readonly state: Uint8Array
+  readonly batches: IntactBatches
+  readonly lost: readonly OffsetRange[]
+}
+
+export interface SurvivingPartition extends SurvivingLog {
+  readonly owner: PartitionState
+  readonly cleanEnd: Offset
+}
+
+/**
+ * Completes the writes that the broker's end has interrupted, as its next start would. Unlike that start, it truncates
+ * no damaged segment.
+ */
+export async function openSurvivingFiles (
+  disk: Disk,
+  directory: string,
+  journals: JournalReplay
+): Promise<SurvivingFiles> {
+  await new SegmentSyncs(disk, directory).replaceSuspects()
+  const hasLostJournal = await journals.replay(directory) !== undefined
+  await finishRestart(disk, directory, 0, visibleStartIn)
+  const epochs = await readChecked(disk, epochsPath(directory), epochsFormatVersion)
+  return {
+    disk,
+    directory,
+    bases: (await disk.list(directory)).flatMap(name => offsetOfName(name, 'log') ?? []),
+    checkpoint: (await readCheckpoint(disk, directory, 0))?.state,
+    epochs: epochs === undefined ? new LeaderEpochs() : LeaderEpochs.decode(epochs),
+    snapshot: await (await StateSnapshots.open(disk, directory, Infinity as Offset)).newest(),
+    hasLostJournal
+  }
+}
+
+/** Reads a partition of a topic or of the job queue. */
+export async function readPartition (files: SurvivingFiles): Promise<SurvivingPartition> {
+  const { checkpoint, snapshot, bases: [firstOffset = 0 as Offset] } = files
+  const owner = new PartitionState()
+  const state = replicaState(owner, snapshot?.bytes)
+  if (firstOffset > (snapshot?.offset ?? 0)) owner.missed()
+  const savedStart = Math.max(firstOffset, checkpoint?.logStartOffset ?? 0)
+  const savedVisible = (checkpoint?.logStartOffset === savedStart ? checkpoint.visible?.start : undefined) ?? savedStart
+  let visibleEnd = savedVisible
+  const batches = await scan(files, batch => {
+    if (baseOffsetOf(batch, 0) >= (snapshot?.offset ?? 0)) state.apply(batch)
+    if (!isHidden(batch, 0)) visibleEnd = Math.max(visibleEnd, nextOffsetOf(batch, 0))
+  })
+  const { end } = batches
+  // The snapshot may cover batches that are lost.
+  owner.truncate(end)
+  owner.starts.commit(end)
+  owner.transactions?.settle(end)
+  const logStart = Math.min(end, Math.max(savedStart, owner.starts.committed)) as Offset
+  const visibleStart = Math.min(logStart, logStart > savedStart ? visibleEnd : savedVisible) as Offset
+  return {
+    bounds: {
+      firstOffset,
+      previousTerm: termBefore(files, batches, firstOffset),
+      logStart,
+      visibleStart,
+      visibleEnd: Math.min(visibleEnd, end) as Offset,
+      end,
+      lastTerm: termBefore(files, batches, end)
+    },
+    state: state.snapshot(firstOffset, Math.min(firstOffset, visibleStart) as Offset),
+    batches,
+    lost: [...batches.holes, ...lostAfter(files, batches, end)],
+    owner,
+    cleanEnd: (await readCleaned(files.disk, files.directory)).cleanEnd
+  }
+}
+
+/**
+ * Replays the log of the metadata or of a coordinator into `entries`. It stops at the first lost entry after the
+ * snapshot, because later entries may depend on that one.
+ */
+export async function readStateMachine (
+  files: SurvivingFiles,
+  entries: LogEntries<unknown, StateMachine<unknown>>
+): Promise<SurvivingLog> {
+  const state = replicaState(entries, files.snapshot?.bytes)
+  let end = entries.appliedEnd
+  const batches = await scan(files, batch => {
+    if (baseOffsetOf(batch, 0) !== end) return
+    end = nextOffsetOf(batch, 0) as Offset
+    // Raft's own batches are passed too, so that the snapshot's offset is the log's end.
+    entries.apply(batch)
+    entries.commit(end)
+  })
+  const lastTerm = termBefore(files, batches, end)
+  return {
+    bounds: {
+      firstOffset: end,
+      previousTerm: lastTerm,
+      logStart: end,
+      visibleStart: end,
+      visibleEnd: end,
+      end,
+      lastTerm
+    },
+    state: state.snapshot(end),
+    batches,
+    lost: lostAfter(files, batches, end)
+  }
+}
+
+async function scan (
+  { disk, directory, bases }: SurvivingFiles,
+  visit: (batch: Uint8Array) => void
+): Promise<IntactBatches> {
+  const batches = new IntactBatches(disk, bases[0] ?? 0 as Offset)
+  for (const base of bases) await batches.scan(directory, base, visit)
+  return batches
+}
+
+/** If the list of terms is lost, the term before the first batch is taken to be that batch's. */
+function termBefore ({ epochs }: SurvivingFiles, batches: IntactBatches, offset: Offset): Term {
+  if (offset === 0) return 0 as Term
+  return batches.termAt(offset - 1) ?? epochs.termAt(offset - 1 as Offset) ?? batches.termAt(offset) ?? 0 as Term
+}
+
+/** Returns the offsets from `start` on that the log is known to have held. */
+function lostAfter ({ checkpoint, bases }: SurvivingFiles, batches: IntactBatches, start: Offset): OffsetRange[] {
+  const end = Math.max(batches.end, checkpoint?.written.offset ?? 0, bases.at(-1) ?? 0) as Offset
+  return end > start ? [{ start, end }] : []
+}

@@ -1,0 +1,85 @@
+/** Implements `ringmq backup replay`, which brings one topic of a backup into a running cluster. */
+import { BackupError } from '../../backup/backup-error.ts'
+import { readManifest } from '../../backup/catalog.ts'
+import { TopicReplay } from '../../backup/replay/replay.ts'
+import { openStore } from '../../backup/stores/open-store.ts'
+import type { Store } from '../../backup/stores/store.ts'
+import { backupOfPredecessor, newestBackupWith, storedTopic } from '../../broker/salvage/stored-topic.ts'
+import { metadata } from '../../protocol/apis/metadata.ts'
+import { placeOf, requireTopic, type Session } from '../client-session.ts'
+import { commandLine } from '../command-line.ts'
+import { CliError, describeFailure } from '../failure.ts'
+import { printNote, printResult } from '../terminal/output.ts'
+import { showProgress } from '../terminal/progress.ts'
+import { onStopSignal } from '../terminal/stop-signal.ts'
+import { plural } from '../terminal/table.ts'
+import type { StoreFlags } from './backup-program.ts'
+
+export interface ReplayFlags extends StoreFlags {
+  readonly as?: string
+}
+
+export async function replayTopic (session: Session, flags: ReplayFlags, [id]: readonly string[]): Promise<void> {
+  const target = flags.as ?? requireTopic(session.config)
+  const store = await openStore(flags.store)
+  try {
+    await replayInto(target, store, id, session, flags)
+  } catch (error) {
+    // The broker's errors concern the new topic, and not the one that --topic names.
+    const { text, code } = describeFailure(error, { ...placeOf(session.config), topic: target })
+    throw new CliError(text, code)
+  } finally {
+    store.close()
+  }
+}
+
+async function replayInto (
+  target: string,
+  store: Store,
+  id: string | undefined,
+  { cluster, config }: Session,
+  flags: ReplayFlags
+): Promise<void> {
+  const name = requireTopic(config)
+  if ((await cluster.existingTopics([target])).length > 0) {
+    throw new BackupError('rejected', `topic ${target} exists already; delete it, or choose another name with --as`)
+  }
+  const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
+  const manifest = id === undefined
+    ? await newestBackupWith(store, name, clusterId ?? '')
+    : await readManifest(store, id)
+  const topic = await storedTopic(store, manifest, name)
+  if (manifest.clusterId !== clusterId) printNote(`note: the backup is of another cluster, ${manifest.clusterId}`)
+  const earlier = id === undefined ? await backupOfPredecessor(store, manifest, name) : undefined
+  if (earlier !== undefined) {
+    printNote(`note: ${name} was deleted and created again; for the earlier topic, replay backup ${earlier}`)
+  }
+
+  const replay = new TopicReplay(store, topic, cluster, target)
+  await replay.create()
+  const offsets = topic.copies.reduce((sum, { logStart, end }) => sum + end - logStart, 0)
+  const progress = await showProgress('replaying {bar} {percentage}%  {eta_formatted} left', offsets)
+  const giveUp = (): void => {
+    progress?.stop()
+    printNote(`${target} is incomplete; before you try again, run: ${commandLine(`topic delete ${target}`, config)}`)
+  }
+  const release = onStopSignal(code => {
+    giveUp()
+    process.exit(code)
+  })
+  try {
+    await replay.produce(passed => progress?.update(passed))
+    await replay.configure()
+  } catch (error) {
+    giveUp()
+    throw error
+  } finally {
+    release()
+  }
+  progress?.update(offsets)
+  progress?.stop()
+  const { messages } = replay
+  const result = { id: manifest.id, topic: target, partitions: topic.partitionCount, messages }
+  printResult(flags, `replayed ${plural(messages, 'message')} from backup ${manifest.id} into ${target}`, result)
+  printNote(`note: ${target} keeps all messages until you set its retention.ms or retention.bytes`)
+}
