@@ -11,7 +11,7 @@ import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import { seededRandom, type RandomSource } from '../../src/base/prng.ts'
 import { readJoinRequest } from '../../src/discovery/responses.ts'
 import type { EtcdCluster } from '../../src/discovery/etcd-cluster.ts'
-import { findMembership } from '../../src/discovery/find-membership.ts'
+import { findMembership, type FindOptions } from '../../src/discovery/find-membership.ts'
 import '../../src/discovery/listed-brokers.ts'
 import { discoveredOf, joinedOf, type Membership } from '../../src/discovery/membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
@@ -46,6 +46,12 @@ export interface Table {
   readonly addresses: Map<number, HostPort & { readonly nodeId: number }>
 }
 
+export interface ProcessOptions extends FindOptions {
+  readonly config: BrokerConfig
+  readonly directory: DataDirectory
+  readonly disk: FaultyDisk
+}
+
 export class World {
   now = 0
   readonly random: RandomSource
@@ -57,6 +63,8 @@ export class World {
   network: Network = { delayMs: () => 1, loses: () => false }
   /** Called after every event. */
   check: () => void = () => {}
+  /** What a process runs to find its cluster. */
+  find: (options: ProcessOptions) => Promise<Membership> = findMembership
   readonly #planned: Planned[] = []
   #order = 0
 
@@ -267,9 +275,10 @@ export class Process implements PeerCalls {
         lock: false
       })
       this.directoryId = directory.identity.directoryId
-      const membership = await findMembership({
+      const membership = await world.find({
         config: this.config,
         directory,
+        disk: machine.disk,
         calls: this,
         logger,
         signal: this.stopping.signal,

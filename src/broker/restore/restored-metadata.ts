@@ -6,7 +6,7 @@ import {
   targetOf
 } from '../../actors/controller/metadata/state.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { objectsOf } from '../../backup/objects.ts'
+import { bytesOf } from '../../backup/objects.ts'
 import type { Founder } from '../../base/address.ts'
 import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'
 
@@ -20,7 +20,6 @@ export function restoredMetadata (
   manifest: Manifest
 ): MetadataTables {
   const { id, createdMs, origin } = manifest
-  const bytes = objectsOf(manifest).reduce((sum, { bytes }) => sum + bytes, 0)
   // The founders register themselves once they run, as in any new cluster.
   const { brokers, members, names } = new MetadataState(founders).tables()
   const defaults = saved.brokerConfigs?.[allBrokers]
@@ -33,7 +32,7 @@ export function restoredMetadata (
     brokerConfigs: defaults === undefined ? {} : { [allBrokers]: defaults },
     producerIdEnd: saved.producerIdEnd + skippedIds,
     // The saved metadata knows only the backup before this one.
-    ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes } },
+    ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes: bytesOf(manifest) } },
     topics: saved.topics.map(topic => ({
       ...topic,
       config: Object.fromEntries(

@@ -9,8 +9,9 @@ import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { TransactionTable } from '../../actors/transactions/transaction-table.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import { batchesOf, checkChunk, trimBatches } from '../../backup/batches.ts'
+import { forEach } from '../../backup/copy/concurrency.ts'
 import type { LogEnd, Manifest, PartitionCopy, StoredObject } from '../../backup/manifest.ts'
-import { getObject } from '../../backup/objects.ts'
+import { getObject, sizeOf } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import type { Clock } from '../../base/clock.ts'
 import { groupOf, type Offset, type Term } from '../../base/ids.ts'
@@ -34,7 +35,7 @@ import { restoredMetadata, skippedIds } from './restored-metadata.ts'
 import { RestoredTransactions } from './restored-transactions.ts'
 
 /**
- * How many logs are written at once. Each holds one chunk in memory, so logs with large chunks get few turns at a time.
+ * How many logs are written at once. Each holds one chunk in memory, so only a few may be large.
  * Small logs mostly wait for syncs and round trips, which overlap well.
  */
 const concurrency = { small: 16, large: 2, smallBytesMax: 4 << 20 }
@@ -150,15 +151,11 @@ export class RestoredReplicas {
   async #writeAll (groups: readonly Group[]): Promise<void> {
     const bySize = Map.groupBy(groups, group => bytesOf(group) > concurrency.smallBytesMax ? 'large' : 'small')
     for (const [size, alike] of bySize) {
-      const queue = alike.values()
-      await Promise.all(Array.from({ length: concurrency[size] }, async () => {
-        try {
-          for (const group of queue) await this.#writeOne(group)
-        } catch (error) {
+      await forEach(alike, concurrency[size], async group =>
+        await this.#writeOne(group).catch(error => {
           this.#failure.abort(error)
-        }
-      }))
-      this.#failure.signal.throwIfAborted()
+          throw error
+        }))
     }
   }
 
@@ -244,7 +241,7 @@ export class RestoredReplicas {
   }
 }
 
-const bytesOf = ({ copy }: Group): number => copy?.chunks.reduce((sum, { bytes }) => sum + bytes, copy.state.bytes) ?? 0
+const bytesOf = ({ copy }: Group): number => copy === undefined ? 0 : copy.state.bytes + sizeOf(copy.chunks)
 
 function emptyAt (offset: Offset, previousTerm: Term): LogStart {
   return { firstOffset: offset, previousTerm, logStart: offset, visibleStart: offset }

@@ -1,0 +1,143 @@
+/** Real brokers restore backups, and clients continue where the backup ended. */
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { openStore } from '../../../src/backup/stores/open-store.ts'
+import { type Broker, type ReaderOptions, RingMQ } from '../../../src/index.ts'
+import { Brokers } from '../../broker/brokers.ts'
+import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { ringmq } from '../../cli/kit.ts'
+import { until } from '../../until.ts'
+import { sampleId, writeSample } from './sample-backup.ts'
+
+t.setTimeout(600_000)
+
+function connect (t: Test, { address }: Broker): RingMQ {
+  const client = new RingMQ({ brokers: address })
+  t.teardown(async () => await client.close({ timeout: 100 }).catch(() => {}))
+  return client
+}
+
+/** Reads the committed values of a partition of `orders`, up to the value `last`. */
+async function readTo (client: RingMQ, last: string, options: Partial<ReaderOptions> = {}): Promise<string[]> {
+  const values: string[] = []
+  const reader = client.reader({
+    topic: 'orders',
+    partitions: [0],
+    from: 'beginning',
+    isolation: 'read-committed',
+    ...options
+  })
+  for await (const { value } of reader) {
+    values.push(String(value).trim())
+    if (values.at(-1) === last) break
+  }
+  return values
+}
+
+async function backUp ({ address }: Broker, restoreFrom: string) {
+  const { code, stdout, stderr } = await ringmq([
+    'backup',
+    'create',
+    '--store',
+    restoreFrom,
+    '--broker',
+    address,
+    '--json'
+  ])
+  if (code !== 0) throw new Error(stderr)
+  return { restoreFrom, restoreBackup: JSON.parse(String(stdout)).id as string }
+}
+
+t.test('one broker restores a salvage whose partitions and coordinators disagree', async t => {
+  const folder = await temporaryFolder(t)
+  const restoreFrom = join(folder, 'store')
+  await writeSample(await openStore(restoreFrom, { create: true }))
+  const client = connect(
+    t,
+    await openBroker(t, { dataDir: join(folder, 'data'), threads: 2, restoreFrom, restoreBackup: sampleId })
+  )
+
+  t.same(await readTo(client, 'last'), ['committing', 'last'], 'no open transaction blocks a reader')
+  const { offsets } = (await client.admin().getGroupInfo('billing'))!
+  t.same(offsets.map(({ partition, offset }) => [partition, offset]), [[0, 12], [1, 15]], 'offsets fit their logs')
+  const { config, partitions } = await client.admin().getTopicInfo('orders')
+  t.same(partitions.map(({ replicas }) => replicas), [[1], [1], [1]])
+  t.notOk(config['leader.replication.throttled.replicas'])
+
+  await client.producer({ transactionalId: 'new' }).transaction(async tx => {
+    for (const partition of [0, 1, 2]) await tx.send({ topic: 'orders', partition, value: 'new' })
+  })
+  t.same(await readTo(client, 'new', { partitions: [2] }), ['new'], 'a lost partition begins empty')
+  for (const second of [1, 3, 5]) {
+    const from = { time: Date.UTC(2020, 0, 1, 0, 0, second) }
+    t.equal((await readTo(client, 'new', { partitions: [1], from })).length, 7 - second, 'a search by time')
+  }
+  t.equal(await client.jobs().put('mail', 'new'), 2 ** 32 + 1)
+
+  const wrong = await ringmq([
+    'broker',
+    '--data-dir',
+    join(folder, 'other'),
+    '--bind-port',
+    '0',
+    '--jobs-port',
+    '0',
+    '--threads',
+    '1',
+    '--restore-from',
+    restoreFrom,
+    '--restore-backup',
+    'typo'
+  ])
+  t.match(wrong, { code: 4, stderr: new RegExp(`cannot restore: .*${sampleId}`) })
+})
+
+t.test('a backup goes from one broker to three, and back to one', async t => {
+  const folder = await temporaryFolder(t)
+  const store = join(folder, 'store')
+  const original = await openBroker(t, { dataDir: join(folder, 'original'), threads: 1 })
+  const before = connect(t, original)
+  await before.admin().createTopic({ name: 'orders', config: { 'ringmq.dedup': 'content' } })
+  const delayed = await before.delayedProducer().send({ topic: 'orders', value: 'delayed', delay: '1d' })
+  await before.producer().send({ topic: 'orders', value: 'deleted' })
+  const { offset } = await before.producer().send({ topic: 'orders', value: 'first' })
+  await before.admin().deleteRecords('orders', { 0: offset! })
+  await before.jobs().put('mail', 'old')
+  await before.jobs().setSchedule('report', { topic: 'reports', body: 'due' }, { every: '30d' })
+  const consumer = before.consumer({ group: 'billing', topics: ['orders'] })
+  await until(async () => (await consumer.poll(100)).length > 0)
+  await consumer.commitOffset('orders', 0, offset! + 1)
+  const first = await before.producer({ transactionalId: 'shop' }).transaction(async tx => {
+    await tx.send({ topic: 'orders', value: 'unfinished' })
+    return await backUp(original, store)
+  })
+
+  const three = await Brokers.three(t, first)
+  const middle = connect(t, three.running.get(0)!)
+  t.not(three.running.get(0)!.clusterId, original.clusterId)
+  t.match(await middle.admin().getGroupInfo('billing'), { state: 'Empty', offsets: [{ offset: offset! + 1 }] })
+  await middle.producer().send({ topic: 'orders', value: 'first' })
+  await middle.producer({ transactionalId: 'shop' }).transaction(async tx => {
+    await tx.send({ topic: 'orders', value: 'second' })
+  })
+  t.same(await readTo(middle, 'second'), ['first', 'second'], 'without the deleted, unfinished and duplicate messages')
+  const parent = await middle.jobs().putFlow({
+    topic: 'mail',
+    body: 'parent',
+    children: [{ topic: 'mail', body: 'child' }]
+  })
+  t.ok(parent > 2 ** 32)
+  const second = await backUp(three.running.get(1)!, store)
+
+  const options = { dataDir: join(folder, 'last'), threads: 1 }
+  await (await openBroker(t, { ...options, ...second })).close()
+  const after = connect(t, await openBroker(t, options))
+  await after.delayedProducer().reschedule(delayed.id, Date.now())
+  t.same(await readTo(after, 'delayed'), ['first', 'second', 'delayed'])
+  for (const body of ['old', 'child', 'parent']) {
+    const job = (await after.jobs().reserve('mail', { timeout: '1m' }))!
+    t.equal(Buffer.from(job.body).toString(), body)
+    await after.jobs().complete(job)
+  }
+  t.ok(await after.jobs().triggerSchedule('report') > 2 ** 33)
+})
