@@ -23,7 +23,7 @@ async function readTo (client: RingMQ, last: string, options: Partial<ReaderOpti
   const reader = client.reader({
     topic: 'orders',
     partitions: [0],
-    from: 'beginning',
+    from: 'earliest',
     isolation: 'read-committed',
     ...options
   })

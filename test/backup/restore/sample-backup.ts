@@ -80,7 +80,9 @@ export async function writeSample (store: Store, fields: Partial<Manifest> = {})
             records: [{ value }],
             timestamp: at,
             attributes: 0x10,
-            producer: { id: index + 1, epoch: 0, baseSequence: 0 }
+            producerId: index + 1,
+            producerEpoch: 0,
+            baseSequence: 0
           })
         ),
         message('last')

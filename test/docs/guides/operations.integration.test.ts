@@ -49,6 +49,10 @@ t.test('one broker', needs('openssl', 'jq'), async t => {
   await followGuide(t, 'docs/operations/thread-addresses.md', ownBrokers)
 })
 
+t.test('a restore', needs('jq'), async t => {
+  await followGuide(t, 'docs/operations/restore.md', { ...ownBrokers, before: noJobsPort })
+})
+
 t.test('monitoring', needs('java', 'mvn'), async t => {
   await followGuide(t, 'docs/operations/monitoring.md', { passes: 1, replace: await kafkaConfigs(), repeat: /^curl / })
 })
