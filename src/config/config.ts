@@ -516,7 +516,7 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   const given = sources.file === undefined
     ? new Map<string, Given>()
     : readConfigFile(sources.file, settings, problems, warnings)
-  readEnvironment(sources.environment ?? {}, given)
+  readEnvironment(sources.environment ?? {}, given, warnings)
   for (const [name, value] of Object.entries(sources.flags ?? {})) {
     if (value !== undefined) {
       given.set(name, { value, from: settingFlag(name as SettingName), typed: settingFlag(name as SettingName) })
@@ -639,10 +639,17 @@ function checkDiscovery (
 /** Matches the variables that Kubernetes sets in every container for a service named ringmq. They are not settings. */
 const serviceVariable = /^RINGMQ_(\w+_)?(SERVICE_(HOST|PORT)(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?|PORT=(tcp|udp):.*)(=|$)/
 
-function readEnvironment (environment: Readonly<Record<string, string | undefined>>, given: Map<string, Given>): void {
+function readEnvironment (
+  environment: Readonly<Record<string, string | undefined>>,
+  given: Map<string, Given>,
+  warnings: string[]
+): void {
   for (const [variable, value] of Object.entries(environment)) {
     const name = nameByVariable.get(variable)
-    if (name !== undefined && value !== undefined) {
+    if (name === undefined || value === undefined) continue
+    if (serviceVariable.test(`${variable}=${value}`)) {
+      warnings.push(`${variable}: ignored, because ${value} is the address of a Kubernetes service, and not a setting`)
+    } else {
       const before = given.get(name)
       if (before?.typed !== undefined && before.value !== value) {
         throw new ConfigError([`${variable} contradicts ${before.typed}; keep one of them`])

@@ -127,11 +127,11 @@ export const orUnlimited = (kind: Kind<number>): Kind<number> => ({
   ),
   allowed: `${kind.allowed}, or -1 for no limit`
 })
+/** Tools that read YAML 1.1, such as Helm and Ansible, turn an unquoted `on` or `off` into a boolean. */
+const choiceOf = (value: unknown): unknown =>
+  typeof value === 'boolean' ? value ? 'on' : 'off' : typeof value === 'string' ? value.trim().toLowerCase() : value
 export const oneOf = <const T extends string>(...values: readonly T[]): Kind<T> => ({
-  schema: prepared(
-    value => typeof value === 'string' ? value.trim().toLowerCase() : value,
-    v.picklist(values) as unknown as v.GenericSchema<unknown, T>
-  ),
+  schema: prepared(choiceOf, v.picklist(values) as unknown as v.GenericSchema<unknown, T>),
   allowed: `one of ${values.filter(value => value !== '').join(', ')}${
     (values as readonly string[]).includes('') ? ', or empty' : ''
   }`

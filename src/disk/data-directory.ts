@@ -276,11 +276,17 @@ async function makeAndLock ({ path, disk, lock }: DataDirectoryOptions): Promise
  */
 const nameOf = ({ device, id }: FileStat): string => `${device}:${id}`
 
+/** Names the user by number, because a container's user has another name, or none, on the host that owns the folder. */
+const notPermitted = process.getuid === undefined
+  ? 'this user may not write there'
+  : `user ${process.getuid()} may not write there; create the folder and run "chown -R ${process.getuid()} FOLDER" ` +
+    '(for a container, on the folder that is mounted), or choose another with --data-dir'
+
 /** The reasons why a folder cannot be used, by system error code. */
 const unusable: Readonly<Record<string, string>> = {
-  EACCES: 'this user may not write there',
-  EPERM: 'this user may not write there',
-  EROFS: 'its file system is read-only',
+  EACCES: notPermitted,
+  EPERM: notPermitted,
+  EROFS: 'its file system is read-only; under systemd, add the folder to ReadWritePaths',
   ENOENT: 'no folder can be made there',
   ENOTDIR: 'a file is in its way',
   EEXIST: 'a file is in its way',

@@ -209,6 +209,20 @@ t.test('variables of a Kubernetes service named ringmq are no settings', async t
   t.equal(loadConfig({ environment: { RINGMQ_PORT: '9092' } }).warnings.length, 1)
 })
 
+t.test("a Kubernetes service's address is ignored with a warning if its variable is also a setting", async t => {
+  for (const variable of ['RINGMQ_JOBS_PORT', 'RINGMQ_BIND_PORT', 'RINGMQ_ADVERTISED_PORT', 'RINGMQ_THREAD_PORT']) {
+    const { config, warnings } = loadConfig({ environment: { [variable]: 'tcp://10.0.0.1:11300' } })
+    t.same(config, brokerConfig())
+    t.match(warnings, [`${variable}: ignored, because tcp://10.0.0.1:11300 is the address of a Kubernetes service`])
+  }
+})
+
+t.test('true and false stand for on and off, as Helm writes them', async t => {
+  t.equal(loadConfig({ file: file('http.console: true') }).config.httpConsole, 'on')
+  t.equal(loadConfig({ file: file('http.console: false') }).config.httpConsole, 'off')
+  t.throws(() => loadConfig({ file: file('log.flush: true') }), /log.flush: true is not allowed/)
+})
+
 t.test('every wrong value is named with where it came from and what is allowed', async t => {
   const problems = problemsOf(() =>
     loadConfig({
