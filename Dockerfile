@@ -1,8 +1,12 @@
 # A broker from the package that `npm pack` writes: docs/operations/install.md, "In a container".
 FROM node:26-slim
 COPY ringmq-*.tgz /tmp/ringmq.tgz
-RUN npm install --global /tmp/ringmq.tgz && rm /tmp/ringmq.tgz && install --directory --owner node /data
-USER node
+# The S3 client is an optional dependency, which backups in a bucket need.
+RUN npm install --global /tmp/ringmq.tgz @aws-sdk/client-s3@3 && rm /tmp/ringmq.tgz
+# A new volume takes the owner and mode of its folder. OpenShift runs images as an arbitrary user of group 0.
+RUN install --directory --owner node --group 0 --mode 775 /data /backups
+# The user `node`. Kubernetes can verify runAsNonRoot only for a number.
+USER 1000
 ENV RINGMQ_BIND_ADDR=0.0.0.0 RINGMQ_DATA_DIR=/data
 VOLUME /data
 EXPOSE 9092 11300

@@ -19,6 +19,52 @@ security:
   # The Secret with the files of the folder `broker` that `ringmq security init` writes. Empty: NAME-security, where
   # NAME is that of the StatefulSet. Brokers reread it without a restart.
   secret: ""
+  # A Secret of type kubernetes.io/tls with the brokers' certificate, as cert-manager writes it. The Secret above then
+  # needs only cluster.secret and admin.scram, and ca.pem if clients log in with certificates.
+  tlsSecret: ""
+
+# Port 11300 for beanstalkd clients, which is closed by default if security is on. The SDK does not need it.
+jobs:
+  enabled: false
+  # Empty: clients need TLS and a certificate. With a name such as User:worker, the port has neither TLS nor a login,
+  # and whatever reaches it has that user's rights.
+  principal: ""
+
+# Brokers that know their racks spread each partition's replicas over them. Set one of these two.
+rack:
+  # The pod's label that holds its rack. Kubernetes 1.35 and newer copy topology.kubernetes.io/zone from the node.
+  label: ""
+  # The rack of each broker, in the order of the pods. This does not place the pods, so name the zones of their volumes.
+  # A change of the first restarts all brokers. After changing only another one, delete its pod.
+  names: []
+
+backup:
+  # When a CronJob makes a backup, such as "0 * * * *". Empty: never.
+  schedule: ""
+  # The number of backups to keep. 0: all.
+  keep: 48
+  # s3://BUCKET/PREFIX. Empty: the folder `ringmq` in the claim below.
+  store: ""
+  # A Secret with the bucket's variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
+  storeSecret: ""
+  # An existing PersistentVolumeClaim, which is mounted at /backups. For a restore, all brokers mount it at once.
+  claim: ""
+  # With security, the job logs in as this user, who needs the role `backup`.
+  username: backup
+  # The Secret with that user's `password`, and with `ca.pem`, the CA of the brokers' certificate. Empty: NAME-backup.
+  loginSecret: ""
+  # Further flags of `ringmq backup create`, such as [--rate, 50MB].
+  extraArgs: []
+  resources:
+    requests: { cpu: 500m, memory: 512Mi }
+    limits: { memory: 1Gi }
+
+# Fills the empty volumes of a new release from a backup, using backup.storeSecret or backup.claim.
+restore:
+  # The id that `ringmq backup list` shows. Remove it when consumers have caught up, because it suspends expiry by age.
+  backup: ""
+  # Empty: the store of `backup`.
+  from: ""
 
 # The listener for clients outside Kubernetes. Each broker gets its own Service, because clients connect to the broker
 # that leads a partition.
@@ -35,10 +81,21 @@ metrics:
   enabled: false
 
 # Further broker settings, as in a configuration file. They override the chart's own, and `listeners` adds to them.
+# In an IPv6 cluster, set bind_addr to "::". All ports of the chart then listen on that address.
 config:
   # Without this, a pod that has no CPU limit starts a thread for each core of its node, as far as its memory limit
   # allows. Keep it equal to the CPU request, and allow at least 128 MiB for each thread and 128 MiB more.
   threads: 2
+
+# Further flags of `ringmq broker`, such as [--lower-security].
+extraArgs: []
+# Further variables of the brokers, as in a container's `env`.
+extraEnv: []
+
+# The user and group id of all pods. With `auto`, the platform must assign them and an fsGroup, as OpenShift does.
+userId: 1000
+# An existing service account for all pods, such as one that has a cloud's role for the bucket.
+serviceAccountName: ""
 
 # Secrets that `config` refers to, such as those of webhooks. Each appears in /etc/ringmq/secrets/NAME.
 secrets: []

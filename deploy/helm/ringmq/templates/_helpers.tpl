@@ -28,3 +28,44 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "ringmq.securitySecret" -}}
 {{ .Values.security.secret | default (printf "%s-security" (include "ringmq.name" .)) }}
 {{- end }}
+
+{{- define "ringmq.loginSecret" -}}
+{{ .Values.backup.loginSecret | default (printf "%s-backup" (include "ringmq.name" .)) }}
+{{- end }}
+
+{{/* The parentheses allow a section to be absent, as after `helm upgrade --reuse-values` from a chart without it. */}}
+{{- define "ringmq.store" -}}
+{{- $store := or (.Values.backup).store (and (.Values.backup).claim "/backups/ringmq") }}
+{{- required "backups and restores need backup.store or backup.claim" $store }}
+{{- end }}
+
+{{/* The fields that the pods of brokers and backups share. */}}
+{{- define "ringmq.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- with .Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+securityContext:
+  runAsNonRoot: true
+  {{- if ne (toString .Values.userId) "auto" }}
+  {{- $id := or (.Values.userId | default 1000 | int64) (fail "userId must be a number or auto") }}
+  runAsUser: {{ $id }}
+  runAsGroup: {{ $id }}
+  fsGroup: {{ $id }}
+  {{- end }}
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+{{- end }}
+
+{{- define "ringmq.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}

@@ -9,7 +9,7 @@ spec:
   selector: {{- include "ringmq.selector" . | nindent 4 }}
   ports:
     - { name: kafka, port: 9092, targetPort: kafka }
-    {{- if ne (include "ringmq.securityMode" .) "on" }}
+    {{- if or (.Values.jobs).enabled (ne (include "ringmq.securityMode" .) "on") }}
     - { name: jobs, port: 11300, targetPort: jobs }
     {{- end }}
 ---

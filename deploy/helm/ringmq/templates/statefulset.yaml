@@ -1,5 +1,7 @@
 {{- $name := include "ringmq.name" . }}
 {{- $mode := include "ringmq.securityMode" . }}
+{{- $restored := (.Values.restore).backup }}
+{{- $backupClaim := and $restored (.Values.backup).claim }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -17,7 +19,7 @@ spec:
       labels: {{- include "ringmq.labels" . | nindent 8 }}
       annotations:
         # A changed setting restarts the brokers. An added one does not, unless it raises the replication factor.
-        ringmq/settings: {{ list .Values.config $mode (min 3 (int .Values.replicas)) .Values.clusterDomain (first .Values.outside.addresses) | toJson | sha256sum | quote }}
+        ringmq/settings: {{ list .Values.config $mode (min 3 (int .Values.replicas)) .Values.clusterDomain (first .Values.outside.addresses) .Values.jobs (first ((.Values.rack).names | default list)) | toJson | sha256sum | quote }}
         {{- if .Values.metrics.enabled }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9100"
@@ -26,12 +28,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "ringmq.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 90
-      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
       affinity:
         {{- with .Values.affinity }}
         {{- toYaml . | nindent 8 }}
@@ -46,27 +44,45 @@ spec:
                   matchLabels: {{- include "ringmq.selector" $ | nindent 20 }}
             {{- end }}
         {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: broker
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [broker, --config, "/etc/ringmq/config/$(POD_NAME).yaml"]
+          {{- include "ringmq.container" . | nindent 10 }}
+          args:
+            - broker
+            - --config
+            - /etc/ringmq/config/$(POD_NAME).yaml
+            {{- if $restored }}
+            - --restore-from
+            - {{ or .Values.restore.from (include "ringmq.store" .) | quote }}
+            - --restore-backup
+            - {{ quote $restored }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          {{- with and $restored (.Values.backup).storeSecret }}
+          envFrom: [{ secretRef: { name: {{ quote . }} } }]
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             # The root of a volume belongs to root, and may contain lost+found.
             - { name: RINGMQ_DATA_DIR, value: /data/ringmq }
+            {{- with .Values.config.bind_addr }}
+            # The image sets this variable, which overrides the configuration file.
+            - { name: RINGMQ_BIND_ADDR, value: {{ quote . }} }
+            {{- end }}
+            {{- with (.Values.rack).label }}
+            - name: RINGMQ_RACK
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ . }}']" } }
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             - { name: kafka, containerPort: 9092 }
             - { name: brokers, containerPort: 7001 }
-            {{- if ne $mode "on" }}
+            {{- if or (.Values.jobs).enabled (ne $mode "on") }}
             - { name: jobs, containerPort: 11300 }
             {{- end }}
             {{- if .Values.outside.addresses }}
@@ -75,16 +91,22 @@ spec:
             {{- if .Values.metrics.enabled }}
             - { name: metrics, containerPort: 9100 }
             {{- end }}
-          # The port opens once the broker has found its cluster, which may have to wait for other pods.
+          # The port opens once the broker has found its cluster, which may have to wait for other pods. That may take an
+          # hour, or a week with a restore, because a restart would begin the download again.
           startupProbe:
             tcpSocket: { port: kafka }
             periodSeconds: 2
-            failureThreshold: 1800
-          # /health also fails for a full disk or a damaged partition, which a restart does not repair.
+            failureThreshold: {{ if $restored }}302400{{ else }}1800{{ end }}
+          # Any response passes. An httpGet probe would also fail for a full disk or a damaged partition, which a restart
+          # does not repair. A tcpSocket probe would pass for a frozen broker, because the kernel accepts the connection.
           livenessProbe:
-            tcpSocket: { port: kafka }
+            exec:
+              command:
+                - node
+                - --eval
+                - "http.get('http://127.0.0.1:9092/health', { signal: AbortSignal.timeout(10000) }, r => r.resume())"
             periodSeconds: 20
-            timeoutSeconds: 10
+            timeoutSeconds: 15
             failureThreshold: 6
           readinessProbe:
             httpGet: { path: /ready, port: kafka }
@@ -94,10 +116,6 @@ spec:
             # no substitute: evictions ignore it, and so do the updates of Parallel pods in many versions of Kubernetes.
             successThreshold: 5
           resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
@@ -108,12 +126,30 @@ spec:
             {{- range $index, $secret := .Values.secrets }}
             - { name: secret-{{ $index }}, mountPath: /etc/ringmq/secrets/{{ $secret }}, readOnly: true }
             {{- end }}
+            {{- if $backupClaim }}
+            - { name: backups, mountPath: /backups, readOnly: true }
+            {{- end }}
       volumes:
+        {{- with $backupClaim }}
+        - { name: backups, persistentVolumeClaim: { claimName: {{ quote . }}, readOnly: true } }
+        {{- end }}
         - { name: tmp, emptyDir: { sizeLimit: 256Mi } }
         - { name: config, configMap: { name: {{ $name }} } }
         {{- /* 288 is the mode 0440. */}}
         {{- if ne $mode "off" }}
-        - { name: security, secret: { secretName: {{ include "ringmq.securitySecret" . | quote }}, defaultMode: 288 } }
+        {{- $secret := include "ringmq.securitySecret" . | quote }}
+        {{- with .Values.security.tlsSecret }}
+        - name: security
+          projected:
+            defaultMode: 288
+            sources:
+              - secret: { name: {{ $secret }} }
+              - secret:
+                  name: {{ quote . }}
+                  items: [{ key: tls.crt, path: cert.pem }, { key: tls.key, path: key.pem }]
+        {{- else }}
+        - { name: security, secret: { secretName: {{ $secret }}, defaultMode: 288 } }
+        {{- end }}
         {{- end }}
         {{- range $index, $secret := .Values.secrets }}
         - { name: secret-{{ $index }}, secret: { secretName: {{ quote $secret }}, defaultMode: 288 } }

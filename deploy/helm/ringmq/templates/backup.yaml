@@ -1,0 +1,78 @@
+{{- if (.Values.backup).schedule }}
+{{- $name := include "ringmq.name" . }}
+{{- $backup := .Values.backup }}
+{{- $isSecured := ne (include "ringmq.securityMode" .) "off" }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-backup
+  labels: {{- include "ringmq.labels" . | nindent 4 }}
+data:
+  profile.yaml: |
+    broker_addrs: ["{{ $name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:9092"]
+    {{- if $isSecured }}
+    tls:
+      ca_file: /etc/ringmq/login/ca.pem
+    sasl:
+      username: {{ $backup.username | default "backup" | quote }}
+      password_file: /etc/ringmq/login/password
+    {{- end }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  # The name of a CronJob has at most 52 characters.
+  name: {{ $name | trunc 45 | trimSuffix "-" }}-backup
+  labels: {{- include "ringmq.labels" . | nindent 4 }}
+spec:
+  schedule: {{ quote $backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      template:
+        metadata:
+          # With the brokers' labels, the Services and the disruption budget would take this pod for a broker.
+          labels:
+            app.kubernetes.io/name: ringmq-backup
+            app.kubernetes.io/instance: {{ quote .Release.Name }}
+        spec:
+          {{- include "ringmq.pod" . | nindent 10 }}
+          restartPolicy: Never
+          containers:
+            - name: backup
+              {{- include "ringmq.container" . | nindent 14 }}
+              args:
+                - backup
+                - create
+                - --profile
+                - /etc/ringmq/config/profile.yaml
+                - --store
+                - {{ include "ringmq.store" . | quote }}
+                {{- with $backup.keep }}
+                - --keep={{ . }}
+                {{- end }}
+                {{- range $backup.extraArgs }}
+                - {{ quote . }}
+                {{- end }}
+              {{- with $backup.storeSecret }}
+              envFrom: [{ secretRef: { name: {{ quote . }} } }]
+              {{- end }}
+              resources: {{ toJson $backup.resources }}
+              volumeMounts:
+                - { name: config, mountPath: /etc/ringmq/config, readOnly: true }
+                {{- if $isSecured }}
+                - { name: login, mountPath: /etc/ringmq/login, readOnly: true }
+                {{- end }}
+                {{- if $backup.claim }}
+                - { name: backups, mountPath: /backups }
+                {{- end }}
+          volumes:
+            - { name: config, configMap: { name: {{ $name }}-backup } }
+            {{- if $isSecured }}
+            - { name: login, secret: { secretName: {{ include "ringmq.loginSecret" . | quote }}, defaultMode: 288 } }
+            {{- end }}
+            {{- with $backup.claim }}
+            - { name: backups, persistentVolumeClaim: { claimName: {{ quote . }} } }
+            {{- end }}
+{{- end }}
