@@ -72,6 +72,14 @@ const trial: Choices = {
     command: `${quietTimers} test/clients/upgrade/run.ts`
   },
   deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
+  kubernetes: {
+    about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",
+    command: 'test/deploy/kubernetes/run.ts'
+  },
+  machine: {
+    about: 'runs the systemd units, the image and the Compose file in a virtual machine; needs root',
+    command: 'test/deploy/machine/run.ts'
+  },
   security: {
     about: "replaces a cluster's CA, fuzzes and floods its ports, and looks for leaked secrets",
     command: 'test/security/trials/run.ts'

@@ -8,9 +8,15 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { projectRoot } from '../../bench/harness.ts'
-import { Server } from '../../bench/process-stats.ts'
+import { runProgram, Server } from '../../bench/process-stats.ts'
 import { startCommand } from '../../bench/start-command.ts'
-import type { NamespaceNetwork } from '../cluster/namespaces.ts'
+import { formatAddress } from '../../src/base/address.ts'
+
+export interface Hosts {
+  readonly places: ReadonlyArray<{ readonly host: string }>
+  /** Returns the words that run a command on a host. */
+  wrapper(index: number): readonly string[]
+}
 
 export interface ContainerSpec {
   /** The names that resolve to its address. */
@@ -18,12 +24,12 @@ export interface ContainerSpec {
   /** The arguments of `ringmq`; those of the image if omitted. */
   readonly args?: readonly string[]
   readonly env: Readonly<Record<string, string>>
-  /** The files of each mounted folder, by name. */
-  readonly mounts: Readonly<Record<string, Readonly<Record<string, string>>>>
+  /** The files of each mounted folder, by name, or the path of a folder that outlives the container. */
+  readonly mounts: Readonly<Record<string, string | Readonly<Record<string, string>>>>
   /** The container's port for each port of localhost. */
   readonly published: Readonly<Record<number, number>>
   /** The URL of the readiness probe, with any host. */
-  readonly probe: string
+  readonly probe?: string
 }
 
 const dockerfile = readFileSync(join(projectRoot, 'Dockerfile'), 'utf8')
@@ -40,13 +46,14 @@ export class Container {
   readonly #address: string
   #server: Server | undefined
 
-  private constructor (spec: ContainerSpec, root: string, network: NamespaceNetwork, index: number) {
+  constructor (spec: ContainerSpec, root: string, network: Hosts, index: number) {
     this.#spec = spec
     this.#root = join(root, String(index))
     this.#wrapper = network.wrapper(index)
     this.#address = network.places[index]!.host
     for (const [folder, files] of Object.entries(spec.mounts)) {
-      mkdirSync(join(this.#root, folder), { recursive: true })
+      mkdirSync(this.#withMounts(folder), { recursive: true })
+      if (typeof files === 'string') continue
       for (const [name, text] of Object.entries(files)) {
         writeFileSync(join(this.#root, folder, name), this.#withMounts(text), { mode: 0o440 })
       }
@@ -54,7 +61,7 @@ export class Container {
   }
 
   /** Starts all containers at once, and resolves when they are ready. */
-  static async startAll (specs: readonly ContainerSpec[], root: string, network: NamespaceNetwork) {
+  static async startAll (specs: readonly ContainerSpec[], root: string, network: Hosts) {
     const containers = specs.map((spec, index) => new Container(spec, root, network, index))
     const hosts = join(root, 'hosts')
     const lines = containers.map(container => `${container.#address} ${container.#spec.hostNames.join(' ')}\n`)
@@ -64,32 +71,57 @@ export class Container {
     return containers
   }
 
-  /** Resolves when the readiness probe passes. */
-  async start (): Promise<void> {
-    const { args = imageArgs, env, probe } = this.#spec
-    const [command, ...words] = [...this.#wrapper, ...ringmq, ...args.map(word => this.#withMounts(word))]
-    const variables = Object.entries<string>({ ...imageEnv, ...env })
-    const url = Object.assign(new URL(probe), { hostname: this.#address })
+  /** Resolves when `isUp` returns true, by default when the readiness probe passes. */
+  async start (isUp = async () => await this.isReady()): Promise<void> {
     const logFile = join(dirname(this.#root), `${this.#address}.log`)
-    this.#server = await Server.start({
-      name: this.#spec.hostNames[0]!,
-      command: command!,
-      args: words,
-      env: Object.fromEntries(variables.map(([name, value]) => [name, this.#withMounts(value)])),
-      logFile
-    }, async () => {
+    this.#server = await Server.start({ name: this.#spec.hostNames[0]!, ...this.#process(), logFile }, async () => {
       await new Promise(resolve => setTimeout(resolve, 200))
-      return (await fetch(url)).ok
+      return await isUp()
     }, 180_000)
   }
 
-  async stop (): Promise<void> {
-    await this.#server?.stop('SIGTERM', 90_000)
+  /** Runs a container that ends by itself, and returns its output. @throws if it fails */
+  async complete (): Promise<string> {
+    const { command, args, env } = this.#process()
+    return (await runProgram(command, args, { env, withinMs: 180_000 })).stdout
+  }
+
+  /** Runs the command of a probe beside the container's process, and returns whether it succeeded. */
+  async passes ([program, ...words]: readonly string[]): Promise<boolean> {
+    const [command, ...args] = [...this.#wrapper, program === 'node' ? process.execPath : program!, ...words]
+    return await runProgram(command!, args, { withinMs: 60_000 }).then(() => true, () => false)
+  }
+
+  async isReady (): Promise<boolean> {
+    const { port, pathname } = new URL(this.#spec.probe!)
+    return (await fetch(`http://${formatAddress({ host: this.#address, port: Number(port) })}${pathname}`)).ok
+  }
+
+  signal (signal: NodeJS.Signals): void {
+    process.kill(this.#server!.pid, signal)
+  }
+
+  async stop (signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    await this.#server?.stop(signal, 90_000)
+  }
+
+  #process (): { command: string, args: string[], env: Record<string, string> } {
+    const { args = imageArgs, env } = this.#spec
+    const [command, ...words] = [...this.#wrapper, ...ringmq, ...args.map(word => this.#withMounts(word))]
+    const variables = Object.entries<string>({ ...imageEnv, ...env })
+    return {
+      command: command!,
+      args: words,
+      env: Object.fromEntries(variables.map(([name, value]) => [name, this.#withMounts(value)]))
+    }
   }
 
   #withMounts (text: string): string {
-    const folders = Object.keys(this.#spec.mounts).join('|')
-    return text.replace(new RegExp(`(?<=^|\\s)(${folders})\\b`, 'g'), folder => join(this.#root, folder))
+    const { mounts } = this.#spec
+    return text.replace(new RegExp(`(?<=^|\\s)(${Object.keys(mounts).join('|')})\\b`, 'g'), folder => {
+      const source = mounts[folder]
+      return typeof source === 'string' ? source : join(this.#root, folder)
+    })
   }
 
   async #publish (): Promise<void> {

@@ -38,6 +38,27 @@ t.test('the chart', needs('helm'), async t => {
   t.strictSame(await podOf('replicas=4'), pod, 'an added broker restarts no other')
   t.notSame(await podOf('config.threads=4'), pod, 'a changed setting restarts them')
   t.notSame(await podOf('replicas=1'), pod, 'so does a changed replication factor')
+  t.notSame(await podOf('rack.names={a,b,c}'), pod, 'and so do racks')
+  t.strictSame(await podOf('backup.schedule=@daily,backup.claim=b'), pod, 'a schedule of backups does not')
+  await t.resolves(
+    render('backup=null,restore=null,rack=null,jobs=null,userId=null'),
+    'reused values may lack sections'
+  )
+  t.notOk('runAsUser' in (await podOf('userId=auto')).spec.securityContext)
+
+  const objects = await render('config.bind_addr=::,jobs.enabled=true,rack.names={a,b,c},security.mode=migrate')
+  const { env } = find(objects, 'StatefulSet').spec.template.spec.containers[0]
+  const { config } = loadConfig({
+    file: { name: 'broker.yaml', text: find(objects, 'ConfigMap').data['mq-ringmq-1.yaml'] },
+    environment: {
+      RINGMQ_BIND_ADDR: '0.0.0.0',
+      ...Object.fromEntries(env.map(({ name, value }: any) => [name, value]))
+    }
+  })
+  t.has(config, { bindAddr: '::', raftAddr: '[::]:7001', rack: 'b', jobsPort: 0, listeners: [{ bind: '[::]:11300' }] })
+
+  await t.rejects(render('backup.schedule=@daily'), /need backup.store or backup.claim/)
+  await t.rejects(render('rack.names={a}'), /one name for each of the 3 brokers/)
   await t.rejects(render('outside.addresses={a:1}'), /one HOST:PORT for each of the 3 brokers/)
   await t.rejects(render('outside.addresses={a:1,b:1,c:1},security.mode=off'), /needs security.mode on/)
   await t.rejects(render('security.mode=yes'), /must be on, migrate or off/)

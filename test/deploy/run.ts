@@ -12,7 +12,8 @@ import { runProgram, Server } from '../../bench/process-stats.ts'
 import { RingMQ, type RingMQOptions } from '../../src/client/index.ts'
 import { enterNamespaces, isInside, NamespaceNetwork } from '../cluster/namespaces.ts'
 import { SecurityFolder } from '../security/kit.ts'
-import { Container, type ContainerSpec, ringmq } from './container.ts'
+import { Container, ringmq } from './container.ts'
+import { containerOf } from './pod.ts'
 import { chart, deployRoot, run } from './tools.ts'
 
 const trials = { compose, helm, systemd }
@@ -41,12 +42,7 @@ async function compose (): Promise<void> {
     probe: /http:[^']+/.exec(healthcheck.test.at(-1))![0]
   }))
   const containers = await Container.startAll(specs, root, network)
-  const [command, ...words] = [
-    ...network.wrapper(0),
-    process.execPath,
-    ...services['broker-1'].healthcheck.test.slice(2)
-  ]
-  await run(command!, ...words)
+  assert(await containers[0]!.passes(services['broker-1'].healthcheck.test.slice(1)))
   await exchange({ brokers: 'localhost:9092' }, { brokers: 'broker-1:9092' })
   const brokers = await (await fetch('http://localhost:9092/api/v1/brokers')).json() as any
   assert.equal(brokers.items.length, 3)
@@ -73,10 +69,12 @@ async function helm (): Promise<void> {
   await runProgram('sh', ['-c', `"$@"${init}`, 'sh', ...ringmq], { cwd: root, withinMs: 120_000 })
   const security = new SecurityFolder(join(root, 'security'))
   const [, secretName, secretFolder] = /create secret generic (\S+) --from-file=(\S+)/.exec(notes)!
-  const specs = podsOf(parseAllDocuments(manifest).map(document => document.toJS()), {
-    [secretName!]: filesOf(join(root, secretFolder!))
-  })
+  const objects = parseAllDocuments(manifest).map(document => document.toJS())
+  objects.push(secretOf(secretName!, join(root, secretFolder!)))
+  const pods = podsOf(objects.find(({ kind }) => kind === 'StatefulSet'))
+  const specs = pods.map(pod => containerOf(pod, objects, root))
   const containers = await Container.startAll(specs, root, network)
+  assert(await containers[0]!.passes(pods[0].spec.containers[0].livenessProbe.exec.command))
   const inside = /Clients in Kubernetes connect to (\S+)\.$/m.exec(notes)![1]!
   // A rolling update waits only for each pod's readiness.
   await exchange({ brokers: addresses, ...security.login() }, { brokers: inside, ...security.login() }, async () => {
@@ -91,44 +89,18 @@ async function helm (): Promise<void> {
   await Promise.all(containers.map(async container => await container.stop()))
 }
 
-/** Resolves the references between the chart's objects, as Kubernetes would. */
-function podsOf (objects: any[], secrets: Record<string, Record<string, string>>): ContainerSpec[] {
-  const all = (kind: string) => objects.filter(object => object.kind === kind)
-  const [{ metadata: { name: set }, spec: { replicas, serviceName, template } }] = all('StatefulSet')
-  const [{ args, env, ports, volumeMounts, readinessProbe: { httpGet } }] = template.spec.containers
-  const portOf = (name: string): number => ports.find((port: any) => port.name === name).containerPort
-  const filesIn = ({ configMap, secret }: any = {}) =>
-    configMap
-      ? all('ConfigMap').find(map => map.metadata.name === configMap.name).data
-      : secret
-      ? secrets[secret.secretName]
-      : {}
+/** Returns the pods that Kubernetes would create for a StatefulSet, without their claims. */
+function podsOf ({ metadata, spec: { replicas, serviceName, template } }: any): any[] {
   return Array.from({ length: replicas }, (_, index) => {
-    const pod = `${set}-${index}`
-    const labels = { ...template.metadata.labels, 'statefulset.kubernetes.io/pod-name': pod }
-    const services = all('Service')
-      .filter(({ spec }) => Object.entries(spec.selector).every(([label, value]) => labels[label] === value))
-    const variables = Object.fromEntries(env.map(({ name, value = pod }: any) => [name, value]))
-    return {
-      hostNames: [`${pod}.${serviceName}`, ...services.map(({ metadata }) => metadata.name)]
-        .map(name => `${name}.default.svc.cluster.local`),
-      args: args.map((word: string) => word.replace(/\$\((\w+)\)/g, (_, name: string) => variables[name])),
-      env: variables,
-      mounts: Object.fromEntries(volumeMounts.map(({ name, mountPath }: any) => [
-        mountPath,
-        filesIn(template.spec.volumes.find((volume: any) => volume.name === name))
-      ])),
-      published: Object.fromEntries(
-        services.flatMap(({ spec }) => spec.ports).filter(port => port.nodePort)
-          .map(({ nodePort, targetPort }) => [nodePort, portOf(targetPort)])
-      ),
-      probe: `http://pod:${portOf(httpGet.port)}${httpGet.path}`
-    }
+    const name = `${metadata.name}-${index}`
+    const labels = { ...template.metadata.labels, 'statefulset.kubernetes.io/pod-name': name }
+    return { metadata: { name, labels }, spec: { ...template.spec, subdomain: serviceName } }
   })
 }
 
-function filesOf (folder: string): Record<string, string> {
-  return Object.fromEntries(readdirSync(folder).map(name => [name, readFileSync(join(folder, name), 'utf8')]))
+function secretOf (name: string, folder: string): object {
+  const files = readdirSync(folder).map(file => [file, readFileSync(join(folder, file), 'base64')])
+  return { kind: 'Secret', metadata: { name }, data: Object.fromEntries(files) }
 }
 
 /** Runs the unit's command, which needs the `dist` that `npm ci` builds. */
@@ -141,9 +113,12 @@ async function systemd (): Promise<void> {
       .replace('/etc/ringmq/security', security.paths.brokerDir)
       .replace(/\/(etc|var\/\w+)\/ringmq/g, (_, folder: string) => join(root, folder === 'etc' ? '' : folder))
       .replace('broker-1.example.net', 'localhost')
-  for (const name of ['ringmq.service', 'broker.yaml']) writeFileSync(join(root, name), read(name))
+  const units = ['ringmq.service', 'ringmq-backup.service', 'ringmq-backup.timer']
+  for (const name of [...units, 'broker.yaml']) writeFileSync(join(root, name), read(name))
   // It reports an unknown key or value only as a warning.
-  assert.doesNotMatch((await run('systemd-analyze', 'verify', join(root, 'ringmq.service'))).stderr, /ringmq\.service/)
+  const { stderr } = await run('systemd-analyze', 'verify', ...units.map(unit => join(root, unit)))
+  assert.doesNotMatch(stderr, /ringmq(-backup)?\.(service|timer)/)
+  await run('systemd-analyze', 'security', '--offline=true', '--threshold=30', join(root, 'ringmq.service'))
   const [command, ...args] = /^ExecStart=(.*)/m.exec(read('ringmq.service'))![1]!.split(' ')
   const broker = await Server.start(
     { name: 'ringmq', command: command!, args, logFile: join(root, 'output') },

@@ -7,7 +7,9 @@ import { runProgram } from '../../bench/process-stats.ts'
 export const deployRoot = join(projectRoot, 'deploy')
 export const chart = join(deployRoot, 'helm/ringmq')
 
-const env = { PATH: process.env.PATH + delimiter + join(peersRoot, 'deploy/bin') }
+export const env = {
+  PATH: [process.env.PATH, join(peersRoot, 'deploy/bin'), join(peersRoot, 'kubernetes/bin')].join(delimiter)
+}
 
 /** Returns tap's option that skips a test unless all programs are installed. CI must have them. */
 export function needs (...programs: string[]): { skip: string | false } {

@@ -1,0 +1,75 @@
+/** The Helm release `mq`. Kubernetes' controllers create its pods, and this class runs them in place of a kubelet. */
+import assert from 'node:assert/strict'
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { until } from '../../until.ts'
+import { Container, type ContainerSpec, type Hosts } from '../container.ts'
+import { containerOf } from '../pod.ts'
+import { chart, run } from '../tools.ts'
+import { kubectl, list } from './control-plane.ts'
+
+export class Release {
+  brokers: Container[] = []
+  /** The pods of the brokers, as the API server returned them. */
+  pods: any[] = []
+  readonly #hosts: Hosts
+
+  /** @param hosts  one for each broker, and a last one for backups */
+  constructor (hosts: Hosts) {
+    this.#hosts = hosts
+  }
+
+  /** Installs or upgrades the release, and returns what Helm printed. @param settings  as for `--set` */
+  async apply (values: string, ...settings: string[]): Promise<string> {
+    writeFileSync('values.yaml', values)
+    const flags = ['--values=values.yaml', ...settings.map(setting => `--set=${setting}`)]
+    const { stdout, stderr } = await run('helm', 'upgrade', '--install', 'mq', chart, ...flags)
+    assert.doesNotMatch(stderr, /warning/i)
+    return stdout
+  }
+
+  /** Replaces all brokers with those of the present values, and resolves when they are ready. */
+  async start (): Promise<void> {
+    await this.#stop()
+    const [{ spec: { replicas }, metadata: { generation } }] = await list('statefulsets')
+    await kubectl(`wait statefulset/mq-ringmq --for=jsonpath={.status.observedGeneration}=${generation}`)
+    await kubectl('delete pods --all --wait=false')
+    await until(async () => (await list('pods')).length === replicas)
+    // There are no nodes from which Kubernetes could copy this label.
+    for (let index = 0; index < replicas; index++) {
+      await kubectl(`label pod mq-ringmq-${index} topology.kubernetes.io/zone=zone-${index}`)
+    }
+    this.pods = await list('pods')
+    this.brokers = await Container.startAll(await specsOf(this.pods), newFolder(), this.#hosts)
+  }
+
+  /** Runs the job of the CronJob, and returns its output. */
+  async backUp (): Promise<string> {
+    await kubectl('create job now --from=cronjob/mq-ringmq-backup')
+    const pods = async () => await list('pods --selector=job-name=now')
+    await until(async () => (await pods()).length === 1)
+    const [spec] = await specsOf(await pods())
+    assert.deepEqual(spec!.hostNames, [], 'no Service sends clients to the pod of a backup')
+    const output = await new Container(spec!, newFolder(), this.#hosts, this.#hosts.places.length - 1).complete()
+    await kubectl('delete job now --cascade=foreground')
+    return output
+  }
+
+  /** Removes the release and the volumes of its brokers. */
+  async destroy (): Promise<void> {
+    await this.#stop()
+    await run('helm', 'uninstall', 'mq')
+    await kubectl('delete pvc --selector app.kubernetes.io/name=ringmq,app.kubernetes.io/instance=mq')
+  }
+
+  async #stop (): Promise<void> {
+    await Promise.all(this.brokers.map(async broker => await broker.stop()))
+  }
+}
+
+const newFolder = (): string => resolve(mkdtempSync('pods-'))
+
+async function specsOf (pods: readonly any[]): Promise<ContainerSpec[]> {
+  const objects = await list('configmaps,secrets,services,pvc')
+  return pods.map(pod => containerOf(pod, objects, resolve('claims')))
+}
