@@ -120,7 +120,7 @@ async function bucket (): Promise<void> {
         yield chunk
       }
     }
-    const server = connect(Number(new URL(seaweed.env.AWS_ENDPOINT_URL!).port), '127.0.0.1')
+    const server = connect(seaweed.port, '127.0.0.1')
     Promise.all([pipeline(client, probing, server), pipeline(server, client)]).catch(() => client.destroy())
   })
   await once(proxy.listen(9000, '10.77.0.2'), 'listening')

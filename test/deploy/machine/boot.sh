@@ -51,10 +51,9 @@ After=multi-user.target
 User=root
 WorkingDirectory=/root
 ExecStart=/bin/sh -c "bash guest.sh $* > /dev/ttyS0 2>&1; poweroff -f"
-[Install]
-WantedBy=multi-user.target
 END
-  chroot "$root" sh -c 'systemctl --quiet enable trial && systemctl --quiet mask serial-getty@ttyS0'
+  ln -sf ../trial.service "$root/etc/systemd/system/multi-user.target.wants/"
+  ln -sf /dev/null "$root/etc/systemd/system/serial-getty@ttyS0.service"
 }
 
 mkdir -p "$folder"
@@ -65,8 +64,9 @@ make_base_image
 install_trial "$@"
 rm -f "$folder/disk.img"
 mke2fs -q -t ext4 -d "$root" "$folder/disk.img" 12G
-timeout --foreground 2h qemu-system-x86_64 -accel tcg -cpu max -smp 2 -m 6144 -nic none -no-reboot \
-  -display none -serial stdio -append 'root=/dev/vda rw console=ttyS0 quiet' \
+# With -icount, the machine's clock counts instructions, so a slow or busy host causes no timeouts in it.
+timeout --foreground 2h qemu-system-x86_64 -accel tcg -icount shift=0 -cpu Westmere -m 6144 -nic none -no-reboot \
+  -display none -serial stdio -append 'root=/dev/vda rw console=ttyS0 quiet mitigations=off' \
   -kernel "$root"/boot/vmlinuz-* -initrd "$root"/boot/initrd.img-* \
   -drive "file=$folder/disk.img,format=raw,if=virtio,cache=unsafe" < /dev/null | tee "$folder/console.log"
 grep -q 'checks passed, 0 failed' "$folder/console.log"

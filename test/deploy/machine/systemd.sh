@@ -41,6 +41,7 @@ denied_calls() { journalctl --output cat | grep -E 'SECCOMP|type=1326' | grep -o
 
 part_systemd() {
   local login; install_service
+  echo 'threads: 2' >> /etc/ringmq/broker.yaml
   mkdir -p /etc/systemd/system/ringmq.service.d
   sed -n 's/^SystemCallFilter=/[Service]\nSystemCallLog=~/p' $units/ringmq.service \
     > /etc/systemd/system/ringmq.service.d/log.conf

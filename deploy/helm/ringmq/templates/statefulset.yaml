@@ -103,8 +103,11 @@ spec:
             exec:
               command:
                 - node
+                - --no-concurrent-sparkplug
                 - --eval
-                - "http.get('http://127.0.0.1:9092/health', { signal: AbortSignal.timeout(10000) }, r => r.resume())"
+                - |
+                  setTimeout(() => process.exit(1), 10000)
+                  fetch('http://127.0.0.1:9092/health').then(() => process.exit(0), () => process.exit(1))
             periodSeconds: 20
             timeoutSeconds: 15
             failureThreshold: 6
