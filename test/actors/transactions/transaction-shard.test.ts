@@ -182,3 +182,40 @@ t.test('all lose their power, and go on', async t => {
   t.same(cluster.crashes, [])
   await cluster.close()
 })
+
+t.test('backups pause the coordinator', async t => {
+  const shard = new Shard()
+  const { cluster } = shard
+  const { producerId, epoch } = await shard.call(init)
+  const leader = cluster.leader!
+  const step = (step: string, cutId: number): Promise<any> => shard.call({ kind: 'backup-step', step, cutId })
+  for (const cutId of [1, 2, 3, 4]) await step('hold', cutId)
+
+  cluster.links.delayMs = () => 10
+  shard.ask(leader, { ...join, producerId, epoch })
+  await cluster.until(() => leader.state.uncommittedCount > 0, 'an entry in flight')
+  t.equal((await step('mark', 1)).bounds.end, leader.log.logEndOffset, 'the snapshot waits for entries in flight')
+  const requests = [end, join].map(request => shard.ask(leader, { ...request, producerId, epoch }))
+  const errorCodes = (): unknown[] => requests.map(correlation => shard.respond(leader, correlation)?.errorCode)
+  await cluster.run(1000)
+  await step('mark', 2)
+  t.match(await step('resume', 1), { errorCode: 0 })
+  await cluster.run(300)
+  t.same([errorCodes(), shard.markers], [[undefined, undefined], []], 'a second cut keeps the pause')
+  await cluster.run(400)
+  t.same(errorCodes(), [0, 0], 'but does not extend it, and no request fails')
+  t.match(await step('resume', 2), { errorCode: ErrorCode.INVALID_TXN_STATE }, 'that cut must be repeated')
+  t.match(await step('mark', 3), { errorCode: ErrorCode.CONCURRENT_TRANSACTIONS }, 'no pause follows at once')
+
+  await cluster.run(1500)
+  await step('mark', 3)
+  await cluster.run(4000)
+  t.match(await step('resume', 3), { errorCode: 0 }, 'a slow cut is valid if nothing was written')
+
+  await step('mark', 4)
+  const commit = shard.ask(leader, { ...end, producerId, epoch })
+  await step('release', 4)
+  await cluster.run(100)
+  t.match(shard.respond(leader, commit), { errorCode: 0 }, 'a release ends the pause')
+  await cluster.close()
+})

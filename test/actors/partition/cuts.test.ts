@@ -1,0 +1,127 @@
+/** A partition's holds for backups, in virtual time. */
+import t, { type Test } from 'tap'
+import { cutLimits } from '../../../src/domain/cut-steps.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { CompactedCluster, recordsOf } from './compaction-kit.ts'
+import { PartitionCluster, type Replying } from './replicated-kit.ts'
+
+t.setTimeout(600_000)
+
+const { NONE, INVALID_REQUEST, NOT_LEADER_OR_FOLLOWER, OFFSET_NOT_AVAILABLE, RESOURCE_NOT_FOUND } = ErrorCode
+
+function backupOf (cluster: PartitionCluster, node: Replying) {
+  const step = (step: string, cutId = 1): Promise<any> => cluster.call(node, { kind: 'backup-step', cutId, step })
+  return {
+    step,
+    errorsOf: (...steps: string[]) => Array.fromAsync(steps, async name => (await step(name)).errorCode),
+    read: (offset: number, cutId = 1) =>
+      cluster.call(node, { kind: 'backup-read', cutId, isSnapshot: false, offset, end: 1e9, bytesMax: 1000 })
+  }
+}
+
+/** Starts a partition whose log has several segments. */
+async function filled (t: Test, initial = [1, 2, 3]) {
+  const cluster = new PartitionCluster({ initial, config: { segmentBytesMax: 200, retentionMs: -1 } })
+  t.teardown(() => cluster.close())
+  await cluster.fill(6)
+  const leader = cluster.leader!
+  const deleteAll = (node = leader): Promise<unknown> => cluster.call(node, { kind: 'delete-records', offset: -1 })
+  return { cluster, leader, deleteAll, ...backupOf(cluster, leader) }
+}
+
+t.test('late, doubled and reordered steps', async t => {
+  const { cluster, step, errorsOf, read } = await filled(t)
+  t.same(await backupOf(cluster, cluster.followers[0]!).errorsOf('hold'), [NOT_LEADER_OR_FOLLOWER])
+  t.same(await errorsOf('mark', 'hold', 'confirm'), [RESOURCE_NOT_FOUND, NONE, INVALID_REQUEST])
+  const { bounds } = await step('mark')
+  await cluster.fill(1)
+  await step('hold')
+  t.same((await step('mark')).bounds, bounds, 'the end stays')
+  t.same(await errorsOf('confirm', 'release', 'release', 'renew', 'hold'), [0, 0, 0, RESOURCE_NOT_FOUND, 0])
+  t.match(await read(0), { errorCode: RESOURCE_NOT_FOUND }, 'a late hold does not revive the cut')
+})
+
+t.test('a hold keeps deleted segments and the thread, until its client dies', async t => {
+  const { cluster, leader, step, errorsOf, read, deleteAll } = await filled(t, [1])
+  const partition = cluster.partitions.get(leader.member)!
+  cluster.ask(leader, { kind: 'delete-records', offset: 4 })
+  await errorsOf('hold', 'mark')
+  await deleteAll()
+  for (let i = 0; i < 3; i++) {
+    await cluster.run(cutLimits.holdMs / 2)
+    await step('renew')
+  }
+  t.match([await read(0), partition.canMove], [{ errorCode: NONE, plan: { offset: 0 } }, false])
+  await cluster.until(() => leader.log.firstOffset > 0, 'the deletion', 2 * cutLimits.holdMs)
+  t.match([await read(0), partition.canMove], [{ errorCode: RESOURCE_NOT_FOUND }, true])
+})
+
+t.test('a nearly full disk ends only a hold that costs space', async t => {
+  const { cluster, leader, step, deleteAll } = await filled(t, [1])
+  leader.disk.capacity = cutLimits.freeBytesMin
+  await step('hold')
+  await cluster.run(3000)
+  t.match(await step('renew'), { errorCode: NONE })
+  await deleteAll()
+  await cluster.run(3000)
+  t.match(await step('renew'), { errorCode: RESOURCE_NOT_FOUND })
+})
+
+t.test('holds are limited in number and size', async t => {
+  const { step } = await filled(t, [1])
+  const renew = (...ids: number[]): Promise<number[]> => Array.fromAsync(ids, async id => (await step('renew', id)).errorCode)
+  for (let id = 1; id <= cutLimits.holdsMax; id++) await step('hold', id)
+  await renew(1)
+  await step('hold', 100)
+  t.same(await renew(1, 2, 3, 100), [NONE, RESOURCE_NOT_FOUND, NONE, NONE])
+  t.intercept(cutLimits, 'snapshotBytesMax', { value: 1 })
+  await step('hold', 101)
+  t.same(await renew(100, 101), [RESOURCE_NOT_FOUND, NONE])
+})
+
+t.test('a leader that is cut off cannot confirm, and serves its hold until its log is reset', async t => {
+  const { cluster, leader, errorsOf, read, deleteAll } = await filled(t)
+  cluster.links.apart.add(leader.member)
+  cluster.tellPeers(leader.member, false)
+  t.same(await errorsOf('hold', 'mark', 'confirm'), [NONE, NONE, NOT_LEADER_OR_FOLLOWER])
+  t.match([await read(0), await read(0, 0)], [{ plan: { offset: 0 } }, { errorCode: NOT_LEADER_OR_FOLLOWER }])
+  const successor = await cluster.elected()
+  for (let i = 0; i < 6; i++) cluster.produce(successor, ['x'.repeat(100)])
+  await cluster.run(100)
+  await deleteAll(successor)
+  await cluster.until(() => successor.log.firstOffset > leader.log.logEndOffset, 'the deletion', 45_000)
+  t.same(await errorsOf('renew'), [NONE])
+  cluster.links.apart.clear()
+  cluster.tellPeers(leader.member, true)
+  await cluster.until(() => leader.log.firstOffset > 0, 'the reset')
+  t.match(await read(0), { errorCode: RESOURCE_NOT_FOUND })
+})
+
+t.test('a cut includes a committed batch that the leader has not written yet', async t => {
+  const { cluster, leader, step, read } = await filled(t)
+  const offset = leader.log.logEndOffset
+  leader.disk.delayMs = () => 100
+  cluster.produce(leader, ['slow'])
+  await cluster.until(() => leader.replica.highWatermark > offset, 'the commit')
+  await step('hold')
+  t.equal((await step('mark')).bounds.end, offset + 1)
+  t.match(await read(offset), { errorCode: OFFSET_NOT_AVAILABLE })
+  leader.disk.delayMs = () => 0
+  await cluster.even()
+  t.match(await read(offset), { errorCode: NONE, plan: { offset } })
+})
+
+t.test('a compaction round in flight finishes, but no later value replaces one of the cut', async t => {
+  const cluster = new CompactedCluster({ initial: [1] })
+  const node = cluster.at(1)
+  const { errorsOf } = backupOf(cluster, node)
+  await cluster.put('a=1', 'a=2')
+  await cluster.until(() => node.log.compaction.isRunning, 'a round')
+  await errorsOf('hold', 'mark')
+  await cluster.put('a=3')
+  await cluster.run(40_000)
+  t.same(recordsOf(node), ['a=2', 'a=3'])
+  t.same(await errorsOf('confirm', 'release'), [NONE, NONE])
+  await cluster.hold(['a=3'])
+  await cluster.end()
+})

@@ -1,0 +1,48 @@
+/** Cuts of a cluster whose brokers stop. */
+import t from 'tap'
+import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
+import { backupLevel } from '../../src/base/versions.ts'
+import { RingMQ, startBroker } from '../../src/index.ts'
+import { Brokers } from '../broker/brokers.ts'
+import { cutterOf, valuesOf } from './cut-kit.ts'
+
+t.setTimeout(300_000)
+
+t.test('a broker stops during a backup', async t => {
+  const brokers = await Brokers.three(t, { threads: 2 })
+  const all = [...brokers.running.values()]
+  await using client = new RingMQ({ brokers: all.map(({ address }) => address), timeoutMs: '1m' })
+  await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
+  await client.admin().createTopic({ name: 'single', partitions: 3, replicas: 1 })
+  const producer = client.producer({ topic: 'orders' })
+  for (const partition of [0, 1, 2]) await producer.send({ partition, value: `${partition}` })
+  const expected = [['0'], ['1'], ['2']]
+  t.intercept(clusterWaits, 'holderMs', { value: 100 })
+  const { source, repeats } = cutterOf(t, ...all)
+  const logs = (await source.describe()).partitions.filter(({ topic }) => topic === 'orders')
+
+  const values = await source.withCut(['single'], async ({ partitions }) => {
+    if (brokers.running.size === 3) {
+      const { leader } = (await client.admin().describeTopic('orders')).partitions[0]!
+      const { name } = (await brokers.status(0)).brokers.find(({ nodeId }) => nodeId === leader)!
+      await brokers.stop(Number(name.at(-1)))
+    }
+    return await Array.fromAsync(partitions, ({ log }) => valuesOf(log))
+  })
+  t.same(values, expected, 'the next cut uses the other brokers')
+  t.match(repeats.join(), /cannot read orders-\d: broker \d is unreachable/)
+  t.same(await Promise.all(logs.map(({ log }) => valuesOf(log))), expected, 'reads follow the leaders')
+
+  t.intercept(clusterWaits, 'leaderMs', { value: 200 })
+  await t.rejects(source.withCut([], async () => {}), { message: /^cannot take a cut: .*single-\d/ }, 'none is left out')
+})
+
+t.test('a cluster at an earlier feature level refuses', async t => {
+  const features = { min: 1, max: backupLevel - 1 }
+  const broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal' }, { features })
+  t.teardown(() => broker.close())
+  await t.rejects(cutterOf(t, broker).source.describe(), {
+    problem: 'rejected',
+    message: 'backups need feature level 14, and the cluster is at 13: upgrade all brokers'
+  })
+})

@@ -1,0 +1,109 @@
+/** Cuts of one broker with several threads. */
+import kafkajs from 'kafkajs'
+import t from 'tap'
+import { type Cut, TopicDeleted } from '../../src/backup/source.ts'
+import { decode } from '../../src/base/encoding/msgpack.ts'
+import type { Offset } from '../../src/base/ids.ts'
+import { backupLevel } from '../../src/base/versions.ts'
+import { cutLimits } from '../../src/domain/cut-steps.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
+import { apis } from '../../src/protocol/apis.ts'
+import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
+import { append, batchOf, createTopic, deleteTopic } from '../broker/requests.ts'
+import { until } from '../until.ts'
+import { cutterOf, valuesOf } from './cut-kit.ts'
+
+t.setTimeout(300_000)
+
+const namesOf = async ({ partitions }: Cut): Promise<string[]> => partitions.map(({ topic }) => topic)
+
+t.test('a broker with three threads', async t => {
+  const broker = await openBroker(t, { threads: 3, dataDir: await temporaryFolder(t) })
+  const client = await openClient(t, broker)
+
+  await t.test('an empty cluster has only metadata, which is read in pieces', async t => {
+    t.intercept(cutLimits, 'pieceBytesMax', { value: 7 })
+    const cut = await cutterOf(t, broker).source.withCut([], async cut => cut)
+    t.match(cut, { featureLevel: backupLevel, securityMode: 'off', pauseMs: 0, partitions: { length: 0 } })
+    t.same(decode<unknown[]>(cut.metadata.state).slice(0, 2), ['metadata-1', cut.metadata.end])
+  })
+
+  await t.test('a cut has what was committed before it, and nothing later', async t => {
+    await createTopic(client, 'orders', 3)
+    await createTopic(client, 'scratch')
+    const values = ['a', 'b', 'c', 'd'].map(letter => letter.repeat(100_000))
+    for (const index of [0, 1, 2]) for (const value of values) await append(client, 'orders', index, batchOf([value]))
+    await cutterOf(t, broker).source.withCut(['scratch'], async cut => {
+      t.same(await namesOf(cut), ['orders', 'orders', 'orders'])
+      for (const { partition, log, bounds } of cut.partitions) {
+        await append(client, 'orders', partition, batchOf(['late']))
+        t.ok(String(await valuesOf(log)) === String(values))
+        t.match(bounds, { firstOffset: 0, end: 4, visibleEnd: 4, lastTerm: await log.termAt(3 as Offset) })
+        t.equal(await log.termAt(4 as Offset), undefined)
+      }
+    })
+  })
+
+  await t.test('topics that come and go', async t => {
+    const cutter = cutterOf(t, broker)
+    const { partitions } = await cutter.source.describe()
+    await deleteTopic(client, 'orders')
+    await until(() => partitions[0]!.log.status().then(() => false, error => error instanceof TopicDeleted))
+    cutter.before = step => step === 'confirm' && cutter.repeats.length === 0 && createTopic(client, 'new')
+    t.same(await cutter.source.withCut([], namesOf), ['scratch', 'new'])
+    t.same(cutter.repeats, ['new-0: created during the cut'])
+
+    cutter.before = step => step === 'confirm' && createTopic(client, `new${cutter.repeats.length}`)
+    await t.rejects(cutter.source.withCut([], namesOf), { message: /^the cut failed 5 times: new5-0: created/ })
+  })
+
+  await t.test('holds are renewed until they are released', async t => {
+    t.intercept(cutLimits, 'holdMs', { value: 60 })
+    const cutter = cutterOf(t, broker)
+    let renewals = 0
+    cutter.before = step => step === 'renew' && renewals++
+    const { partitions } = await cutter.source.withCut([], cut => until(() => renewals >= 2).then(() => cut))
+    await t.rejects(partitions[0]!.state(), { message: /^cannot read scratch-0: broker \d+ no longer holds the data/ })
+  })
+
+  await t.test('invalid requests', async t => {
+    const topicId = await createTopic(client, 'checked')
+    const partitions = [{ topicId, partition: 0 }, { topicId, partition: 0 }, { topicId, partition: -1 }]
+    const invalid = { errorCode: ErrorCode.INVALID_REQUEST }
+    t.match(await client.call(apis.backupStep, 0, { cutId: 1, step: 'dance', partitions }), invalid)
+    t.match(await client.call(apis.backupStep, 0, { cutId: 0, step: 'hold', partitions }), invalid)
+    t.match(await client.call(apis.backupRead, 0, { ...partitions[0]!, offset: -1, maxBytes: 1 }), invalid)
+    const response = await client.call(apis.backupStep, 0, { cutId: 1, step: 'release', partitions })
+    t.same(response.partitions.map(({ errorCode }) => errorCode), [0, 0, ErrorCode.NOT_LEADER_OR_FOLLOWER])
+  })
+
+  await t.test('transactions go on while cuts are taken', async t => {
+    await createTopic(client, 'pairs', 2)
+    const retry = { initialRetryTime: 20, retries: 20 }
+    const kafka = new kafkajs.Kafka({ brokers: [broker.address], logLevel: kafkajs.logLevel.NOTHING, retry })
+    const producer = kafka.producer({ transactionalId: 'pairs', maxInFlightRequests: 1, idempotent: true })
+    await producer.connect()
+    t.teardown(() => producer.disconnect())
+    const commit = async (value: string): Promise<void> => {
+      const transaction = await producer.transaction()
+      await transaction.send({ topic: 'pairs', messages: [0, 1].map(partition => ({ partition, value })) })
+      await transaction.commit()
+    }
+    await commit('before')
+    const cutter = cutterOf(t, broker)
+    let marks = 0
+    let during: Promise<void> | undefined
+    cutter.before = step => {
+      if (step === 'mark' && ++marks === 2) during = commit('during')
+    }
+    await cutter.source.withCut([], async ({ partitions }) => {
+      await during
+      const { pairs, __transactions } = Object.groupBy(partitions, ({ topic }) => topic)
+      const values = await Promise.all(pairs!.map(({ log }) => valuesOf(log)))
+      t.match(values, [['before'], ['before']])
+      t.same(values[0], values[1])
+      const states = await Promise.all(__transactions!.map(({ state }) => state()))
+      t.equal(states.filter(state => Buffer.from(state).includes('pairs')).length, 1)
+    })
+  })
+})
