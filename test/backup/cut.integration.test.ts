@@ -1,9 +1,10 @@
 /** Cuts of a cluster whose brokers stop. */
 import t from 'tap'
+import { startRingmq } from '../../bench/subjects.ts'
 import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
-import { backupLevel } from '../../src/base/versions.ts'
-import { RingMQ, startBroker } from '../../src/index.ts'
+import { RingMQ } from '../../src/index.ts'
 import { Brokers } from '../broker/brokers.ts'
+import { temporaryFolder } from '../broker/kit.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 
 t.setTimeout(300_000)
@@ -14,8 +15,8 @@ t.test('a broker stops during a backup', async t => {
   await using client = new RingMQ({ brokers: all.map(({ address }) => address), timeoutMs: '1m' })
   await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
   await client.admin().createTopic({ name: 'single', partitions: 3, replicas: 1 })
-  const producer = client.producer({ topic: 'orders' })
-  for (const partition of [0, 1, 2]) await producer.send({ partition, value: `${partition}` })
+  const producer = client.producer()
+  for (const partition of [0, 1, 2]) await producer.send({ topic: 'orders', partition, value: `${partition}` })
   const expected = [['0'], ['1'], ['2']]
   t.intercept(clusterWaits, 'holderMs', { value: 100 })
   const { source, repeats } = cutterOf(t, ...all)
@@ -34,15 +35,19 @@ t.test('a broker stops during a backup', async t => {
   t.same(await Promise.all(logs.map(({ log }) => valuesOf(log))), expected, 'reads follow the leaders')
 
   t.intercept(clusterWaits, 'leaderMs', { value: 200 })
-  await t.rejects(source.withCut([], async () => {}), { message: /^cannot take a cut: .*single-\d/ }, 'none is left out')
+  await t.rejects(
+    source.withCut([], async () => {}),
+    { message: /^cannot take a cut: .*single-\d/ },
+    'none is left out'
+  )
 })
 
 t.test('a cluster at an earlier feature level refuses', async t => {
-  const features = { min: 1, max: backupLevel - 1 }
-  const broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal' }, { features })
-  t.teardown(() => broker.close())
-  await t.rejects(cutterOf(t, broker).source.describe(), {
+  const env = { NODE_OPTIONS: `--import ${import.meta.resolve('../cluster/first-level.ts')}` }
+  const broker = await startRingmq({ flush: 'os', threads: 1, dataDir: await temporaryFolder(t), env })
+  t.teardown(() => broker.stop())
+  await t.rejects(cutterOf(t, { address: `127.0.0.1:${broker.port}` }).source.describe(), {
     problem: 'rejected',
-    message: 'backups need feature level 14, and the cluster is at 13: upgrade all brokers'
+    message: 'backups need feature level 14, and the cluster is at 1: upgrade all brokers'
   })
 })

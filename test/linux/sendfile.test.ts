@@ -351,9 +351,10 @@ t.test('what is copied although sendfile works', onlySendfile, async t => {
   t.equal(await isLent(segment.read()), true)
   t.equal(await isLent(segment.read({}, 70_000)), false, 'less than 64 KiB')
   t.equal(await isLent(segment.read({ highWatermark: 7 })), false, 'uncommitted batches')
-  t.equal(await isLent(segment.read({ visibleOnly: false })), false, 'batches for a follower')
   t.equal(await isLent(files.write(repeated(100, 4000)).read()), false, 'small batches')
-  t.equal(await isLent(files.write(plain.toSpliced(6, 0, batch(20, 0x20))).read()), false, 'a hidden batch')
+  const withHidden = files.write(plain.toSpliced(6, 0, batch(20, 0x20)))
+  t.equal(await isLent(withHidden.read()), false, 'a hidden batch')
+  t.equal(await isLent(withHidden.read({ visibleOnly: false })), true, 'unless a backup reads it')
   const transaction = files.write(plain.toSpliced(6, 0, batch(20, 0x10, 7)))
   t.equal(await isLent(transaction.read()), true)
   t.equal(

@@ -182,7 +182,7 @@ t.test('a new connection does not escape a deep debt, and a removed quota releas
   t.equal((await held).bytes, batch.length)
 })
 
-t.test('looking at waiting messages, jobs and schedules counts as consuming', async t => {
+t.test('backups, and looking at waiting messages, jobs and schedules, count as consuming', async t => {
   const sdk = new RingMQ({ brokers: `127.0.0.1:${listener('root').port}` })
   t.teardown(async () => await sdk.close())
   await sdk.delayedProducer().produceDelayedAfter({ topic: 'waiting', value }, '1h', { ownId: 'later' })
@@ -190,10 +190,12 @@ t.test('looking at waiting messages, jobs and schedules counts as consuming', as
   await sdk.jobs().setSchedule('rare', { topic: 'looked-at', body: value }, { every: '3650d' })
   await limit(t, { user: 'app', 'client-id': null }, { consumer_byte_rate: 1 })
   const topics = [{ name: 'waiting', partitions: [{ index: 0, messages: [{ ownId: 'later' }] }] }]
+  const { topicId } = (await roots[0]!.call(apis.metadata, 12, { topics: [{ name: 'waiting' }] })).topics[0]!
   const search = { text: 'x', inAnyState: true, cursor: '' }
   for (
     const [api, plain, withContent] of [
       [apis.delayedQuery, { topics }, { withContent: true }],
+      [apis.backupRead, { topicId, partition: 0, offset: 0, maxBytes: 1 }, { end: 1 }],
       [apis.jobFind, { tube: 'looked-at' }, { withBody: true, search }],
       [apis.scheduleControl, { name: 'rare', action: 'pause' }, { action: 'show' }]
     ] as const

@@ -51,7 +51,7 @@ const cases = [...ownCases, ...kafkaCases, ...changingCases]
 /** The APIs that only read, and the ordinary work of producers and consumers. Any other API must audit its changes. */
 const unaudited = [
   /^(describe|list|find|explain)|(List|Status|State|Query|Find|[fF]etch)$/,
-  /^(offsetForLeaderEpoch|ownAcls|whoAmI|jobWait|jobChildren|alterReplicaLogDirs)$/,
+  /^(offsetForLeaderEpoch|ownAcls|whoAmI|jobWait|jobChildren|alterReplicaLogDirs|backupRead)$/,
   /[pP]roduce$|^(halfPrepare|halfCheck|orderedSlots|jobPut|joinGroup|syncGroup|heartbeat|txnOffsetCommit)$|Txn$/
 ]
 

@@ -72,6 +72,7 @@ export class Brokers {
   readonly #signal: AbortSignal | undefined
   /** Selects the broker that describes the cluster. It advances when that broker fails. */
   #turn = 0
+  #clusterId: string | undefined
 
   constructor (port: ClusterPort, signal?: AbortSignal) {
     this.port = port
@@ -112,6 +113,10 @@ export class Brokers {
       throw error
     })
     const { topics, ...facts } = response.cluster!
+    // A restored cluster has the same topic ids as its original, and may start at the same addresses.
+    if ((this.#clusterId ??= facts.clusterId) !== facts.clusterId) {
+      throw new BackupError('rejected', `the cluster's id changed from ${this.#clusterId} to ${facts.clusterId}`)
+    }
     const partitions = topics.flatMap(({ name: topic, topicId, leaders, ...rest }) =>
       leaders.map((broker, partition) => ({ topic, topicId: topicId as TopicId, partition, broker, ...rest }))
     )

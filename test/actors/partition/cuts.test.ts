@@ -69,7 +69,8 @@ t.test('a nearly full disk ends only a hold that costs space', async t => {
 
 t.test('holds are limited in number and size', async t => {
   const { step } = await filled(t, [1])
-  const renew = (...ids: number[]): Promise<number[]> => Array.fromAsync(ids, async id => (await step('renew', id)).errorCode)
+  const renew = (...ids: number[]): Promise<number[]> =>
+    Array.fromAsync(ids, async id => (await step('renew', id)).errorCode)
   for (let id = 1; id <= cutLimits.holdsMax; id++) await step('hold', id)
   await renew(1)
   await step('hold', 100)

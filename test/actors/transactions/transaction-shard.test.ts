@@ -54,6 +54,7 @@ class Shard {
           wallMs: now => 1e12 + now
         }),
         takes: isTransactionMessage,
+        pausesForCuts: true,
         needsNoLog: () => false,
         configOf: () => config,
         metrics: { leading: () => {}, rejecting: () => {}, accepting: () => {} }

@@ -663,6 +663,27 @@ export const requests: readonly GoldenRequest[] = [
       02 03 2f64 02 02 74 02 00000003 00 00 00`)
   },
   {
+    api: apis.backupRead,
+    version: 0,
+    correlationId: 22,
+    clientId: null,
+    message: { cutId: 7, topicId: 'ab'.repeat(16), partition: 1, isSnapshot: false, offset: 2, end: 3, maxBytes: 4 },
+    frame: frame(`
+      2728 0000 00000016 ffff 00
+      0000000000000007 abababababababababababababababab 00000001 00
+      0000000000000002 0000000000000003 00000004 00`)
+  },
+  {
+    api: apis.backupStep,
+    version: 0,
+    correlationId: 22,
+    clientId: null,
+    message: { cutId: 7, step: 'mark', partitions: [{ topicId: 'ab'.repeat(16), partition: 1 }] },
+    frame: frame(`
+      2729 0000 00000016 ffff 00
+      0000000000000007 05 6d61726b 02 abababababababababababababababab 00000001 00 00`)
+  },
+  {
     api: apis.admitBroker,
     version: 0,
     correlationId: 22,
@@ -1810,6 +1831,41 @@ export const responses: readonly GoldenResponse[] = [
     message: { throttleTimeMs: 0, topics: [{ name: 't', partitions: [{ index: 3, errorCode: 57 }] }] },
     frame: frame(`
       00000016 00 00000000 02 02 74 02 00000003 0039 00 00 00`)
+  },
+  {
+    api: apis.backupRead,
+    version: 0,
+    correlationId: 22,
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      errorMessage: null,
+      firstOffset: 1,
+      end: 9,
+      bytes: 5,
+      cleanEnd: 4,
+      purgeEnd: 3,
+      previousTerm: 2,
+      data: Uint8Array.of(0xee)
+    },
+    frame: frame(`
+      00000016 00 00000000 0000 00
+      0000000000000001 0000000000000009 0000000000000005 0000000000000004 0000000000000003
+      00000002 02 ee 00`)
+  },
+  {
+    api: apis.backupStep,
+    version: 0,
+    correlationId: 22,
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      errorMessage: null,
+      cluster: null,
+      partitions: [{ errorCode: 6, bounds: null }]
+    },
+    frame: frame(`
+      00000016 00 00000000 0000 00 ff 02 0006 ff 00 00`)
   },
   {
     api: apis.admitBroker,

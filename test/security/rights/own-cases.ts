@@ -248,6 +248,16 @@ const clusterCases = [
   ...casesOf('alterSilence', {
     'an unknown one': { needs: ['Cluster Alter'], request: () => ({ id: 'none', durationMs: 0 }) }
   }),
+  ...casesOf('backupStep', {
+    metadata: { needs: ['Cluster ClusterAction'], request: () => ({ cutId: 0, step: 'describe' }) },
+    hold: { needs: ['Cluster ClusterAction'], request: () => ({ cutId: 1, step: 'hold' }) }
+  }),
+  ...casesOf('backupRead', {
+    'an unknown log': {
+      needs: ['Cluster ClusterAction'],
+      request: () => ({ topicId: 'f'.repeat(32), partition: 0, offset: 0, maxBytes: 1 })
+    }
+  }),
   ...casesOf('noteBackup', {
     one: { needs: ['Cluster ClusterAction'], request: () => ({ id: 'nightly', createdMs: Date.now(), bytes: 1 }) }
   }),
