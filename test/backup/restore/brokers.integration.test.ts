@@ -141,3 +141,28 @@ t.test('a backup goes from one broker to three, and back to one', async t => {
   }
   t.ok(await after.jobs().triggerSchedule('report') > 2 ** 33)
 })
+
+t.test('two founders serve while the third finds damage, and it catches up after its own restore', async t => {
+  const folder = await temporaryFolder(t)
+  const [good, bad] = [join(folder, 'good'), join(folder, 'bad')]
+  await writeSample(await openStore(good, { create: true }))
+  const store = await openStore(bad, { create: true })
+  const { name, bytes } = (await writeSample(store)).partitions[0]!.chunks[1]!
+  await store.put(name, [new Uint8Array(bytes)])
+  const brokers = await Brokers.stopped(t, { restoreFrom: good, restoreBackup: sampleId })
+  // The broker with the first address founds the cluster, so the others would wait for it if it were the one to fail.
+  brokers.raftPorts.sort()
+  await Promise.all([
+    brokers.start(0),
+    brokers.start(1),
+    t.rejects(brokers.start(2, 'b2', { restoreFrom: bad }), new RegExp(`${name} is damaged`))
+  ])
+  const client = connect(t, brokers.running.get(0)!)
+  t.same(await readTo(client, 'last'), ['committing', 'last'])
+
+  await brokers.start(2)
+  await brokers.live()
+  // The topic acknowledges a write only when all three replicas have it.
+  await client.producer().send({ topic: 'orders', partition: 0, value: 'new' })
+  t.same(await readTo(client, 'new'), ['committing', 'last', 'new'])
+})
