@@ -95,7 +95,7 @@ async function copy ({ store, port, signal, excluded, full, bytesPerSecond }: Ru
   const bar = await showProgress('copying {bar} {percentage}% {copied}', 100, { copied: '' })
   let [copiedBytes, estimatedBytes] = [0, 0]
   return await createBackup({
-    source: new RunningCluster(port, { signal }),
+    source: new RunningCluster(port, { signal, onRepeat: reason => warn(`${reason}; trying again`) }),
     store,
     port,
     signal,

@@ -37,11 +37,13 @@ t.test('the security guides', needs('openssl', 'kcat'), async t => {
 
 t.test('the console', async t => await followGuide(t, 'docs/guides/console.md'))
 
+t.test('making backups', async t => await followGuide(t, 'docs/operations/backup.md'))
+
 t.test('one broker', needs('openssl', 'jq'), async t => {
   // test/package packs and installs the package.
   const replace = { 'npm ': ': npm ', 'docker ': ': docker ' }
   await followGuide(t, 'docs/operations/install.md', { ...ownBrokers, replace })
-  await followGuide(t, 'docs/operations/backup.md', {
+  await followGuide(t, 'docs/operations/folder-copy.md', {
     ...ownBrokers,
     continuedBy: ['docs/operations/troubleshooting.md', 'docs/operations/damaged-data.md']
   })
