@@ -1,0 +1,75 @@
+/** Salvages folders that each release wrote, and compares the restored cluster with what that release served. */
+import { cpSync, globSync, readFileSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { accessAtOnce } from '../../compat/0727fdaa/access.ts'
+import { type Handles, readContents } from '../../compat/0727fdaa/contents.ts'
+import { journalsAtOnce } from '../../compat/0727fdaa/journals.ts'
+import { checkLimits, checkWorkflows } from '../../compat/0727fdaa/workflows.ts'
+import * as earlier from '../../compat/50de253/contents.ts'
+import { Archive } from '../../compat/kit/archive.ts'
+import { type Contents, type Holds, prefixes } from '../../compat/kit/copies.ts'
+import { install } from '../../compat/kit/installation.ts'
+import { setDate } from '../../compat/shifted-date.ts'
+import { Clients, readStored, type StoredTopic } from '../../compat/stored.ts'
+import { SecurityFolder, securityFolder } from '../../security/kit.ts'
+import { until } from '../../until.ts'
+import { Site } from './kit.ts'
+
+t.setTimeout(600_000)
+
+const compat = join(import.meta.dirname, '../../compat')
+// TLS checks certificates against the real date, so they are issued before a test moves the date.
+const { dir } = await securityFolder(t)
+
+/** A restore into one broker changes the number of replicas, empties the groups and ends the transactions. */
+function lasting (contents: Contents): unknown {
+  const changing = ['replicas', 'members', 'assignor', 'transactions', 'committed']
+  return JSON.parse(JSON.stringify(contents, function (key, value) {
+    return changing.includes(key) || (key === 'state' && 'members' in this) ? undefined : value
+  }))
+}
+
+t.test('0.1.0', async t => {
+  const site = await Site.open(t)
+  cpSync(join(compat, '0.1.0/one'), site.path(), { recursive: true })
+  await using restored = await site.restore((await site.salvage('broker-1')).id, { logSegmentBytes: 16384 })
+  const topics: Record<string, StoredTopic> = JSON.parse(readFileSync(site.path('holds.json'), 'utf8')).topics
+  const clients = new Clients([restored.broker.address])
+  t.teardown(() => clients.close())
+  t.strictSame(await readStored(clients, Object.keys(Object.values(topics)[0]!.settings)), topics)
+})
+
+for (const release of ['50de253', '0727fdaa']) {
+  t.test(`survivors among three brokers of ${release}`, async t => {
+    const isSecured = release === '0727fdaa'
+    const [site, archive] = [await Site.open(t), new Archive(join(compat, release))]
+    const holds = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
+    archive.unpack('three', site.path())
+    if (isSecured) archive.unpack('security', dir)
+    const date = setDate(holds.writtenAtMs + 60_000)
+    // The secured broker survives alone. In the other release, two survive, and each lacks what the other has.
+    const emptied = isSecured ? [] : ['broker-1/topics/*[0-7]-*/*.log', 'broker-2/topics/*[89a-f]-*/*.log']
+    for (const path of globSync(emptied.map(pattern => site.path(pattern)))) truncateSync(path)
+    const { id, stdout } = await site.salvage('broker-1', ...isSecured ? [] : ['broker-2'])
+    t.notMatch(stdout, /LOST/)
+    t.equal(stdout.includes('--security on'), isSecured)
+
+    const brokers = await install(t, 1, isSecured ? new SecurityFolder(dir) : undefined)
+    await brokers.start({ env: { ...date, RINGMQ_RESTORE_FROM: site.store, RINGMQ_RESTORE_BACKUP: id } })
+    await using clients = await brokers.connect()
+    const groupCount = Object.keys(holds.contents.groups).length
+    await until(async () => (await clients.sdk.admin().listGroups()).length >= groupCount, 'all groups are listed')
+    const contents = await (isSecured ? readContents : earlier.readContents)(clients, holds.handles)
+    t.strictSame(lasting(contents), lasting(holds.contents))
+    if (!isSecured) return
+    await Promise.all(prefixes.map(async prefix => {
+      const handles = holds.handles[prefix]
+      for (const check of Object.values({ ...accessAtOnce, ...journalsAtOnce(holds.busyCount) })) {
+        await check(t, { ...clients, prefix, handles })
+      }
+      await checkWorkflows(t, clients.jobs, prefix, handles.workflows)
+      await checkLimits(t, clients.jobs, prefix)
+    }))
+  })
+}

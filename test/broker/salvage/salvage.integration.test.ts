@@ -1,0 +1,162 @@
+/** Salvages the folders of real brokers after damage and mistakes, and restores the result. */
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { basename } from 'node:path'
+import t, { type Test } from 'tap'
+import { metadataGroupKey } from '../../../src/actors/controller/options.ts'
+import { exitCode } from '../../../src/cli/failure.ts'
+import { until } from '../../until.ts'
+import { Site } from './kit.ts'
+
+t.setTimeout(600_000)
+
+const values = Array.from({ length: 40 }, (_, index) => `<order ${index}>`)
+const without = (...indexes: number[]): string[] => values.filter((_, index) => !indexes.includes(index))
+
+// The folder `early` has 10 orders, the store `backed-up` has 20, and the folder `late` has all.
+const original = await Site.open(t)
+const orders = await (async () => {
+  await using running = await original.start('late', { logSegmentBytes: 1024 })
+  const producer = running.sdk.producer()
+  await running.run('topic create orders')
+  await running.run('topic create deleted')
+  for (const [index, value] of values.entries()) {
+    if (index === 10) original.copy('late', 'early')
+    if (index === 20) await running.run('backup create')
+    await producer.send({ topic: 'orders', value })
+  }
+  renameSync(original.store, original.path('backed-up'))
+  await running.run('topic delete deleted')
+  await running.run('produce recent hello')
+  await running.run('group reset-offsets --group billing --topic orders --to-latest --execute')
+  for (const body of ['<job-1>', '<job-2>', '<job-3>']) await running.run(`jobs put emails ${body}`)
+  return `topics/${(await running.sdk.admin().getTopicInfo('orders')).id.replaceAll('-', '')}-0`
+})()
+
+async function openSite (t: Test, { hasBackup = false } = {}): Promise<Site> {
+  const site = await Site.open(t)
+  cpSync(original.path(), site.path(), { recursive: true, filter: path => basename(path) !== 'reserve' })
+  if (hasBackup) renameSync(site.path('backed-up'), site.store)
+  return site
+}
+
+/** Changes one byte of the segment that holds `text`, at a distance from that text. */
+function damage (site: Site, text: string, distance = 0): void {
+  const path = globSync(site.path('late/topics/*/*.log')).find(path => readFileSync(path).includes(text))!
+  const bytes = readFileSync(path)
+  bytes[bytes.indexOf(text) + distance]! ^= 1
+  writeFileSync(path, bytes)
+}
+
+t.test('only the damaged batches are lost, and each loss is listed', async t => {
+  const site = await openSite(t)
+  for (const index of [3, 37, 39]) damage(site, values[index]!)
+  // This byte is in the batch's offset, which no checksum covers.
+  damage(site, values[15]!, -61)
+  damage(site, '<job-2>')
+  const { id, stdout } = await site.salvage('late')
+  const lost = Array.from(stdout.matchAll(/^LOST {2}orders partition 0: offsets (\d+) to \1 /gm), ([, at]) => Number(at))
+  t.same(lost, [3, 15, 37, 39])
+  t.match(stdout, /^LOST {2}__jobs partition 0: offsets/m)
+  await using restored = await site.restore(id)
+  t.same(await restored.values('orders'), without(3, 15, 37, 39))
+  for (const body of ['<job-1>', '<job-3>']) t.match((await restored.run('jobs reserve emails')).stdout, body)
+
+  cpSync(original.path('late', orders), site.path('late', orders), { recursive: true })
+  t.notMatch((await site.salvage('late')).stdout, /LOST {2}orders/)
+  await restored.run('backup replay --topic orders --as repaired')
+  t.same(await restored.values('repaired'), values, 'a second salvage does not keep the gaps of the first')
+})
+
+t.test('a backup fills the damage that it covers, also in a log that the broker has put aside', async t => {
+  const site = await openSite(t, { hasBackup: true })
+  for (const index of [3, 30]) damage(site, values[index]!)
+  renameSync(site.path('late', orders), site.path('late', `${orders}.damaged`))
+  const { id, stdout, stderr } = await site.salvage('late')
+  t.same(stdout.match(/^LOST.*/gm), ['LOST  orders partition 0: offsets 30 to 30 are damaged'])
+  t.notMatch(stdout + stderr, /deleted|salvaged-/, 'a topic that only the backup names stays deleted')
+  await using restored = await site.restore(id)
+  t.same(await restored.values('orders'), without(30))
+})
+
+t.test('a backup wins over a survivor that lags, and a newer survivor over both', async t => {
+  const site = await openSite(t, { hasBackup: true })
+  t.match((await site.salvage('early')).stdout, 'LOST  orders partition 0: everything written after the backup')
+  t.match(await site.attempt('backup salvage --finish'), { code: exitCode.notFound, stderr: /finished as backup/ })
+  t.notMatch((await site.salvage('late')).stdout, /LOST/)
+})
+
+t.test('a partition without any copy is listed, and restored empty', async t => {
+  const site = await openSite(t)
+  rmSync(site.path('late', orders), { recursive: true })
+  const { id, stdout } = await site.salvage('late')
+  t.match(stdout, 'LOST  orders partition 0: everything, because')
+  await using restored = await site.restore(id)
+  t.same([await restored.values('orders'), await restored.values('recent')], [[], ['hello']])
+})
+
+for (const lags of [true, false]) {
+  t.test(`topics, jobs and offsets return although the metadata ${lags ? 'lags' : 'is gone'}`, async t => {
+    const site = await openSite(t)
+    rmSync(site.path('late/topics', metadataGroupKey), { recursive: true })
+    if (lags) site.copy(`early/topics/${metadataGroupKey}`, `late/topics/${metadataGroupKey}`)
+    const { id, stdout, stderr } = await site.salvage('late')
+    t.equal(stdout.includes('LOST  the metadata'), !lags)
+    await using restored = await site.restore(id)
+    const found = await Promise.all(stderr.match(/salvaged-\w+/g)!.map(restored.values))
+    t.same(found.flat().sort(), [...lags ? [] : values, 'hello'].sort())
+    t.match((await restored.run('jobs reserve emails')).stdout, '<job-1>')
+    await until(async () => (await restored.sdk.admin().listGroups()).length > 0)
+    t.match((await restored.run('group describe billing')).stdout, /\b40\b/)
+  })
+}
+
+t.test('an open transaction is aborted, although its coordinator knows only an earlier commit', async t => {
+  const site = await Site.open(t)
+  {
+    await using running = await site.start('data')
+    await running.run('topic create orders')
+    const folder = `topics/${(await running.sdk.admin().getTopicInfo('orders')).id.replaceAll('-', '')}-0`
+    const producer = running.sdk.producer({ transactionalId: 'shop' })
+    await producer.transaction(async tx => await tx.send({ topic: 'orders', value: 'committed' }))
+    site.copy('data', 'survivor')
+    await producer.transaction(async tx => {
+      await tx.send({ topic: 'orders', value: 'open' })
+      await running.run('produce orders plain')
+      site.copy(`data/${folder}`, `survivor/${folder}`)
+    })
+  }
+  await using restored = await site.restore((await site.salvage('survivor')).id)
+  t.same(await restored.values('orders'), ['committed', 'plain'])
+})
+
+t.test('a salvage that was interrupted, or has lost an object, must be repeated', async t => {
+  const site = await openSite(t)
+  const upload = `backup salvage --data-dir ${site.path('late')}`
+  const unreadable = site.path('late', orders, '00000000000000000099.snapshot')
+  mkdirSync(unreadable)
+  t.not((await site.attempt(upload)).code, 0)
+  t.match(await site.attempt('backup salvage --finish'), { code: exitCode.rejected, stderr: /was interrupted/ })
+  rmSync(unreadable, { recursive: true })
+  await site.run(upload)
+  for (const chunk of globSync(`${site.store}/data/*/${basename(orders)}/0-*`)) rmSync(chunk)
+  t.match(await site.attempt('backup salvage --finish'), { code: exitCode.damaged, stderr: /is missing.* again/ })
+  t.notMatch((await site.salvage('late')).stdout, /LOST/)
+})
+
+t.test('wrong folders and flags are refused', async t => {
+  const site = await openSite(t)
+  const upload = async (name: string) => await site.attempt(`backup salvage --json --data-dir ${site.path(name)}`)
+  t.match(await site.attempt('backup salvage'), { code: exitCode.usage })
+  t.match(await upload('typo'), { code: exitCode.notFound, stderr: /not a broker's data folder/ })
+  const other = await site.start('other')
+  t.match(await upload('other'), { code: exitCode.rejected, stderr: /in use by a broker/ })
+  await other[Symbol.asyncDispose]()
+  t.notOk(existsSync(site.path('typo')) || existsSync(site.store), 'nothing was created')
+
+  const { clusterId } = JSON.parse((await upload('late')).stdout)
+  await upload('other')
+  t.match(await site.attempt('backup salvage --finish'), { code: exitCode.usage, stderr: /different clusters/ })
+  const finished = JSON.parse((await site.run(`backup salvage --finish --json --cluster=${clusterId}`)).stdout)
+  t.match(finished, { clusterId, sources: { length: 1 }, partitions: [{ topic: 'orders', end: 40 }] })
+  t.notMatch((await site.salvage()).stdout, clusterId, 'a finished salvage does not get in the way of the next')
+})
