@@ -1,5 +1,6 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
 import { BackupError } from '../backup/backup-error.ts'
+import { lostMajorityAdvice } from '../domain/lost-majority.ts'
 import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { AccessError } from '../client/errors/access-error.ts'
@@ -67,7 +68,9 @@ export function describeFailure (
   if (error instanceof ConfigError) {
     return { text: error.problems.map(printable).join('\nringmq: '), code: exitCode.usage }
   }
-  return { text: printable(describeError(error, place)), code: codeOf(error) }
+  const text = printable(describeError(error, place))
+  const needsAdvice = text.includes('a majority of the brokers') && !text.includes(lostMajorityAdvice)
+  return { text: needsAdvice ? `${text}; ${lostMajorityAdvice}` : text, code: codeOf(error) }
 }
 
 /** Kafka's errors for things that do not exist. Some of them are retriable, so they are checked before `canRetry`. */

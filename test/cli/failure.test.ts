@@ -45,7 +45,8 @@ t.test('each failure is one line with what, where and what to try', async t => {
 
 t.test('a dead broker of a cluster that has responded is named alone', async t => {
   t.same(describeFailure(new ConnectionError({ host: 'b', port: 2 }, 'ECONNREFUSED'), { ...place, isCluster: true }), {
-    text: 'cannot reach b:2 (ECONNREFUSED); that broker or a majority of the brokers may be down',
+    text: 'cannot reach b:2 (ECONNREFUSED); that broker or a majority of the brokers may be down; ' +
+      "if most brokers' disks are lost, see docs/operations/disasters.md",
     code: exitCode.unreachable
   })
 })

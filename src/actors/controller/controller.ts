@@ -10,6 +10,7 @@
  * ```
  */
 import { ErrorCode } from '../../domain/error-code.ts'
+import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { internalTopicsLevel } from '../../domain/internal-topics.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
@@ -413,7 +414,8 @@ export class Controller implements Actor<ControllerMessage> {
         rejection(
           request,
           reason === undefined ? ErrorCode.NOT_CONTROLLER : ErrorCode.DUPLICATE_RESOURCE,
-          reason ?? 'no active controller is known at this moment; a majority of the brokers may be down'
+          reason ??
+            `no active controller is known at this moment; a majority of the brokers may be down; ${lostMajorityAdvice}`
         ),
         this.#out
       )

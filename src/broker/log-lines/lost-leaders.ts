@@ -1,5 +1,6 @@
 /** Logs partitions that lose their leader. The lines are aggregated, because thousands can lose it at once. */
 import type { Logger } from '../../base/logging/logger.ts'
+import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
 
 const namesMax = 10
 
@@ -38,7 +39,7 @@ export class LostLeaders {
     const wereAllLed = this.#wereAllLed
     this.#wereAllLed = count === 0
     if (wereAllLed || count === this.#leaderless) return
-    if (count > 0) this.#logger.warn({ count }, 'partitions of this broker have no leader')
+    if (count > 0) this.#logger.warn({ count, advice: lostMajorityAdvice }, 'partitions of this broker have no leader')
     else this.#logger.info({}, 'all partitions of this broker have a leader')
     this.#leaderless = count
   }

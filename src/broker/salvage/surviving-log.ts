@@ -98,7 +98,7 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     },
     state: state.snapshot(firstOffset, Math.min(firstOffset, visibleStart) as Offset),
     batches,
-    lost: [...batches.holes, ...lostAfter(files, batches, end)],
+    lost: [...lostBefore(files, firstOffset), ...batches.holes, ...lostAfter(files, batches, end)],
     owner,
     cleanEnd: (await readCleaned(files.disk, files.directory)).cleanEnd
   }
@@ -151,6 +151,12 @@ async function scan (
 function termBefore ({ epochs }: SurvivingFiles, batches: IntactBatches, offset: Offset): Term {
   if (offset === 0) return 0 as Term
   return batches.termAt(offset - 1) ?? epochs.termAt(offset - 1 as Offset) ?? batches.termAt(offset) ?? 0 as Term
+}
+
+/** Returns the offsets below `end` whose segments are missing, although they were never deleted. */
+function lostBefore ({ checkpoint }: SurvivingFiles, end: Offset): OffsetRange[] {
+  const start = checkpoint?.logStartOffset ?? end
+  return start < end ? [{ start, end }] : []
 }
 
 /** Returns the offsets from `start` on that the log is known to have held. */

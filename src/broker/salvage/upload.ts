@@ -56,7 +56,7 @@ export async function uploadSurvivor (
     const backedUp = new Set(draft.get({ ...place, topic }).chunks)
     const copy = await copier.finish({ ...place, topic, bounds, log: sourceOf(found), state: async () => state })
     onProgress(++finished, copiedBytes)
-    return { copy, lost: outside(lost, copy.chunks.filter(chunk => backedUp.has(chunk))), doubt }
+    return { copy, lost: outside(lost, copy.chunks.filter(chunk => backedUp.has(chunk)), bounds.firstOffset), doubt }
   })
 
   // The drafts stay, to keep pruning from the objects until the salvage is finished.
@@ -86,9 +86,9 @@ function sourceOf (found: FoundPartition): LogSource {
   }
 }
 
-/** Returns the parts of the ranges that the contiguous chunks do not cover. */
-function outside (ranges: readonly OffsetRange[], chunks: readonly Chunk[]): OffsetRange[] {
-  const [from, to] = [chunks[0]?.start ?? 0, chunks.at(-1)?.end ?? 0]
+/** Returns the parts of the ranges that the contiguous chunks do not cover from `firstOffset` on. */
+function outside (ranges: readonly OffsetRange[], chunks: readonly Chunk[], firstOffset: Offset): OffsetRange[] {
+  const [from, to] = [Math.max(firstOffset, chunks[0]?.start ?? 0), chunks.at(-1)?.end ?? firstOffset]
   return ranges
     .flatMap((
       { start, end }

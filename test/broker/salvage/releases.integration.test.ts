@@ -12,15 +12,15 @@ import { type Contents, type Holds, prefixes } from '../../compat/kit/copies.ts'
 import { install } from '../../compat/kit/installation.ts'
 import { setDate } from '../../compat/shifted-date.ts'
 import { Clients, readStored, type StoredTopic } from '../../compat/stored.ts'
-import { SecurityFolder, securityFolder } from '../../security/kit.ts'
+import { securityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
 import { Site } from './kit.ts'
 
 t.setTimeout(600_000)
 
 const compat = join(import.meta.dirname, '../../compat')
-// TLS checks certificates against the real date, so they are issued before a test moves the date.
-const { dir } = await securityFolder(t)
+// The restored cluster gets a new security folder. Its certificates are issued before a test moves the date.
+const security = await securityFolder(t)
 
 /** A restore into one broker changes the number of replicas, empties the groups and ends the transactions. */
 function lasting (contents: Contents): unknown {
@@ -46,7 +46,6 @@ for (const release of ['50de253', '0727fdaa']) {
     const [site, archive] = [await Site.open(t), new Archive(join(compat, release))]
     const holds = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
     archive.unpack('three', site.path())
-    if (isSecured) archive.unpack('security', dir)
     const date = setDate(holds.writtenAtMs + 60_000)
     // The secured broker survives alone. In the other release, two survive, and each lacks what the other has.
     const emptied = isSecured ? [] : ['broker-1/topics/*[0-7]-*/*.log', 'broker-2/topics/*[89a-f]-*/*.log']
@@ -55,7 +54,7 @@ for (const release of ['50de253', '0727fdaa']) {
     t.notMatch(stdout, /LOST/)
     t.equal(stdout.includes('--security on'), isSecured)
 
-    const brokers = await install(t, 1, isSecured ? new SecurityFolder(dir) : undefined)
+    const brokers = await install(t, 1, isSecured ? security : undefined)
     await brokers.start({ env: { ...date, RINGMQ_RESTORE_FROM: site.store, RINGMQ_RESTORE_BACKUP: id } })
     await using clients = await brokers.connect()
     const groupCount = Object.keys(holds.contents.groups).length

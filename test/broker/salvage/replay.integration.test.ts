@@ -39,7 +39,7 @@ t.test('every codec, tombstones, headers, old timestamps and large messages', as
   await run('topic create mixed --partitions 6 --set max.message.bytes=4MB')
   for (const [index, compression] of (['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const).entries()) {
     await sdk.producer({ compression }).sendBatch([0, index].flatMap(partition => [
-      { topic, partition, value: compression.repeat(2000), headers: { trace: 'a' }, timestamp: 1000 },
+      { topic, partition, value: compression.repeat(2000), headers: { trace: 'a' }, timestamp: Date.UTC(2020) },
       { topic, partition, key: 'gone', value: null },
       { topic, partition, key: '', value: '' }
     ]))
@@ -79,7 +79,7 @@ t.test('only committed messages, from a log start inside a batch', async t => {
 t.test('delivered messages are not delayed again, and keep the times that the broker gave them', async t => {
   const topic = 'reminders'
   await run('topic create reminders --set ringmq.delay=true --set message.timestamp.type=LogAppendTime')
-  await producer.send({ topic, value: 'stamped', timestamp: 1000 })
+  await producer.send({ topic, value: 'stamped', timestamp: Date.UTC(2020) })
   await producer.send({ topic, value: 'waiting', delay: '1h' })
   await producer.send({ topic, value: 'delivered', delay: 20 })
   await until(async () => (await values(topic)).length === 2)
@@ -112,6 +112,8 @@ t.test('the choice of the backup and of the name', async t => {
   await backUp()
   t.match((await attempt('--topic orders --as orders-2')).stderr, `for the earlier topic, replay backup ${id}`)
   const topicId = (await admin.getTopicInfo('orders')).id.replaceAll('-', '')
-  for (const path of globSync(`${site.store}/data/*/${topicId}-0/0-*`)) writeFileSync(path, readFileSync(path).reverse())
+  for (const path of globSync(`${site.store}/data/*/${topicId}-0/0-*`)) {
+    writeFileSync(path, readFileSync(path).reverse())
+  }
   t.match(await attempt('--topic orders --as orders-3'), { code: exitCode.damaged, stderr: /orders-3 is incomplete/ })
 })

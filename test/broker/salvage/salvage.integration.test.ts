@@ -54,7 +54,10 @@ t.test('only the damaged batches are lost, and each loss is listed', async t => 
   damage(site, values[15]!, -61)
   damage(site, '<job-2>')
   const { id, stdout } = await site.salvage('late')
-  const lost = Array.from(stdout.matchAll(/^LOST {2}orders partition 0: offsets (\d+) to \1 /gm), ([, at]) => Number(at))
+  const lost = Array.from(
+    stdout.matchAll(/^LOST {2}orders partition 0: offsets (\d+) to \1 /gm),
+    ([, at]) => Number(at)
+  )
   t.same(lost, [3, 15, 37, 39])
   t.match(stdout, /^LOST {2}__jobs partition 0: offsets/m)
   await using restored = await site.restore(id)
@@ -85,8 +88,10 @@ t.test('a backup wins over a survivor that lags, and a newer survivor over both'
   t.notMatch((await site.salvage('late')).stdout, /LOST/)
 })
 
-t.test('a partition without any copy is listed, and restored empty', async t => {
+t.test('missing files are listed, and a partition without any copy is restored empty', async t => {
   const site = await openSite(t)
+  rmSync(site.path('late', orders, `${'0'.repeat(20)}.log`))
+  t.match((await site.salvage('late')).stdout, 'LOST  orders partition 0: offsets 0 to')
   rmSync(site.path('late', orders), { recursive: true })
   const { id, stdout } = await site.salvage('late')
   t.match(stdout, 'LOST  orders partition 0: everything, because')
