@@ -24,7 +24,7 @@ t.test('a broker stops during a backup', async t => {
 
   const values = await source.withCut(['single'], async ({ partitions }) => {
     if (brokers.running.size === 3) {
-      const { leader } = (await client.admin().describeTopic('orders')).partitions[0]!
+      const { leader } = (await client.admin().getTopicInfo('orders')).partitions[0]!
       const { name } = (await brokers.status(0)).brokers.find(({ nodeId }) => nodeId === leader)!
       await brokers.stop(Number(name.at(-1)))
     }
