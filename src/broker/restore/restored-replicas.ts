@@ -215,7 +215,8 @@ export class RestoredReplicas {
       throw new BackupError('damaged', `the chunks of ${name} end at offset ${log.end} instead of ${copy.end}`)
     }
     const markers = copy === undefined ? [] : this.#transactions.markersFor(copy, state)
-    for (const [index, marker] of markers.entries()) stamp(marker, 0, log.end + index, log.lastTerm)
+    // The log may end between a delivery's entry and its batch. A record of the same term would pass for that batch.
+    for (const [index, marker] of markers.entries()) stamp(marker, 0, log.end + index, log.lastTerm + 1)
     await append(markers.values())
     if (heldBy(group) === jobsTopic.holds) state.highestJob += skippedIds
     await log.finish(snapshotOf(group, state))

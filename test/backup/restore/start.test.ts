@@ -1,5 +1,6 @@
 /** The start of brokers that restore a backup, in virtual time and on disks that crash. */
 import t from 'tap'
+import { batchesOf } from '../../../src/backup/batches.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { sha256Of } from '../../../src/backup/objects.ts'
 import { featureRange } from '../../../src/base/versions.ts'
@@ -7,6 +8,8 @@ import { groupConfig, logConfig } from '../../../src/broker/partitions/partition
 import { RestoringStart } from '../../../src/broker/restore/restoring-start.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
 import { readWhole } from '../../../src/disk/checked-file.ts'
+import { leaderEpochOf } from '../../../src/record/record-batch.ts'
+import { isMarker } from '../../../src/record/transaction-marker.ts'
 import { listedMachines, type Machine, World } from '../../discovery/world.ts'
 import { MemoryStore } from '../memory-store.ts'
 import { ordersId, sampleId, writeSample } from './sample-backup.ts'
@@ -133,6 +136,15 @@ t.test('a damaged chunk is named, and the folder then takes another backup', asy
   t.equal(await start(alone, otherId), 'started', 'a finished restore needs no store')
   t.match(await start(alone), `which was restored from backup ${otherId}`)
   t.equal(await start(alone, ''), 'started')
+})
+
+t.test('the records that end open transactions have a term of their own', async t => {
+  const { world, manifest, alone } = await setUp()
+  await start(alone)
+  const segment = readWhole(alone.disk, logFiles(alone).find(path => path.includes(ordersId) && path.endsWith('.log'))!)
+  await world.run(100)
+  const markers = batchesOf((await segment)!).filter(batch => isMarker(batch, 0))
+  t.same([...markers.map(batch => leaderEpochOf(batch, 0))], Array(5).fill(manifest.partitions[0]!.lastTerm + 1))
 })
 
 t.test('founders must name the same backup', async t => {
