@@ -12,9 +12,9 @@ import { rmSync } from 'node:fs'
 import { seededRandom } from '../src/base/prng.ts'
 import { parseSize } from '../src/base/text/units.ts'
 import { until } from '../test/until.ts'
-import { benchOptions, figure, median, seed, settleDisk, takeCount, takeOption, warmMemory } from './harness.ts'
+import { benchOptions, figure, median, seed, settleDisk, takeCount, takeOption, total, warmMemory } from './harness.ts'
 import { Client } from './loads/client.ts'
-import { runProgram } from './process-stats.ts'
+import { cpuSince, runProgram } from './process-stats.ts'
 import { startCommand } from './start-command.ts'
 import { dataFolder, startRingmq, type Subject } from './subjects.ts'
 import { produceRequest, recordBatch } from './wire.ts'
@@ -83,15 +83,17 @@ for (let round = 0; round < rounds; round++) {
     limits
   )
   await prepare()
+  const cpuBefore = broker.server.cpu
   const backup = await backUp(broker)
   assert(backup.uploadedBytes >= dataBytes, 'the first backup uploads everything')
   console.error(`round ${round + 1}: cp and sync ${figure(copy.seconds)} s, backup ${figure(backup.seconds)} s`)
-  turns.push({ ...backup, copySeconds: copy.seconds })
+  turns.push({ ...backup, copySeconds: copy.seconds, cpuSeconds: total(cpuSince(cpuBefore, broker.server.cpu))! })
 }
 console.log(`| ${figure(dataBytes / 1e9)} GB in ${partitions} partitions, ${cache} cache | |\n|---|---|`)
 row('cp and sync, MB/s', dataBytes / 1e6 / median(turns.map(({ copySeconds }) => copySeconds)))
 row('first backup, MB/s', dataBytes / 1e6 / median(turns.map(({ seconds }) => seconds)))
 row('backup ÷ cp and sync', median(turns.map(({ copySeconds, seconds }) => copySeconds / seconds)))
+row('CPU time of the broker, s per GB', median(turns.map(({ cpuSeconds }) => cpuSeconds)) / (dataBytes / 1e9))
 memoryRow('peak memory of the backup', Math.max(...turns.map(({ peakBytes }) => peakBytes)))
 memoryRow('peak memory of the broker before the backups', brokerBytesBefore)
 memoryRow('peak memory of the broker after them', broker.server.memory.peakRssBytes)

@@ -87,6 +87,8 @@ export interface ClusterPort {
    * @throws BackupError  `unreachable` if a retry may help. Any other error ends the backup.
    */
   request<A extends AnyApi>(broker: number, api: A, request: RequestToWrite<A>): Promise<ResponseToRead<A>>
+  /** Takes back the bytes of a response that is no longer needed, so that the port can use their memory again. */
+  recycle?(bytes: Uint8Array): void
   /** Resolves after `ms`, and may do so earlier once `signal` is aborted. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>
   readonly clock: { wallMs(): number, monotonicMs(): number }

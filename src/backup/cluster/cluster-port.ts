@@ -8,6 +8,7 @@ import { requestExtension } from '../../client/cluster/extension-apis.ts'
 import { isRetriable } from '../../client/deadlines.ts'
 import { sleep } from '../../client/timers.ts'
 import { BackupError } from '../backup-error.ts'
+import { ResponseBuffers } from '../copy/response-buffers.ts'
 import type { ClusterPort } from '../source.ts'
 
 const backups = { name: 'backups', level: backupLevel }
@@ -16,11 +17,12 @@ const silenceMs = 15_000
 
 /** The port's connections stay open until the cluster is closed, so use one port for all runs. */
 export function clusterPort (cluster: Cluster): ClusterPort {
+  const buffers = new ResponseBuffers()
   // Each API has its own connection, so that the steps of a cut never wait behind large or throttled reads.
   const connections = new Map<string, Promise<Connection>>()
   const connect = (broker: number, key: string): Promise<Connection> => {
     const open = (): Promise<Connection> =>
-      cluster.openTo(broker, silenceMs).catch((error: unknown) => {
+      cluster.openTo(broker, silenceMs, buffers.reads).catch((error: unknown) => {
         connections.delete(key)
         throw error
       })
@@ -39,6 +41,7 @@ export function clusterPort (cluster: Cluster): ClusterPort {
       connect(broker, `${broker}/${api.name}`)
         .then(connection => requestExtension(connection, api, request, backups))
         .catch(fail(`broker ${broker}`)),
+    recycle: bytes => buffers.recycle(bytes),
     sleep,
     clock: systemClock,
     random: cryptoRandom

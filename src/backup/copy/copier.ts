@@ -20,7 +20,7 @@ const attemptsMax = 3
 const catchUpMs = 100
 
 export interface CopierOptions {
-  readonly port: Pick<ClusterPort, 'clock' | 'random' | 'sleep'>
+  readonly port: Pick<ClusterPort, 'clock' | 'random' | 'sleep' | 'recycle'>
   readonly bytesPerSecond?: number | undefined
   /** Stops the work after the requests in flight. */
   readonly signal?: AbortSignal | undefined
@@ -193,7 +193,7 @@ export class Copier {
     let [bytes, isCounted, isFilled] = [0, false, false]
     const release = (): void => {
       if (isCounted) this.#chunksInMemory.release()
-      parts.length = 0
+      for (const part of parts.splice(0)) this.#options.port.recycle?.(part)
     }
     try {
       while (tip.end < end && bytes < copyTuning.chunkBytes) {

@@ -1,9 +1,10 @@
 /** A store in a folder. Only its owner can read it, because a backup holds all messages and password verifiers. */
-import { type FileHandle, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises'
+import { constants, type FileHandle, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { cryptoRandom } from '../../base/prng.ts'
 import { errorCode, isMissing, privateModes } from '../../disk/disk.ts'
 import { BackupError } from '../backup-error.ts'
+import { DirectWrites } from './direct-writes.ts'
 import type { ListedObject, Store } from './store.ts'
 
 /** Another run's {@link FolderStore.remove} can remove a folder just after it was made. It is then made again. */
@@ -11,6 +12,7 @@ const createAttemptsMax = 3
 
 export class FolderStore implements Store {
   readonly url: string
+  readonly #direct = new DirectWrites()
 
   private constructor (root: string) {
     this.url = root
@@ -30,7 +32,7 @@ export class FolderStore implements Store {
 
   async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
     const path = this.#pathOf(name)
-    await this.#explained(replaceFile(path, parts))
+    await this.#explained(replaceFile(path, parts, this.#direct))
     // The parents are synced too, because a put that is still in flight may have made them.
     await this.#explained(syncFolders(dirname(path), this.url))
   }
@@ -75,15 +77,16 @@ export class FolderStore implements Store {
   }
 }
 
-async function replaceFile (path: string, parts: readonly Uint8Array[]): Promise<void> {
+async function replaceFile (path: string, parts: readonly Uint8Array[], direct: DirectWrites): Promise<void> {
   const temporary = `${path}.${cryptoRandom.uint32().toString(16)}.tmp`
   try {
     const file = await createFile(temporary)
     try {
-      const { bytesWritten } = await file.writev(parts)
-      // `writev` stops early without an error when the disk fills. Writing a copy of the rest reveals the error.
-      if (bytesWritten < parts.reduce((sum, part) => sum + part.length, 0)) {
-        await file.writeFile(Buffer.concat(parts).subarray(bytesWritten))
+      const bytes = parts.reduce((sum, part) => sum + part.length, 0)
+      if (!await direct.write(parts, bytes, () => open(temporary, constants.O_WRONLY | constants.O_DIRECT))) {
+        const { bytesWritten } = await file.writev(parts)
+        // `writev` stops early without an error when the disk fills. Writing a copy of the rest reveals the error.
+        if (bytesWritten < bytes) await file.writeFile(Buffer.concat(parts).subarray(bytesWritten))
       }
       await file.datasync()
     } finally {

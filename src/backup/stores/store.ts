@@ -14,7 +14,10 @@ export interface ListedObject {
 export interface Store {
   /** The store's path or URL, for messages. */
   readonly url: string
-  /** Durably stores the parts as one object. Readers see the whole object, or else its previous version. */
+  /**
+   * Durably stores the parts as one object. Readers see the whole object, or else its previous version. The caller may
+   * overwrite the parts once the call has ended.
+   */
   put(name: string, parts: readonly Uint8Array[]): Promise<void>
   /** Returns undefined if there is no such object. */
   get(name: string): Promise<Uint8Array | undefined>

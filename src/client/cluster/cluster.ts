@@ -10,7 +10,7 @@ import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
-import { Connection, defaultClientId, type TimeLimits } from './connection.ts'
+import { Connection, defaultClientId, type ConnectionOptions, type SocketReads } from './connection.ts'
 import { AccessError } from '../errors/access-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
@@ -185,10 +185,10 @@ export class Cluster {
    * Opens a dedicated connection to a broker, so that slow responses do not block the requests of other callers.
    * @param responseTimeoutMs  0 means no limit
    */
-  async openTo (node: number, responseTimeoutMs = this.responseTimeoutMs): Promise<Connection> {
+  async openTo (node: number, responseTimeoutMs = this.responseTimeoutMs, reads?: SocketReads): Promise<Connection> {
     this.closed.throwIfAborted()
     const { address, namedAs } = this.#addressOf(node)
-    return await this.#openDedicated(address, namedAs, responseTimeoutMs)
+    return await this.#openDedicated(address, namedAs, responseTimeoutMs, reads)
   }
 
   /** Like {@link openTo}, for any broker. */
@@ -217,16 +217,21 @@ export class Cluster {
     }
   }
 
-  async #openDedicated (address: HostPort, node: number | undefined, silenceMs: number): Promise<Connection> {
+  async #openDedicated (
+    address: HostPort,
+    node: number | undefined,
+    silenceMs: number,
+    reads?: SocketReads
+  ): Promise<Connection> {
     this.closed.throwIfAborted()
-    const connection = this.#dial(address, node, { silenceMs })
+    const connection = this.#dial(address, node, { silenceMs, reads })
     this.#dedicated = this.#dedicated.filter(({ isOpen }) => isOpen).concat(connection)
     return await connection.opened()
   }
 
   /** Creates a connection. All of the client's connections are created here, so that none lacks TLS or a login. */
-  #dial (address: HostPort, node: number | undefined, limits: TimeLimits): Connection {
-    return new Connection(address, { ...limits, node, clientId: this.clientId, security: this.#security })
+  #dial (address: HostPort, node: number | undefined, options: ConnectionOptions): Connection {
+    return new Connection(address, { ...options, node, clientId: this.clientId, security: this.#security })
   }
 
   /**

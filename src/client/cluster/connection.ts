@@ -47,12 +47,19 @@ export interface TimeLimits {
   readonly timeoutMs?: number | undefined
 }
 
+/**
+ * Returns the option `onread` of a plaintext socket, for a caller that provides the memory for its responses. It calls
+ * `onRead` after every read, and passes the received bytes on whenever it has filled a buffer.
+ */
+export type SocketReads = (onRead: (bytes?: Buffer) => void) => { buffer(): Buffer, callback(bytes: number): boolean }
+
 export interface ConnectionOptions extends TimeLimits {
   /** The broker's node id, if the address came from cluster metadata. */
   readonly node?: number | undefined
   readonly clientId?: string | undefined
   /** The TLS and login settings. Without them, the connection is plaintext and does not log in. */
   readonly security?: ClientSecurity | undefined
+  readonly reads?: SocketReads | undefined
 }
 
 /** A request that has not been sent yet. */
@@ -110,7 +117,10 @@ export class Connection {
   readonly #opened = Promise.withResolvers<this>()
 
   /** Starts to connect. The caller need not wait for the connection before sending requests. */
-  constructor (address: HostPort, { silenceMs, timeoutMs = Infinity, node, clientId, security }: ConnectionOptions) {
+  constructor (
+    address: HostPort,
+    { silenceMs, timeoutMs = Infinity, node, clientId, security, reads }: ConnectionOptions
+  ) {
     this.address = address
     this.#node = node
     this.clientId = clientId ?? defaultClientId
@@ -125,7 +135,8 @@ export class Connection {
     )
     if (security?.dial === undefined) {
       const tlsSocket = security?.connectTls(address)
-      this.#use(tlsSocket ?? connect({ host: address.host, port: address.port }))
+      const onread = reads?.(bytes => this.#onData(bytes))
+      this.#use(tlsSocket ?? connect({ host: address.host, port: address.port, onread }))
         .once(tlsSocket === undefined ? 'connect' : 'secureConnect', () => this.#onConnected())
     } else {
       security.dial(address).then(socket => {
@@ -342,8 +353,9 @@ export class Connection {
     return correlationId
   }
 
-  #onData (chunk: Buffer): void {
+  #onData (chunk: Buffer | undefined): void {
     this.#silentSinceMs = systemClock.monotonicMs()
+    if (chunk === undefined) return
     this.#chunks.push(chunk)
     this.#chunkBytes += chunk.length
     while (this.#failure === undefined) {

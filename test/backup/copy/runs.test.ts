@@ -128,7 +128,7 @@ t.test('an unreadable manifest stops pruning, but not the backup', async t => {
   const { manifest, uploadedBytes } = await world.backUp()
   t.equal(uploadedBytes, metadataBytes, 'the backup before it is extended')
   const before = world.names('')
-  await t.rejects(new Pruning(world.store, manifest).run(2), { problem: 'damaged' })
+  await t.rejects(new Pruning(world.store, manifest).run(2), /is damaged/)
   t.same(world.names(''), before)
 })
 

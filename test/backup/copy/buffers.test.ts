@@ -1,0 +1,61 @@
+/** The buffers through which large reads arrive, and large files are written. */
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import t from 'tap'
+import { ResponseBuffers } from '../../../src/backup/copy/response-buffers.ts'
+import { DirectWrites } from '../../../src/backup/stores/direct-writes.ts'
+import { openStore } from '../../../src/backup/stores/open-store.ts'
+import fc from '../../properties.ts'
+import { shrinkChunks } from './kit.ts'
+
+function response (bytes: number): Buffer {
+  const frame = randomBytes(4 + bytes)
+  frame.writeUInt32BE(bytes)
+  return frame
+}
+
+function receive (buffers: ResponseBuffers, stream: Buffer, readBytes = Infinity): Buffer[] {
+  const received: Buffer[] = []
+  const { buffer, callback } = buffers.reads(bytes => bytes && received.push(bytes))
+  for (let at = 0; at < stream.length;) {
+    const count = stream.subarray(at, at + readBytes).copy(buffer())
+    at += count
+    callback(count)
+  }
+  return received
+}
+
+t.test('responses of any size arrive unchanged, and only recycled buffers are used again', async t => {
+  t.teardown(shrinkChunks())
+  fc.assert(fc.property(fc.array(fc.nat(3000)), fc.integer({ min: 1, max: 2000 }), (sizes, readBytes) => {
+    const stream = Buffer.concat(sizes.map(response))
+    assert.deepEqual(Buffer.concat(receive(new ResponseBuffers(), stream, readBytes)), stream)
+  }))
+  const buffers = new ResponseBuffers()
+  const next = (): Buffer => receive(buffers, response(1000))[0]!
+  const first = next()
+  for (const bytes of [first.subarray(50), first, Buffer.alloc(10)]) buffers.recycle(bytes)
+  t.equal(next().buffer, first.buffer)
+  t.not(next().buffer, first.buffer)
+})
+
+t.test('a folder stores large objects of any length exactly', async t => {
+  const store = await openStore(t.testdir())
+  await Promise.all([[2 ** 22], [2 ** 22, 1], [1_000_001, 0, 8_000_000, 77]].map(async (sizes, index) => {
+    const parts = sizes.map(bytes => randomBytes(bytes))
+    await store.put(`data/${index}`, parts)
+    t.ok(Buffer.concat(parts).equals((await store.get(`data/${index}`))!))
+  }))
+})
+
+t.test('direct writes give way to ordinary ones on a full disk, and where they are unsupported', async t => {
+  const direct = new DirectWrites()
+  const write = async (open: Parameters<DirectWrites['write']>[2]): Promise<boolean> =>
+    await direct.write([new Uint8Array(2 ** 22)], 2 ** 22, open)
+  const failing = (code: string) => async () => await Promise.reject(Object.assign(new Error(code), { code }))
+  const full = { write: async () => ({ bytesWritten: 4096 }), truncate: async () => {}, close: async () => {} }
+  t.equal(await write(async () => full), false)
+  await t.rejects(write(failing('EIO')), /EIO/)
+  t.equal(await write(failing('EINVAL')), false)
+  t.equal(await write(failing('EIO')), false, 'they are not tried again')
+})
