@@ -2,7 +2,7 @@
 import { ruleNames } from '../domain/alert.ts'
 import { suggestion } from '../base/text/nearest.ts'
 import { parseText } from './config-file.ts'
-import { duration, entries, integer, listOf, type Setting, setting, text, type Values } from './setting.ts'
+import { boolean, duration, entries, integer, listOf, type Setting, setting, text, type Values } from './setting.ts'
 
 /** A webhook in `alerts.webhooks`. The files named by the `_file` fields are read again for each request. */
 export interface WebhookEntry {
@@ -61,6 +61,13 @@ export const monitorSettings = {
     'How long a broker may be down or out of sync; keep it above the time of a restart'
   ),
   alertsDiskPercent: setting('alerts.disk_percent', 90, integer(1, 100), 'Used share at which a disk counts as full'),
+  alertsBackupAgeMs: setting('alerts.backup_age', '2d', duration(1), 'How old the newest backup may be'),
+  alertsBackupRequired: setting(
+    'alerts.backup_required',
+    false,
+    boolean,
+    'Whether `BackupOld` also fires for a cluster that has never had a backup'
+  ),
   alertsSkewPercent: setting(
     'alerts.skew_percent',
     200,

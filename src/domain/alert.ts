@@ -7,6 +7,8 @@ export const ruleNames = [
   'UnderReplicated',
   'QuarantinedPartitions',
   'DiskFull',
+  'BackupOld',
+  'ExpirySuspended',
   'TopicSkew',
   'RoutingFailures',
   'DeliveriesLate',

@@ -8,6 +8,7 @@ type Exported = readonly [signal: Signal, name: string, label: string, help: str
 const own: readonly Exported[] = [
   ['broker.diskUsed', 'disk_used_ratio', '', 'Used share of the disk that holds the data folder'],
   ['broker.diskFree', 'disk_free_bytes', '', 'Free space on the disk that holds the data folder'],
+  ['isExpirySuspended', 'expiry_suspended', '', 'Whether --restore-from keeps messages and groups from expiring'],
   [
     'group.lagSeconds',
     'consumergroup_lag_seconds',

@@ -42,6 +42,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     config.alertsJobWaitMs / 1000,
     config.alertsCertificateMs / 1000
   ]
+  const backupAge = config.alertsBackupAgeMs / 1000
+  const needsBackup = config.alertsBackupRequired
   const skew = config.alertsSkewPercent / 100
   const lagStep = exactDuration(lagStepMs(config))
   const routingWindowMs = Math.ceil(forMs / 2) || 1
@@ -107,6 +109,31 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       promql: `ringmq_disk_used_ratio > ${alertsDiskPercent / 100}`,
       check: above('broker.diskUsed', alertsDiskPercent / 100),
       summary: (broker, share) => `The disk of broker ${broker} is ${Math.round(100 * share)} % full`
+    },
+    // Before the first backup, the sampled age is infinite and the exported timestamp is 0.
+    BackupOld: {
+      severity: 'warning',
+      resource: 'cluster',
+      reporter: 'controller',
+      condition: `The newest backup is more than ${span(backupAge)} old${needsBackup ? ', or there is none' : ''}`,
+      remedy: 'Check the job that runs "ringmq backup create". If you no longer make backups, add BackupOld to ' +
+        'alerts.disabled.',
+      forMs,
+      promql: `time() - max by (job) (ringmq_last_backup_timestamp_seconds${needsBackup ? '' : ' > 0'}) > ${backupAge}`,
+      check: above('backupAge', backupAge, sample => needsBackup || sample.get('backupAge') < Infinity),
+      summary: (_, seconds) =>
+        seconds === Infinity ? 'The cluster has no backup' : `The newest backup is ${span(seconds)} old`
+    },
+    ExpirySuspended: {
+      ...own,
+      severity: 'warning',
+      condition: 'A broker runs with --restore-from, so old messages and consumer groups do not expire',
+      remedy: 'Check the restored data and the retention of its topics. Then restart the broker without ' +
+        '--restore-from and --restore-backup, before its disk fills.',
+      forMs: 0,
+      promql: 'ringmq_expiry_suspended > 0',
+      check: above('isExpirySuspended', 0),
+      summary: broker => `Broker ${broker} keeps expired messages and groups, because --restore-from is set`
     },
     TopicSkew: {
       severity: 'warning',

@@ -13,6 +13,8 @@ type RuleInput =
   'hasNoController' |
   'offline' |
   'quarantined' |
+  'backupAge' |
+  'isExpirySuspended' |
   'routingFailures' |
   'scheduleOverdue' |
   'missedTicks' |

@@ -120,8 +120,9 @@ export class Sampler {
       sample.set('broker.diskFree', usage.freeBytes)
     }
     sample.set('hasNoController', Number((gateway?.metadata.cluster.controller ?? noNode) === noNode))
+    sample.set('isExpirySuspended', Number(this.#parts.init.config.restoreFrom !== ''))
     if (isReady) {
-      sampleCluster(sample, gateway)
+      sampleCluster(sample, gateway, this.#parts.clock.wallMs())
       await this.#pause()
       sampleTopics(sample, before.counters, counters, id => {
         const topic = gateway.metadata.byId(id)
@@ -219,8 +220,8 @@ function orderedTopics (topics: Iterable<TopicImage>): TopicImage[] {
   }).toArray()
 }
 
-/** Samples the health of brokers and partitions, unless there is no controller and the metadata may be stale. */
-function sampleCluster (sample: Sample, { metadata }: Gateway): void {
+/** Samples the health of brokers, partitions and backups, unless there is no controller and the metadata may be stale. */
+function sampleCluster (sample: Sample, { metadata }: Gateway, wallMs: number): void {
   const { cluster } = metadata
   if (cluster.controller === noNode) return
   const behind = replicasBehindByBroker(metadata.topics())
@@ -229,6 +230,7 @@ function sampleCluster (sample: Sample, { metadata }: Gateway): void {
     sample.set('behind.broker', behind.get(nodeId) ?? 0, name)
   }
   sample.set('offline', offlinePartitions(cluster, metadata.topics()))
+  sample.set('backupAge', (wallMs - (cluster.lastBackup?.createdMs ?? -Infinity)) / 1000)
 }
 
 function sampleTubes (

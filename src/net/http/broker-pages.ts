@@ -99,6 +99,7 @@ export class BrokerPages implements HttpPages {
       version,
       isController,
       knowsController: metadata.cluster.controller !== noNode,
+      lastBackupMs: metadata.cluster.lastBackup?.createdMs,
       partitions,
       topics,
       deadLetterTopics: [...metadata.topics()].filter(topic => holdsDeadLetters(settingsInForce(topic, this.#gateway)))

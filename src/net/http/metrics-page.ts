@@ -22,6 +22,7 @@ export interface BrokerFacts {
   readonly version: string
   readonly isController: boolean
   readonly knowsController: boolean
+  readonly lastBackupMs?: number | undefined
   readonly partitions: OwnPartitions & { readonly offline: number }
   /** The values of each topic by its name, in the order of {@link topicMetricList}. */
   readonly topics: ReadonlyMap<string, readonly number[]>
@@ -96,6 +97,10 @@ export async function metricsPage (
   add('ringmq_controller_known', 'gauge', 'Whether this broker knows an active controller', [{
     labels: {},
     value: Number(facts.knowsController)
+  }])
+  add('ringmq_last_backup_timestamp_seconds', 'gauge', "Time of the cluster's newest backup, or 0 if it has none", [{
+    labels: {},
+    value: (facts.lastBackupMs ?? 0) / 1000
   }])
   add('ringmq_offline_partitions', 'gauge', 'Partitions of the whole cluster that have no leader', [{
     labels: {},
