@@ -43,22 +43,28 @@ function partitionImage (
 ): PartitionImage {
   const leadership = presentLeadership(topic.id, partition, state, leaders)
   const nodes = nodesOf(assignment, state)
-  const isLive = (node: NodeId): boolean => !(state.brokers.get(node)?.fenced ?? node !== self)
-  const leader = leadership === undefined ? noNode : nodeOf(leadership.leader, state)
   return {
     actor: actorOf(topic, partition),
     // Report the term even if the leader of that term has left the cluster, because clients ignore updates with an
     // older term.
     term: leaders.get(topic.id, partition)?.term ?? 0 as PartitionImage['term'],
-    // Clients are told only about live brokers, so report no leader if the leader's broker is considered down.
-    leader: isLive(leader) ? leader : noNode,
+    leader: liveLeader(leadership, state, self),
     thread: leadership?.thread,
     ...nodes,
     isr: leadership === undefined
       ? []
       : nodes.replicas.filter(node => leadership.inSync.some(member => nodeOf(member, state) === node)),
-    offline: nodes.replicas.filter(node => !isLive(node))
+    offline: nodes.replicas.filter(node => !isLive(node, state, self))
   }
+}
+
+const isLive = (node: NodeId, state: MetadataState, self: NodeId): boolean =>
+  !(state.brokers.get(node)?.fenced ?? node !== self)
+
+/** Returns the broker that leads a partition, or {@link noNode} if none is known or the last known one is down. */
+export function liveLeader (leadership: Leadership | undefined, state: MetadataState, self: NodeId): NodeId {
+  const leader = leadership === undefined ? noNode : nodeOf(leadership.leader, state)
+  return isLive(leader, state, self) ? leader : noNode
 }
 
 /**

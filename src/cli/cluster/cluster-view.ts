@@ -1,6 +1,9 @@
 /** Formats the output of `cluster status` as tables or as JSON. */
 import { formatAddress } from '../../base/address.ts'
+import { systemClock } from '../../base/clock.ts'
 import { printable } from '../../base/text/printable.ts'
+import { spanAsText } from '../../base/text/span.ts'
+import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerStatus, ClusterStatus, Moving, Placed } from '../../client/admin/cluster-admin.ts'
 import type { Assignment, Move } from '../../client/admin/reassignment-plan.ts'
 import { plural, Table } from '../terminal/table.ts'
@@ -56,6 +59,7 @@ export function statusAsText (
     ...internalTopics.size === 0
       ? []
       : [countsAsText(' of internal topics', select(true)) + (listsInternal ? '' : ' (--internal lists them)')],
+    ...backupLines(status),
     brokerTable(brokers),
     'members of the metadata group'
   ]
@@ -105,6 +109,13 @@ function countsAsText (whose: string, { placed, moving }: Partitions): string {
   return `${plural(placed.length, 'partition')}${whose}: ${leaderless(placed).length} without a leader, ${
     underReplicated(placed).length
   } under-replicated, ${moving.length} moving`
+}
+
+function backupLines ({ lastBackup }: ClusterStatus): string[] {
+  if (lastBackup === null) return []
+  const { id, createdMs, bytes } = lastBackup
+  const age = spanAsText(Math.max(0, systemClock.wallMs() - createdMs))
+  return [printable(`last backup ${id}  ${age} ago  ${formatBytes(bytes)}`)]
 }
 
 function brokerTable (brokers: readonly BrokerStatus[]): string {

@@ -1,10 +1,11 @@
 /**
  * Describes the cluster as its active controller sees it. Kafka has parts of this in DescribeCluster and
  * DescribeQuorum. `silentMs` is the time since the last contact with a broker or member, or -1 if there was none.
- * `behind` counts a broker's replicas that are not in sync.
+ * `behind` counts a broker's replicas that are not in sync. If there is no controller, the response has an error
+ * code, but still gives the brokers and the last backup as the responding broker knows them.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int64, string, uuid } from '../schema.ts'
+import { array, bool, int16, int32, int64, string, struct, uuid } from '../schema.ts'
 
 const member = {
   memberId: int32(),
@@ -51,6 +52,7 @@ export const clusterStatus = defineApi({
       leaders: int32(),
       behind: int32(),
       silentMs: int64()
-    }).or([])
+    }).or([]),
+    lastBackup: struct({ id: string(), createdMs: int64(), bytes: int64() }).nullable().tagged(0)
   }
 })

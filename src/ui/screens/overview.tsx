@@ -3,15 +3,15 @@ import type { VNode } from 'preact'
 import type { TopicSummary } from '../../console/api/schemas/topics.ts'
 import type { GroupSummary } from '../../console/api/schemas/groups.ts'
 import { Opener } from '../components/action.tsx'
-import { Card, Empty, Notice, Stat, Stats } from '../components/basics.tsx'
+import { Card, Empty, Notice, Stat, Stats, Time } from '../components/basics.tsx'
 import { History } from '../components/history.tsx'
-import { lagColumns } from '../components/lag.tsx'
+import { lagColumns, lagText } from '../components/lag.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { numberColumn, Table } from '../components/table.tsx'
 import { api, link } from '../state/api.ts'
 import { maySeeCluster, useMe } from '../state/me.ts'
 import { useList, usePolled } from '../state/polling.ts'
-import { bytes, count, plural, rate, sum } from '../text/format.ts'
+import { bytes, count, type Known, plural, rate, sum, unknown } from '../text/format.ts'
 import { AlertList, distinct } from './alerts.tsx'
 import { groupName, noGroups } from './groups/group-list.tsx'
 import { clusterPlots } from './plots.ts'
@@ -30,7 +30,8 @@ export function Overview (): VNode {
   const { items: tubes, incomplete: tubeGaps } = useList(api('GET /tubes')).data ?? {}
   const { items, incomplete: topicGaps } = topics.data ?? {}
   const firing = alerts.data && distinct(alerts.data.firing)
-  const unhealthy = (cluster?.leaderless ?? 0) + (cluster?.underReplicated ?? 0)
+  const trouble = items && partitionTrouble(items, cluster)
+  const backup = cluster?.lastBackup
   return <Page title='Overview'>
     {me.mode === 'off' && <Notice tone='warning' title='Security is off.'>
       Whoever reaches this port can read and delete everything. Run <code>ringmq security init</code>{' '}
@@ -54,6 +55,7 @@ export function Overview (): VNode {
     <Stats>
       <Stat
         label='Brokers up'
+        gaps={cluster?.incomplete}
         note={firing && `${plural(firing.length, 'alert')} firing`}
         tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>
         {count(cluster?.brokersUp)} of {count(cluster?.brokers)}
@@ -64,10 +66,8 @@ export function Overview (): VNode {
       <Stat
         label='Partitions'
         gaps={topicGaps}
-        tone={unhealthy > 0 && 'bad'}
-        note={cluster?.leaderless
-          ? `${count(cluster.leaderless)} leaderless`
-          : cluster && `${count(cluster.underReplicated)} under-replicated`}>
+        tone={trouble !== undefined && 'bad'}
+        note={items && (trouble ?? '0 under-replicated')}>
         {count(items && sum(items, topic => topic.partitions))}
       </Stat>
       <Stat
@@ -79,12 +79,18 @@ export function Overview (): VNode {
       <Stat
         label='Consumer groups'
         gaps={groups.data?.incomplete}
-        note={groups.data && `${count(sum(groups.data.items, group => group.lag))} unread`}>
+        note={groups.data && `${totalLag(groups.data.items)} unread`}>
         {count(groups.data?.total)}
       </Stat>
       <Stat label='Jobs ready' gaps={tubeGaps} note={tubes && `${count(sum(tubes, tube => tube.buried))} buried`}>
         {count(tubes && sum(tubes, tube => tube.ready))}
       </Stat>
+      {seesCluster && <Stat
+        label='Last backup'
+        note={backup && <span title={backup.id}>{bytes(backup.bytes)}</span>}
+        tone={firing?.some(({ rule }) => rule === 'BackupOld') === true && 'warning'}>
+        {backup ? <Time ms={backup.createdMs} /> : cluster?.incomplete.length === 0 ? 'None' : unknown}
+      </Stat>}
     </Stats>
     {(firing === undefined ? alerts.problem !== undefined : firing.length > 0) &&
       <Card
@@ -129,6 +135,25 @@ export function Overview (): VNode {
     </div>
   </Page>
 }
+
+/**
+ * Describes the worst state that partitions are in, or returns undefined if all are healthy. The cluster's counts
+ * include internal topics, which the overview's total leaves out, so they are shown only if the listed topics are fine.
+ */
+function partitionTrouble (
+  topics: readonly TopicSummary[],
+  cluster: Record<'leaderless' | 'underReplicated', Known> | undefined
+): string | undefined {
+  for (const [state, label] of [['leaderless', 'leaderless'], ['underReplicated', 'under-replicated']] as const) {
+    const listed = sum(topics, topic => topic[state])
+    if (listed) return `${count(listed)} ${label}`
+    if (cluster?.[state]) return `${count(cluster[state])} more are ${label}`
+  }
+  return undefined
+}
+
+const totalLag = (groups: readonly GroupSummary[]): string =>
+  lagText({ lag: sum(groups, group => group.lag), isLagPartial: groups.some(group => group.isLagPartial) })
 
 function largest<Item> (items: readonly Item[], valueOf: (item: Item) => number | null, itemsMax = rowsMax): Item[] {
   return items.toSorted((a, b) => (valueOf(b) ?? 0) - (valueOf(a) ?? 0)).slice(0, itemsMax)

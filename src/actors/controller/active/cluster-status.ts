@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { MemberId } from '../../../base/ids.ts'
 import type { PlainReply } from '../replies.ts'
-import { brokerImage, presentLeadership } from '../image.ts'
+import { brokerImage, liveLeader, presentLeadership } from '../image.ts'
 import type { LeadersTable } from '../leaders-table.ts'
 import { noNode, type BrokerStatus, type QuorumMember } from '../messages.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'
@@ -60,8 +60,8 @@ function partitionsStatus (
   for (const topic of state.topics.values()) {
     for (const [partition, assignment] of topic.partitions.entries()) {
       const leadership = presentLeadership(topic.id, partition, state, leaders)
-      if (leadership === undefined) leaderless++
-      else add(leads, leadership.leader)
+      if (liveLeader(leadership, state, options.nodeId) === noNode) leaderless++
+      else add(leads, leadership!.leader)
       const late = targetOf(assignment).filter(member => leadership?.inSync.includes(member) !== true)
       // A broker gets a new member id with each new data folder. Count its lagging replicas under its current id.
       for (const member of late) add(behind, state.memberOf(state.nodeOf(member)!) ?? member)

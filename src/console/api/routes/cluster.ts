@@ -1,7 +1,7 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
 import { admissionLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import { ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
+import { type BrokerStatus, ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
 import { type Move, planAdd, planDrain, PlanError, usable } from '../../../client/admin/reassignment-plan.ts'
 import { check, isDenial } from '../../../client/errors/broker-error.ts'
 import { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
@@ -18,7 +18,7 @@ import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
 export const clusterRoutes = [
   route(schemas.getCluster, async door => {
     const survey = new Survey(door)
-    const { status, brokers } = await members(survey)
+    const { status, brokers, lastBackup } = await members(survey)
     return {
       id: status?.clusterId ?? null,
       controller: status?.controllerId ?? null,
@@ -29,6 +29,7 @@ export const clusterRoutes = [
       leaderless: status?.leaderless ?? null,
       underReplicated: status?.underReplicated ?? null,
       reassigning: status?.reassigning ?? null,
+      lastBackup,
       incomplete: survey.gaps
     }
   }),
@@ -127,21 +128,28 @@ export const clusterRoutes = [
 
 type Member = Omit<schemas.Broker, 'version' | 'startedMs' | 'threads' | 'disk'>
 
+interface Members extends Pick<ClusterStatus, 'lastBackup'> {
+  /** Undefined if the controller did not respond. */
+  readonly status: ClusterStatus | undefined
+  readonly brokers: Member[]
+}
+
 /** Lists the brokers as the controller sees them or, if it does not respond, from the latest metadata. */
-async function members (survey: Survey): Promise<{ status: ClusterStatus | undefined, brokers: Member[] }> {
+async function members (survey: Survey): Promise<Members> {
   const { door } = survey
   const live = await door.cluster.brokers()
+  let response: ClusterStatus | undefined
   const status = await survey.attempt('the facts that the controller keeps', async () => {
-    const response = await door.request(clusterStatus, 0, {})
+    response = await door.request(clusterStatus, 0, {})
     if (response.errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) check(response.errorCode, response.errorMessage)
     return response
   })
+  const lastBackup = response?.lastBackup ?? null
   if (status === undefined) {
-    const unknown = { rack: null, isController: false, isVoter: false, replicas: null, leaders: null, behind: null }
-    return {
-      status,
-      brokers: live.map(broker => ({ ...broker, ...unknown, name: String(broker.id), state: 'unknown' }))
-    }
+    const known = response !== undefined && response.brokers.length > 0
+      ? response.brokers
+      : live.map(({ id, host, port }) => ({ nodeId: id, name: String(id), host, port, rack: null, fenced: false }))
+    return { status, lastBackup, brokers: await Promise.all(known.map(async broker => await probe(survey, broker))) }
   }
   check(status.errorCode, status.errorMessage, { cluster: 'Describe' })
   const brokers = status.brokers.map((
@@ -159,7 +167,21 @@ async function members (survey: Survey): Promise<{ status: ClusterStatus | undef
     leaders,
     behind
   }))
-  return { status, brokers }
+  return { status, lastBackup, brokers }
+}
+
+/** Finds out whether a broker is up by sending it a request. Without a controller, the metadata no longer tells. */
+async function probe (
+  survey: Survey,
+  { nodeId: id, name, host, port, rack, fenced }: Pick<
+    BrokerStatus,
+    'nodeId' | 'name' | 'host' | 'port' | 'rack' | 'fenced'
+  >
+): Promise<Member> {
+  const ask = async () => await survey.door.request(describeBroker, 0, { withSettings: false }, id)
+  const isUp = id === survey.door.nodeId || (!fenced && await survey.attempt('the details', ask, id) !== undefined)
+  const unknown = { isController: false, isVoter: false, replicas: null, leaders: null, behind: null }
+  return { id, name, host, port, rack, state: isUp ? 'up' : fenced ? 'down' : 'unknown', ...unknown }
 }
 
 /** Asks a broker for the details that only it knows: its version, start time, threads, disk and settings. */

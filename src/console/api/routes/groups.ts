@@ -17,7 +17,7 @@ import { showMessage } from '../search/matches.ts'
 import { searchOrWait } from '../search/search.ts'
 import { allGroups, committedOffsets, type ListedGroup, memberCounts } from '../survey/groups.ts'
 import { isBehind, isHeld, lagFindings } from '../survey/lag-findings.ts'
-import { ageLimits, type Lag, lagsOf, lagTotals, logsOf } from '../survey/lags.ts'
+import { ageLimits, type Lag, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
 import { logEnd, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
@@ -41,7 +41,7 @@ export const groupRoutes = [
     const logs = await logsOf(survey, await door.cluster.existingTopics(topicsOf(positions)))
     const lags = Map.groupBy(await lagsOf(survey, logs, positions, ageLimits.list), ({ group }) => group)
     const items = page.items.map(group => ({
-      ...summaryOf(group, lags.get(group.name) ?? [], sample),
+      ...summaryOf(group, lags.get(group.name) ?? [], logs, sample),
       members: group.state === 'Empty' ? 0 : counts.get(group.name) ?? null
     }))
     return { ...page, items, incomplete: survey.gaps }
@@ -104,16 +104,21 @@ export const groupRoutes = [
   })
 ]
 
-function summaryOf (group: ListedGroup, lags: readonly Lag[], sample: Samples): Omit<schemas.GroupSummary, 'members'> {
+function summaryOf (
+  group: ListedGroup,
+  lags: readonly Lag[],
+  logs: Logs,
+  sample: Samples
+): Omit<schemas.GroupSummary, 'members'> {
   const topics = Array.from(Map.groupBy(lags, ({ topic }) => topic), ([topic, own]) => ({
     topic,
-    ...lagTotals(own),
+    ...lagTotals(own, logs),
     inRate: sample('topic.messagesIn', topic)
   }))
-  const { lag, lagSeconds } = lagTotals(lags)
+  const { lagSeconds, ...lag } = lagTotals(lags, logs)
   return {
     ...group,
-    lag,
+    ...lag,
     lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group.name) || null),
     inRate: total(topics.map(({ inRate }) => inRate)),
     outRate: sample('group.messagesOut', group.name),
@@ -162,7 +167,7 @@ async function describe (door: Door, name: string): Promise<schemas.GroupDetails
     isStuck: row.member !== null && isBehind(row) && !isHeld(row) && keepsUp.length > 0
   }))
   const group = {
-    ...summaryOf({ ...listed, state: found?.state ?? listed.state }, lags, sample),
+    ...summaryOf({ ...listed, state: found?.state ?? listed.state }, lags, logs, sample),
     assignor: found?.assignor ?? '',
     members,
     partitions

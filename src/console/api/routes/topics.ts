@@ -102,8 +102,8 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
   ])
   const summaries = topics.map(({ name, id, partitions }): schemas.TopicSummary => {
     const groups = Array.from(Map.groupBy(lags.get(name) ?? [], ({ group }) => group), ([group, own]) => {
-      const { lag, lagSeconds } = lagTotals(own)
-      return { group, lag, lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group) || null) }
+      const { lagSeconds, ...lag } = lagTotals(own, logs)
+      return { group, ...lag, lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group) || null) }
     })
     const offsets = total(partitions.map(({ index }) => {
       const [start, end] = [logs.starts.get(name, index), logs.ends.get(name, index)]
@@ -124,6 +124,7 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
       outRate: sample('topic.messagesOut', name),
       groups,
       lag: largest(groups.map(({ lag }) => lag)),
+      isLagPartial: groups.some(({ isLagPartial }) => isLagPartial),
       lagSeconds: largest(groups.map(({ lagSeconds }) => lagSeconds))
     }
   })

@@ -51,6 +51,10 @@ export const getCluster = endpoint({
     leaderless: known,
     underReplicated: known,
     reassigning: known,
+    lastBackup: doc(
+      v.nullable(v.object({ id: v.string(), createdMs: v.number(), bytes: v.number() })),
+      'The newest backup that has finished, or null if none is known.'
+    ),
     incomplete
   })
 })

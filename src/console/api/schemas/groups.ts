@@ -20,7 +20,7 @@ import {
 } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { isolation, message } from './messages.ts'
-import { lagTotals, rate } from './topics.ts'
+import { lagFields, lagTotals, rate } from './topics.ts'
 
 const ofGroup = { group: text() }
 
@@ -56,7 +56,7 @@ export const groupDetails = v.object({
     start: known,
     end: known,
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
-    ...lagTotals,
+    ...lagFields,
     isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
   findings: doc(v.array(finding), 'Why the group lags, the most likely cause first.'),

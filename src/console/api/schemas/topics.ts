@@ -22,10 +22,12 @@ export const ofPartition = { topic: topicName, partition: int32() }
 
 export const rate = doc(known, 'Per second, from the latest samples of the history.')
 
-export const lagTotals = {
+export const lagFields = {
   lag: doc(known, 'The number of offsets that are left to read.'),
   lagSeconds: doc(known, 'The age of the oldest unread message. It needs Read on the topic.')
 }
+const isLagPartial = doc(v.boolean(), 'Whether `lag` omits partitions, as they have no committed offset or no leader.')
+export const lagTotals = { ...lagFields, isLagPartial }
 
 const topic = {
   name: v.string(),
@@ -45,6 +47,7 @@ const topic = {
   outRate: rate,
   groups: v.array(v.object({ group: v.string(), ...lagTotals })),
   lag: doc(known, 'The largest lag of a group.'),
+  isLagPartial,
   lagSeconds: known
 }
 

@@ -68,7 +68,25 @@ async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<
   lag.lagSeconds = found.age === undefined ? 0 : found.age
 }
 
-export function lagTotals (lags: readonly Lag[]): { lag: number | null, lagSeconds: number | null } {
+interface LagTotals extends Pick<Lag, 'lag' | 'lagSeconds'> {
+  readonly isLagPartial: boolean
+}
+
+/** Adds up the lags of one group. */
+export function lagTotals (lags: readonly Lag[], logs: Logs): LagTotals {
   const lag = total(lags.map(({ lag }) => lag))
-  return { lag, lagSeconds: lag === 0 ? 0 : largest(lags.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds)) }
+  return {
+    lag,
+    lagSeconds: lag === 0 ? 0 : largest(lags.map(({ lag, lagSeconds }) => lag === 0 ? null : lagSeconds)),
+    isLagPartial: Map.groupBy(lags, ({ topic }) => topic).entries().some(([topic, own]) => isPartial(topic, own, logs))
+  }
+}
+
+/** Whether the topic has a partition that may hold messages, and whose lag is unknown. */
+function isPartial (topic: string, lags: readonly Lag[], { topics, starts, ends }: Logs): boolean {
+  const known = new Set(lags.filter(({ lag }) => lag !== null).map(({ partition }) => partition))
+  return topics.get(topic)!.partitions.some(({ index }) => {
+    const end = ends.get(topic, index)
+    return !known.has(index) && (end === null || end !== starts.get(topic, index))
+  })
 }

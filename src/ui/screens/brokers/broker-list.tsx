@@ -18,7 +18,7 @@ export function BrokerList (): VNode {
       <Stat label='Brokers up' tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>
         {count(cluster?.brokersUp)} of {count(cluster?.brokers)}
       </Stat>
-      <Stat label='Partitions'>{count(cluster?.partitions)}</Stat>
+      <Stat label='Partitions' note='with internal topics'>{count(cluster?.partitions)}</Stat>
       <Stat label='Leaderless' tone={Boolean(cluster?.leaderless) && 'bad'}>{count(cluster?.leaderless)}</Stat>
       <Stat label='Under-replicated' tone={Boolean(cluster?.underReplicated) && 'warning'}>
         {count(cluster?.underReplicated)}

@@ -4,7 +4,7 @@ import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
-import { lagColumns, lagTone } from '../../components/lag.tsx'
+import { lagColumns, lagText, lagTone } from '../../components/lag.tsx'
 import { Findings, Loaded, Page } from '../../components/page.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
@@ -31,7 +31,12 @@ export function Group ({ name }: { name: string }): VNode {
         <>
           <Findings title='Why this group lags' findings={group.findings} />
           <Stats>
-            <Stat label='Lag' note='unread offsets' tone={lagTone(group)}>{count(group.lag)}</Stat>
+            <Stat
+              label='Lag'
+              note={group.isLagPartial ? 'unknown in some partitions' : 'unread offsets'}
+              tone={lagTone(group)}>
+              {lagText(group)}
+            </Stat>
             <Stat label='Behind by' note='age of the oldest unread' tone={lagTone(group)}>
               {seconds(group.lagSeconds)}
             </Stat>

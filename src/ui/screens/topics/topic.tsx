@@ -4,7 +4,7 @@ import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Opener } from '../../components/action.tsx'
 import { Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
-import { lagColumns, lagTone } from '../../components/lag.tsx'
+import { lagColumns, lagText, lagTone } from '../../components/lag.tsx'
 import { Loaded, Page, Tabs } from '../../components/page.tsx'
 import { Settings } from '../../components/settings.tsx'
 import { Table } from '../../components/table.tsx'
@@ -48,7 +48,7 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
             <Stat label='Size'>{bytes(topic.bytes)}</Stat>
             <Stat label='Messages in'>{rate(topic.inRate)}</Stat>
             <Stat label='Partitions × replicas'>{count(topic.partitions.length)} × {topic.replicas}</Stat>
-            <Stat label='Largest lag' tone={lagTone(topic)}>{count(topic.lag)}</Stat>
+            <Stat label='Largest lag' tone={lagTone(topic)}>{lagText(topic)}</Stat>
             <Stat label='Behind by' tone={lagTone(topic)}>{seconds(topic.lagSeconds)}</Stat>
           </Stats>
           <Tabs tabs={tabs} current={tab} hrefOf={tab => link('topics', name, tab)} />

@@ -226,9 +226,10 @@ export function handleClusterStatus (
       leaderless: quorum.leaderless,
       underReplicated: quorum.underReplicated,
       reassigning: quorum.reassigning,
+      lastBackup: context.metadata.cluster.lastBackup ?? null,
       voters: quorum.voters.map(member),
       observers: quorum.observers.map(member),
-      brokers: [...quorum.brokers, ...unregistered(quorum, context)].map(({ member, silentMs, ...broker }) => ({
+      brokers: [...quorum.brokers, ...unlisted(quorum, context)].map(({ member, silentMs, ...broker }) => ({
         ...broker,
         memberId: member,
         silentMs: Math.round(silentMs)
@@ -238,16 +239,19 @@ export function handleClusterStatus (
   return true
 }
 
-/** Returns this broker's status if the controller's list lacks it, because a standalone broker never registers. */
-function unregistered ({ errorCode, brokers }: QuorumDescribed, { metadata }: RequestContext): BrokerStatus[] {
-  const own = metadata.broker(metadata.cluster.self)
-  if (errorCode !== ErrorCode.NONE || own === undefined || brokers.some(({ nodeId }) => nodeId === own.nodeId)) {
-    return []
-  }
-  const { replicas, leaders, behind } = describeImage(metadata.cluster, metadata.topics()).brokers.find(({ nodeId }) =>
-    nodeId === own.nodeId
-  )!
-  return [{ ...own, draining: false, leaving: false, replicas, leaders, behind, silentMs: 0 }]
+/**
+ * Describes the brokers that the controller's reply lacks, from this broker's metadata. After an error those are all
+ * brokers. Otherwise it can only be this one, because a standalone broker never registers.
+ */
+function unlisted ({ errorCode, brokers }: QuorumDescribed, { metadata }: RequestContext): BrokerStatus[] {
+  const { self } = metadata.cluster
+  if (brokers.some(({ nodeId }) => nodeId === self)) return []
+  return describeImage(metadata.cluster, metadata.topics()).brokers
+    .filter(({ nodeId }) => nodeId === self || errorCode !== ErrorCode.NONE)
+    .map(({ nodeId, replicas, leaders, behind }) => {
+      const silentMs = nodeId === self ? 0 : -1
+      return { ...metadata.broker(nodeId)!, draining: false, leaving: false, replicas, leaders, behind, silentMs }
+    })
 }
 
 export function handleDrainBroker (
