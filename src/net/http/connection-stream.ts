@@ -24,6 +24,8 @@ export interface HttpClient {
   readonly listener: ListenerConfig
   /** Records who the client is, and cancels the deadline by which it had to log in. */
   readonly admit?: ((caller: Caller) => void) | undefined
+  /** Starts the client's time to log in again, and adds `extraMs` to it. */
+  readonly restartLogin?: (extraMs: number) => void
   /** Whether this connection is over a connection limit. If so, only the administrator may use it for the API. */
   readonly isSurplus?: boolean
 }
@@ -70,6 +72,13 @@ export class ConnectionStream extends Duplex implements Receiver {
     this.#isIdle = false
     if (delayMs === Infinity || this.destroyed) return
     this.#timer = setTimeout(() => this.#connection.destroy(reason), delayMs)
+  }
+
+  /** Starts the time limits for the request and for the login again, and adds `extraMs` to both. */
+  restartLimits (extraMs = 0): void {
+    if (this.destroyed) return
+    this.limit(this.#requestMsMax + extraMs)
+    this.client.restartLogin?.(extraMs)
   }
 
   #limitRequest (): void {

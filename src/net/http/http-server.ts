@@ -24,7 +24,11 @@ export interface HttpPages {
   guard(request: GuardedRequest): Promise<Rejection | undefined>
 }
 
-export type OpenConsole = () => Promise<{ serve(exchange: HttpExchange): Promise<void> }>
+interface Gate {
+  serve(exchange: HttpExchange): Promise<void>
+}
+
+export type OpenConsole = () => Promise<Gate>
 
 interface Page {
   readonly status: number
@@ -55,11 +59,13 @@ export const httpRoutes: ReadonlyMap<string, Route> = new Map<string, Route>([
 export interface HttpLimits {
   /** The time limit from the first request byte until the client has read the response. */
   readonly requestMsMax: number
+  /** How long a request may wait in addition, while the thread loads the console's modules. */
+  readonly loadMsMax: number
   /** The limit for unsent responses on all connections together. Above it, only short responses are sent. */
   readonly unsentBytesMax: number
 }
 
-export const httpLimits: HttpLimits = { requestMsMax: 10_000, unsentBytesMax: 16 * 1024 * 1024 }
+export const httpLimits: HttpLimits = { requestMsMax: 10_000, loadMsMax: 60_000, unsentBytesMax: 16 * 1024 * 1024 }
 /** Responses up to this size, such as /health, are sent even above the limit for unsent bytes. */
 const shortResponseBytes = 1024
 
@@ -70,6 +76,12 @@ const noConsole = {
     'need http: all'
 }
 
+const stillLoading = {
+  status: 503,
+  detail: 'the broker is still loading the console, because its machine is slow or overloaded; try again',
+  headers: { 'retry-after': '5' }
+}
+
 export class HttpServer {
   #server: Promise<http.Server> | undefined
   #unsentBytes = 0
@@ -77,7 +89,8 @@ export class HttpServer {
   readonly #limits: HttpLimits
   readonly #openConsole: OpenConsole | undefined
   readonly #pathPrefix: string
-  #console: ReturnType<OpenConsole> | undefined
+  #opening: Promise<Gate> | undefined
+  #gate: Gate | undefined
 
   /**
    * @param openConsole  absent if the broker has no console
@@ -95,7 +108,7 @@ export class HttpServer {
     connection: Connection,
     first: Uint8Array,
     listener: ListenerConfig,
-    admission?: Pick<HttpClient, 'admit' | 'isSurplus'>
+    admission?: Pick<HttpClient, 'admit' | 'restartLogin' | 'isSurplus'>
   ): void {
     const stream = new ConnectionStream({ connection, listener, ...admission }, this.#limits.requestMsMax)
     connection.takeOver(stream)
@@ -138,11 +151,27 @@ export class HttpServer {
   }
 
   async #serveConsole (exchange: HttpExchange): Promise<void> {
-    const gate = await (this.#console ??= this.#openConsole!()).catch((error: NodeJS.ErrnoException) => {
-      this.#console = undefined
-      respondWithProblem(exchange, { status: 503, detail: `the console cannot be opened: ${error.code ?? error.name}` })
-    })
-    if (!exchange.stream.destroyed) await gate?.serve(exchange)
+    if (this.#gate === undefined) await this.#loadConsole(exchange)
+    if (!exchange.stream.destroyed && !exchange.response.headersSent) await this.#gate!.serve(exchange)
+  }
+
+  /**
+   * Waits for the console's modules, or responds with an error. The wait does not count towards the client's time
+   * limits, because on a slow machine it can exceed them, and the connection would close without a response.
+   */
+  async #loadConsole (exchange: HttpExchange): Promise<void> {
+    const { loadMsMax } = this.#limits
+    exchange.stream.restartLimits(loadMsMax)
+    const late = setTimeout(() => respondWithProblem(exchange, stillLoading), loadMsMax).unref()
+    try {
+      this.#gate = await (this.#opening ??= this.#openConsole!())
+    } catch (error) {
+      this.#opening = undefined
+      const { code, name } = error as NodeJS.ErrnoException
+      respondWithProblem(exchange, { status: 503, detail: `the console cannot be opened: ${code ?? name}` })
+    }
+    clearTimeout(late)
+    exchange.stream.restartLimits()
   }
 
   async #respond (request: http.IncomingMessage, response: http.ServerResponse, hasConsole: boolean): Promise<void> {

@@ -44,7 +44,11 @@ export interface HttpPort {
     connection: Connection,
     first: Uint8Array,
     listener: ListenerConfig,
-    admission: { readonly admit: (caller: Caller) => void, readonly isSurplus: boolean }
+    admission: {
+      readonly admit: (caller: Caller) => void
+      readonly restartLogin: (extraMs: number) => void
+      readonly isSurplus: boolean
+    }
   ): void
 }
 
@@ -152,8 +156,9 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       session.caller = caller
       session.login?.endDeadline()
     }
-    const { connection, listener } = session
-    this.#http.serve(connection, first, listener, { admit, isSurplus: this.connections.isSurplus(session) })
+    const restartLogin = (extraMs: number): void => session.login?.restartDeadline(extraMs)
+    const isSurplus = this.connections.isSurplus(session)
+    this.#http.serve(session.connection, first, session.listener, { admit, restartLogin, isSurplus })
   }
 
   // ---- requests

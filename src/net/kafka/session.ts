@@ -58,6 +58,8 @@ export interface SessionLogin {
   limitWait(request: { maxWaitMs?: number }): void
   /** Ends the time limit for the login, because the client speaks HTTP and has been admitted. */
   endDeadline(): void
+  /** Starts that time limit again and adds `extraMs`, because the broker is not ready to check the HTTP client. */
+  restartDeadline(extraMs: number): void
   /** Returns undefined while the client is logging in. */
   save(): SavedLogin | undefined
   closed(): void

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { HttpLimits } from '../../../src/net/http/http-server.ts'
+import type { HttpLimits, OpenConsole } from '../../../src/net/http/http-server.ts'
 import { bodyOf, everything, patient, readBytes, request, Server, statusOf } from './kit.ts'
 
 const hasty: HttpLimits = { ...patient, requestMsMax: 50 }
@@ -242,4 +242,27 @@ t.test('a client that leaves before its page is made costs nothing', async t => 
   page.resolve(hugePage)
   await new Promise(resolve => setImmediate(resolve))
   t.equal(statusOf(await server.ask(t, request('GET /cluster/status'))), 200, 'its page is not counted as unsent')
+})
+
+t.test('the time that the console needs to load does not count against the first request', async t => {
+  const gate: Awaited<ReturnType<OpenConsole>> = {
+    serve: async ({ response }) => {
+      response.setHeader('connection', 'close').end('the page')
+    }
+  }
+  const loaded = Promise.withResolvers<typeof gate>()
+  const asked = Promise.withResolvers<void>()
+  const slow = await Server.open(t, {}, { ...patient, requestMsMax: 500 }, async () => {
+    asked.resolve()
+    return await loaded.promise
+  })
+  const first = slow.ask(t, request('GET /ui'))
+  await asked.promise
+  t.equal(await slow.ask(t, 'GET /hea'), '', 'the time limit of a later request has passed')
+
+  const stuck = await Server.open(t, {}, { ...patient, loadMsMax: 10 }, async () => await loaded.promise)
+  t.match(await stuck.ask(t, request('GET /ui')), /^HTTP\/1.1 503 [^]*retry-after: 5[^]*still loading the console/)
+  loaded.resolve(gate)
+  t.equal(bodyOf(await first), 'the page')
+  t.equal(bodyOf(await stuck.ask(t, request('GET /ui'))), 'the page')
 })

@@ -10,7 +10,7 @@ import { Listener } from '../../../src/net/listener.ts'
 import { plainListener } from '../../listeners.ts'
 import { until } from '../../until.ts'
 
-export const patient: HttpLimits = { requestMsMax: 60_000, unsentBytesMax: 1 << 20 }
+export const patient: HttpLimits = { requestMsMax: 60_000, loadMsMax: 60_000, unsentBytesMax: 1 << 20 }
 /** Less than a large request, so that it comes in several reads. */
 export const readBytes = 4096
 

@@ -150,6 +150,12 @@ export class SaslLogin implements SessionLogin {
     this.#leaveStrangers?.()
   }
 
+  restartDeadline (extraMs: number): void {
+    if (this.#leaveStrangers === undefined) return
+    this.#leaveStrangers()
+    this.#leaveStrangers = this.#parts.strangers.add(this.#session.caller.host, this.#session.connection, extraMs)
+  }
+
   closed (): void {
     this.endDeadline()
     this.#cleanups.dispose()

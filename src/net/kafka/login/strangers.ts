@@ -27,9 +27,9 @@ export class Strangers {
   }
 
   /** @returns a function to call when the connection has logged in or closed; further calls have no effect */
-  add (host: string, connection: Pick<Connection, 'destroy'>): () => void {
-    const { countMax, loginMsMax } = this.#limits
-    if (this.#waiting.count >= countMax) this.evict()
+  add (host: string, connection: Pick<Connection, 'destroy'>, extraMs = 0): () => void {
+    const loginMsMax = this.#limits.loginMsMax + extraMs
+    if (this.#waiting.count >= this.#limits.countMax) this.evict()
     const remove = (): boolean => {
       const wasThere = this.#waiting.delete(host, dismiss)
       this.#timers.cancelTimer(timer)
