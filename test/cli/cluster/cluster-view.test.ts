@@ -8,6 +8,7 @@ const status = {
   term: 1,
   highWatermark: 5,
   featureLevel: 2,
+  lastBackup: null,
   brokers: [],
   voters: [],
   observers: []

@@ -684,6 +684,16 @@ export const requests: readonly GoldenRequest[] = [
       0000000000000007 05 6d61726b 02 abababababababababababababababab 00000001 00 00`)
   },
   {
+    api: apis.noteBackup,
+    version: 0,
+    correlationId: 22,
+    clientId: null,
+    message: { id: 'b', createdMs: 1, bytes: 2 },
+    frame: frame(`
+      2737 0000 00000016 ffff 00
+      02 62 0000000000000001 0000000000000002 00`)
+  },
+  {
     api: apis.admitBroker,
     version: 0,
     correlationId: 22,
