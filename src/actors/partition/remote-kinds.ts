@@ -15,7 +15,8 @@ export const remoteOffsetKinds: RemoteKinds = new Map([
       leaderEpoch: integerOf(-1),
       committedOnly: optional(isBoolean),
       visibleOnly: optional(isBoolean),
-      confirmsLeader: optional(isBoolean)
+      confirmsLeader: optional(isBoolean),
+      acceptsStale: optional(isBoolean)
     }, 'listed-offset')
   ],
   [

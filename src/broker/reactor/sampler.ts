@@ -4,6 +4,7 @@ import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { TubeCounts } from '../../actors/jobs/messages.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { TopicId } from '../../base/ids.ts'
+import { suspendsExpiry } from '../../config/restore-settings.ts'
 import { holdsDeadLetters } from '../../domain/dead-letters.ts'
 import { isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
@@ -120,7 +121,7 @@ export class Sampler {
       sample.set('broker.diskFree', usage.freeBytes)
     }
     sample.set('hasNoController', Number((gateway?.metadata.cluster.controller ?? noNode) === noNode))
-    sample.set('isExpirySuspended', Number(this.#parts.init.config.restoreFrom !== ''))
+    sample.set('isExpirySuspended', Number(suspendsExpiry(this.#parts.init.config)))
     if (isReady) {
       sampleCluster(sample, gateway, this.#parts.clock.wallMs())
       await this.#pause()

@@ -31,7 +31,7 @@ export const groupsAsJson = (groups: readonly GroupSummary[]): object =>
 
 export function groupAsText (
   { id, state, type, assignor, coordinator, members }: Group,
-  { partitions, gone }: GroupLag
+  { partitions, gone, omitted }: GroupLag
 ): string {
   const owners = ownersOf(members ?? [])
   const count = members === undefined ? 'members unknown' : plural(members.length, 'member')
@@ -78,28 +78,29 @@ export function groupAsText (
     }
     lines.push(table.toString())
   }
-  lines.push(sumAsText(partitions))
+  lines.push(sumAsText(partitions, omitted))
   if (gone.length > 0) lines.push(printable(`left out, because they were deleted: ${gone.join(', ')}`))
   return lines.join('\n')
 }
 
-function sumAsText (partitions: readonly PartitionLag[]): string {
+function sumAsText (partitions: readonly PartitionLag[], omitted: number): string {
   if (partitions.length === 0) return 'no committed offsets'
-  const { lag, lagSeconds, unknownPartitions } = sumOf(partitions)
+  const { lag, lagSeconds, unknownPartitions } = sumOf(partitions, omitted)
   const behind = partitions.filter(({ lag }) => lag !== null && lag > 0).length
   const age = lag === 0
     ? ''
     : `; ${
       lagSeconds === null ? 'the age of the oldest is not known' : `the oldest is ${secondsAsText(lagSeconds)} s old`
     }`
-  return `lag: ${plural(lag, 'offset')} in ${behind} of ${plural(partitions.length, 'partition')}${age}${
+  return `lag: ${plural(lag, 'offset')} in ${behind} of ${plural(partitions.length + omitted, 'partition')}${age}${
     unknownPartitions === 0 ? '' : `; unknown in ${unknownPartitions}`
   }`
 }
 
 /** Totals the partitions' known lag and counts the rest. `lagSeconds` is the maximum, or null if any is unknown. */
 function sumOf (
-  partitions: readonly PartitionLag[]
+  partitions: readonly PartitionLag[],
+  omitted: number
 ): { lag: number, lagSeconds: number | null, unknownPartitions: number } {
   const known = partitions.filter(({ lag }) => lag !== null)
   const lagSeconds = known.some(({ lagSeconds }) => lagSeconds === null)
@@ -108,11 +109,11 @@ function sumOf (
   return {
     lag: known.reduce((sum, { lag }) => sum + lag!, 0),
     lagSeconds,
-    unknownPartitions: partitions.length - known.length
+    unknownPartitions: partitions.length + omitted - known.length
   }
 }
 
-export function groupAsJson ({ id, members, ...group }: Group, { partitions, gone }: GroupLag): object {
+export function groupAsJson ({ id, members, ...group }: Group, { partitions, gone, omitted }: GroupLag): object {
   const owners = ownersOf(members ?? [])
   return {
     group: id,
@@ -128,7 +129,7 @@ export function groupAsJson ({ id, members, ...group }: Group, { partitions, gon
       lagSeconds,
       member: owners.get(`${topic}/${partition}`) ?? null
     })),
-    ...sumOf(partitions),
+    ...sumOf(partitions, omitted),
     deleted: gone
   }
 }

@@ -51,7 +51,10 @@ export async function offsetsFrom (
   ranges: ReadonlyMap<number, OffsetRange>,
   ms: number
 ): Promise<Map<number, number>> {
-  const found = await cluster.askLeaders(topic, async info => await cluster.offsetsAt(info, [...ranges.keys()], ms))
+  const found = await cluster.askLeaders(
+    topic,
+    async info => await cluster.offsetsAt(info, [...ranges.keys()], ms, 'read-uncommitted', { acceptsStale: true })
+  )
   return new Map(Array.from(ranges, ([partition, { start, end }]) => {
     const offset = found.get(partition) ?? -1
     return [partition, offset < 0 ? end : Math.min(Math.max(offset, start), end)]

@@ -31,6 +31,8 @@ export interface GroupLag {
   readonly partitions: readonly PartitionLag[]
   /** The topics that no longer exist, and `TOPIC/PARTITION` for a missing partition of an existing topic. */
   readonly gone: readonly string[]
+  /** How many other partitions of the same topics may hold messages. The group has no position in them. */
+  readonly omitted: number
 }
 
 /** Reads the lag from the partition leaders. After a leader change it retries until the timeout. */
@@ -40,6 +42,7 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
     const topics = new Map((await cluster.existingTopics([...byTopic.keys()])).map(topic => [topic.name, topic]))
     const reads: Array<() => Promise<PartitionLag>> = []
     const gone: string[] = []
+    let omitted = 0
     for (const [name, wanted] of byTopic) {
       const topic = topics.get(name)
       if (topic === undefined) {
@@ -52,8 +55,13 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
       )
       const ranges = await cluster.offsets(
         topic,
-        present.map(({ partition }) => partition).filter(index => topic.partitions[index]!.leader >= 0)
+        topic.partitions.filter(({ leader }) => leader >= 0).map(({ index }) => index),
+        'read-uncommitted',
+        { acceptsStale: true }
       )
+      const listed = new Set(present.map(({ partition }) => partition))
+      omitted += topic.partitions.filter(({ index }) => !listed.has(index)).map(({ index }) => ranges.get(index))
+        .filter(range => range === undefined || range.start < range.end).length
       for (const position of present) {
         const range = ranges.get(position.partition)
         // Without a committed offset the consumer's own settings decide where it starts, so the lag is unknown unless
@@ -82,7 +90,7 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
     while (reads.length > 0) {
       partitions.push(...await Promise.all(reads.splice(0, readsAtOnce).map(async read => await read())))
     }
-    return { partitions: partitions.sort(byPartition), gone: gone.sort() }
+    return { partitions: partitions.sort(byPartition), gone: gone.sort(), omitted }
   }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
 }
 

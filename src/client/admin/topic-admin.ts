@@ -1,14 +1,18 @@
 /** Operations on an existing topic: adding partitions and deleting its oldest messages. */
+import { systemClock } from '../../base/clock.ts'
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
-import type { Cluster } from '../cluster/cluster.ts'
-import { retrying } from '../deadlines.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { beforeDeadline, retrying } from '../deadlines.ts'
 
-/** The text for POLICY_VIOLATION. The client supplies it, because a DeleteRecords response has no error message. */
+/** The client supplies these two texts, because a DeleteRecords response has no error message. */
 const compactedOnly =
   'messages can be deleted by offset only if the cleanup.policy of a compacted topic includes delete'
+const noSpace = 'the disk is faulty, or is full and this deletion frees too little; delete more, or enlarge the disk'
+/** How long a deletion waits for replicas to accept the request to free space. One that hangs must not hold it up. */
+const freeingMsMax = 2000
 
 /** @throws BrokerError  POLICY_VIOLATION if the topic's policy would make {@link deleteBelow} fail */
 export async function checkDeletable (cluster: Cluster, topic: string): Promise<void> {
@@ -43,18 +47,52 @@ export async function deleteBelow (
   offsets: ReadonlyMap<number, number>
 ): Promise<Map<number, number>> {
   const starts = new Map<number, number>()
+  let hasStorageError = false
   await retrying(cluster.timeoutMs, async inTime => {
-    const { partitions } = await inTime(cluster.topic(topic))
+    const info = await inTime(cluster.topic(topic))
+    const { partitions } = info
     const left = [...offsets].filter(([partition]) => !starts.has(partition))
+    await inTime(freeSpace(cluster, info, left, hasStorageError))
     for (const [leader, requested] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
       const wanted = requested.map(([index, offset]) => ({ index, offset }))
       const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
       const response = await inTime(cluster.requestSlow(deleteRecords, 2, request, leader))
       for (const { index, errorCode, lowWatermark } of response.topics.flatMap(({ partitions }) => partitions)) {
-        checkTopic(topic, errorCode, errorCode === ErrorCode.POLICY_VIOLATION ? compactedOnly : null, 'Delete')
+        hasStorageError = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+        const message = errorCode === ErrorCode.POLICY_VIOLATION ? compactedOnly : hasStorageError ? noSpace : null
+        checkTopic(topic, errorCode, message, 'Delete')
         starts.set(index, lowWatermark)
       }
     }
   }, error => error instanceof BrokerError && error.canRetry)
   return starts
+}
+
+/**
+ * Asks the replicas whose disks may be full to remove their files below the offsets, because they could not store the
+ * leader's deletion. Their errors are ignored, as the deletion that follows reports the outcome.
+ * @param asksAll  whether to ask all replicas, or only those that are out of sync
+ */
+async function freeSpace (
+  cluster: Cluster,
+  topic: TopicInfo,
+  offsets: ReadonlyArray<readonly [partition: number, offset: number]>,
+  asksAll: boolean
+): Promise<void> {
+  const wanted = offsets.flatMap(([index, offset]) => {
+    const { replicas = [], inSync = [], offline = [] } = topic.partitions[index] ?? {}
+    return replicas.filter(node => !offline.includes(node) && (asksAll || !inSync.includes(node)))
+      .map(node => ({ node, index, offset }))
+  })
+  if (wanted.length === 0) return
+  // The leader will reject an offset beyond its end. A follower cannot check that, so it must not be sent one.
+  const indexes = [...new Set(wanted.map(({ index }) => index))]
+  const ends = await cluster.offsetsAt(topic, indexes, -1, 'read-uncommitted', { acceptsStale: true })
+  const valid = wanted.map(one => one.offset === -1 ? { ...one, offset: ends.get(one.index)! } : one)
+    .filter(({ index, offset }) => offset <= ends.get(index)!)
+  const asked = Array.from(Map.groupBy(valid, ({ node }) => node), async ([node, partitions]) => {
+    const request = { topics: [{ name: topic.name, partitions }], timeoutMs: freeingMsMax, onlyFreesSpace: true }
+    await cluster.requestSlow(deleteRecords, 2, request, node)
+  })
+  await beforeDeadline(Promise.allSettled(asked), systemClock.monotonicMs() + freeingMsMax, undefined).catch(() => {})
 }

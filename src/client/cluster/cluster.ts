@@ -46,6 +46,14 @@ export interface OffsetRange {
   readonly start: number
   readonly end: number
 }
+
+/** How current an end offset must be. */
+export interface Freshness {
+  /** Whether each leader must first confirm that no newer leader has been elected. */
+  readonly confirmsLeader?: boolean
+  /** Whether an end that may be too low is better than none, when full disks keep a new leader from learning it. */
+  readonly acceptsStale?: boolean
+}
 export interface SizeLimit {
   /** The size of the largest batch that the topic accepts. */
   readonly bytesMax: number
@@ -410,7 +418,7 @@ export class Cluster {
   ): Promise<{ topic: TopicInfo, offsets: Map<number, OffsetRange> }> {
     return await this.askLeaders(name, async topic => ({
       topic,
-      offsets: await this.offsets(topic, choose(topic), isolation)
+      offsets: await this.offsets(topic, choose(topic), isolation, { acceptsStale: true })
     }))
   }
 
@@ -432,17 +440,16 @@ export class Cluster {
   /**
    * Returns the start offset and the exclusive end offset of each partition. With `read-committed` the end is the last
    * stable offset.
-   * @param confirmsLeader  see {@link offsetsAt}
    */
   async offsets (
     topic: TopicInfo,
     partitions: readonly number[],
     isolation?: Isolation,
-    confirmsLeader = false
+    freshness: Freshness = {}
   ): Promise<Map<number, OffsetRange>> {
     const [starts, ends] = [
       await this.offsetsAt(topic, partitions, -2),
-      await this.offsetsAt(topic, partitions, -1, isolation, confirmsLeader)
+      await this.offsetsAt(topic, partitions, -1, isolation, freshness)
     ]
     return new Map(partitions.map(index => [index, { start: starts.get(index) ?? 0, end: ends.get(index) ?? 0 }]))
   }
@@ -450,14 +457,13 @@ export class Cluster {
   /**
    * Returns the offset of each partition's first record at or after `timestamp`, or -1 if there is no such record.
    * @param timestamp  milliseconds since 1970, or -1 for the end offset, or -2 for the start offset
-   * @param confirmsLeader whether each leader must first confirm that no newer leader has been elected
    */
   async offsetsAt (
     topic: TopicInfo,
     partitions: readonly number[],
     timestamp: number,
     isolation: Isolation = 'read-uncommitted',
-    confirmsLeader = false
+    freshness: Freshness = {}
   ): Promise<Map<number, number>> {
     const found = new Map<number, number>()
     for (const [node, indexes] of Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)) {
@@ -465,7 +471,7 @@ export class Cluster {
         const requested = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
         const response = await (await this.to(node)).request(listOffsets, 6, {
           isolationLevel: isolationLevels[isolation],
-          confirmsLeader,
+          ...freshness,
           topics: [{ name: topic.name, partitions: requested }]
         })
         for (const partition of response.topics.flatMap(({ partitions }) => partitions)) {

@@ -60,7 +60,10 @@ export async function findExtent (cluster: Cluster, name: string): Promise<Topic
   return await retrying(cluster.timeoutMs, async inTime => {
     const topic = (await inTime(cluster.topics([name])))[0]!
     const partitions = topic.partitions.map(({ index }) => index)
-    return { topic, offsets: await inTime(cluster.offsets(topic, partitions, 'read-uncommitted', true)) }
+    return {
+      topic,
+      offsets: await inTime(cluster.offsets(topic, partitions, 'read-uncommitted', { confirmsLeader: true }))
+    }
   }, isOutage)
 }
 

@@ -1,9 +1,13 @@
 /**
  * Deletes the records below an offset, where -1 means the high watermark. The low watermark in the response is the
  * first remaining offset.
+ *
+ * A replicated deletion is a log entry, which full disks cannot store. With RingMQ's own field `onlyFreesSpace`, any
+ * replica whose disk is full instead starts to remove its own segment files below the offset. The client then repeats
+ * the request to the leader without that field.
  */
 import { defineApi } from '../api.ts'
-import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
+import { array, bool, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
 
 export const deleteRecords = defineApi({
   key: 21,
@@ -18,7 +22,8 @@ export const deleteRecords = defineApi({
         offset: saturatedInt64()
       })
     }),
-    timeoutMs: int32()
+    timeoutMs: int32(),
+    onlyFreesSpace: bool().since(2).or(false).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().or(0),

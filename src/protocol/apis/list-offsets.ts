@@ -4,6 +4,8 @@
  * first offset that is not yet tiered.
  *
  * With RingMQ's own field `confirmsLeader`, a leader responds only after a majority has confirmed that it still leads.
+ * With `acceptsStale`, a new leader that cannot commit, as when the disks are full, responds from the records that it
+ * knows to be committed. Its end offset may then be lower than one that was reported earlier.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int8, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
@@ -25,7 +27,8 @@ export const listOffsets = defineApi({
       })
     }),
     timeoutMs: int32().since(10).or(0),
-    confirmsLeader: bool().since(6).or(false).tagged(10000)
+    confirmsLeader: bool().since(6).or(false).tagged(10000),
+    acceptsStale: bool().since(6).or(false).tagged(10001)
   },
   response: {
     throttleTimeMs: int32().since(2).or(0),

@@ -11,7 +11,8 @@ t.test('text of users stays in its cell and on its line', async t => {
   for (const text of ['a\nb', 'a\r\nb', '\x1b[31m', '\u009b2J', '\u202e']) {
     const lag = {
       partitions: [{ topic: text, partition: 0, committed: 1, start: 0, end: 1, lag: 0, lagSeconds: 0 }],
-      gone: [text]
+      gone: [text],
+      omitted: 0
     } as unknown as GroupLag
     const group = (text: string): Group => ({
       id: text,

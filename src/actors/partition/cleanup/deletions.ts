@@ -54,8 +54,9 @@ export class Deletions {
   request (request: DeleteRecords, errorCode: number, policy: CompactionConfig, out: Outbox): void {
     const { log, highWatermark, established } = this.#replica
     const target = (request.offset === -1 ? highWatermark : request.offset) as Offset
-    let problem = errorCode
+    let problem = request.onlyFreesSpace === true ? ErrorCode.NONE : this.#problem(errorCode)
     if (problem === ErrorCode.NONE && policy.isEnabled && !policy.deletes) problem = ErrorCode.POLICY_VIOLATION
+    if (problem === ErrorCode.NONE && request.onlyFreesSpace === true) return this.#freeSpace(request, out)
     // A new leader may not know yet how much of the log is committed, so an offset that seems too high may be valid.
     if (problem === ErrorCode.NONE && target > highWatermark && !established) problem = ErrorCode.OFFSET_NOT_AVAILABLE
     if (problem === ErrorCode.NONE && (target < 0 || target > highWatermark)) problem = ErrorCode.OFFSET_OUT_OF_RANGE
@@ -78,9 +79,38 @@ export class Deletions {
     const index = this.#waiting.indexOf(deletion)
     // The request has failed already if this replica was deposed meanwhile.
     if (index < 0) return
-    if (errorCode === ErrorCode.NONE && target !== undefined) return this.#begin(deletion, target, out)
+    if (this.#problem(errorCode) === ErrorCode.NONE && target !== undefined) return this.#begin(deletion, target, out)
     this.#waiting.splice(index, 1)
     this.#respond(deletion.request, target === undefined ? ErrorCode.KAFKA_STORAGE_ERROR : errorCode, out)
+  }
+
+  /** Returns the error for a deletion, given the one for an append. A sole replica deletes without appending. */
+  #problem (appendProblem: number): number {
+    const { log, isAlone, readable } = this.#replica
+    return log.rejection === 'full' && isAlone && readable ? ErrorCode.NONE : appendProblem
+  }
+
+  /**
+   * Makes room on a full disk for the control batch of a deletion. Only whole segments of committed records are
+   * removed. Each replica's retention does the same by itself, so the replicas need not agree on it.
+   */
+  #freeSpace (request: DeleteRecords, out: Outbox): void {
+    const { log } = this.#replica
+    const start = this.#fileStart(request.offset)
+    if (log.rejection === 'full' && start > log.wantedStartOffset) log.deleteBefore(start, out)
+    this.#respond(request, ErrorCode.NONE, out)
+  }
+
+  /** How far the log may be deleted. The batch that lists the Raft group's members stays until a snapshot has them. */
+  get #limit (): number {
+    const { log, state } = this.#replica
+    return Math.min(log.highWatermark, state.neededFrom(log.snapshotOffset))
+  }
+
+  /** Returns the first offset of the oldest segment that remains if the records below `offset` are deleted. */
+  #fileStart (offset: number): Offset {
+    const end = Math.min(this.#limit, offset)
+    return this.#replica.log.segments.findLast(({ base }) => base <= end)?.base ?? 0 as Offset
   }
 
   #begin (deletion: Deletion, target: Offset, out: Outbox): void {
@@ -98,18 +128,15 @@ export class Deletions {
    * Raft configuration may have changed.
    */
   move (out: Outbox): void {
-    const { log, highWatermark, state } = this.#replica
+    const { log, highWatermark } = this.#replica
     this.#starts.commit(highWatermark)
     const start = Math.max(this.#localStart, this.#starts.committed) as Offset
     // Clients cannot ask to delete internal batches. Delete those that directly follow the deleted messages too, so
     // that they do not keep files on disk.
     const hiddenEnd = start === 0 ? 0 : log.skipHidden(start)
     if (hiddenEnd > log.wantedStartOffset) {
-      // Do not delete the batch that lists the Raft group's members until a snapshot contains that list too.
-      const limit = Math.min(log.highWatermark, state.neededFrom(log.snapshotOffset))
-      const fileStart = log.segments.findLast(({ base }) => base <= Math.min(limit, hiddenEnd))?.base ?? 0
-      const wanted = Math.max(start, fileStart) as Offset
-      if (wanted > log.wantedStartOffset && wanted <= limit) log.deleteBefore(wanted, out)
+      const wanted = Math.max(start, this.#fileStart(hiddenEnd)) as Offset
+      if (wanted > log.wantedStartOffset && wanted <= this.#limit) log.deleteBefore(wanted, out)
     }
     if (this.#waiting.length > 0) this.#respondDone(out)
   }

@@ -212,8 +212,9 @@ export class Reads {
       default:
     }
     // A new leader may not know yet how much of its log is committed. Make the client retry, rather than report a lower
-    // offset than the previous leader did.
-    if (!established || isInDoubt) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
+    // offset than the previous leader did. On full disks that state lasts, so an operator's tools accept the lower one.
+    const mayBeStale = request.acceptsStale === true && (log.rejection === 'full' || this.#replica.isStuck)
+    if (!(established || mayBeStale) || isInDoubt) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
     const logEnd = committedOnly === true ? offsets.stableEnd(highWatermark) : highWatermark
     const end = visibleOnly === true ? offsets.visibleEnd(logEnd) : offsets.reportedEnd(logEnd)
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)

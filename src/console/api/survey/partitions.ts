@@ -65,6 +65,7 @@ export async function offsetsAt (
   await askLeaders(survey, 'the offsets', topics.filter(({ internal }) => !internal), async (led, leader) => {
     const response = await survey.door.request(listOffsets, 6, {
       isolationLevel: isolationLevels[isolation],
+      acceptsStale: true,
       topics: led.map(({ name, partitions }) => ({ name, partitions: partitions.map(index => ({ index, timestamp })) }))
     }, leader)
     for (const { name, partitions } of response.topics) {

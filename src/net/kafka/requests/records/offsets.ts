@@ -35,7 +35,7 @@ const boundaries: readonly number[] = [offsetQuery.latest, offsetQuery.earliest,
 /** Returns the offset of a timestamp, of the start or of the end in each partition. */
 export function handleListOffsets (
   exchange: Exchange,
-  { topics, isolationLevel, confirmsLeader }: RequestOf<typeof listOffsets>,
+  { topics, isolationLevel, confirmsLeader, acceptsStale }: RequestOf<typeof listOffsets>,
   context: RequestContext
 ): boolean {
   askPartitions(exchange, context, {
@@ -49,7 +49,8 @@ export function handleListOffsets (
       timestamp: timestamp === -6 ? offsetQuery.latestTiered : timestamp,
       leaderEpoch: currentLeaderEpoch,
       committedOnly: isolationLevel === 1,
-      confirmsLeader
+      confirmsLeader,
+      acceptsStale
     }),
     emptyResult: ({ index }) => ({
       index,
@@ -140,12 +141,12 @@ export function handleDescribeProducers (
 /** Deletes the records below an offset. */
 export function handleDeleteRecords (
   exchange: Exchange,
-  { topics }: RequestOf<typeof deleteRecords>,
+  { topics, onlyFreesSpace }: RequestOf<typeof deleteRecords>,
   context: RequestContext
 ): boolean {
   askPartitions(exchange, context, {
     topics,
-    request: ({ offset }) => ({ kind: 'delete-records', offset }),
+    request: ({ offset }) => ({ kind: 'delete-records', offset, onlyFreesSpace }),
     emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, lowWatermark: -1 }),
     onReply: (reply, result, done) => {
       const { errorCode, logStartOffset } = reply as RecordsDeleted
