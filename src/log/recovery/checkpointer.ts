@@ -1,8 +1,8 @@
 /** Writes a log's checkpoints and its leader epoch file, one at a time and in the order that recovery relies on. */
 import type { Offset } from '../../base/ids.ts'
 import { Checkpoint, type CheckpointState } from './checkpoint.ts'
-import { writeChecked } from '../../disk/checked-file.ts'
-import type { Disk } from '../../disk/disk.ts'
+import { readChecked, writeChecked } from '../../disk/checked-file.ts'
+import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import type { LeaderEpochs } from '../leader-epochs.ts'
 import { epochsFormatVersion, epochsPath } from './recovery.ts'
 
@@ -54,7 +54,9 @@ export class Checkpointer {
       const claimsLess = this.saved !== undefined && state.written.offset < this.saved.written.offset
       if (claimsLess) await write()
       if (terms !== undefined && version !== this.#epochsSaved) {
-        await writeChecked(this.#disk, epochsPath(this.#directory), epochsFormatVersion, terms)
+        await writeChecked(this.#disk, epochsPath(this.#directory), epochsFormatVersion, terms).catch(async error => {
+          if (!isDiskFull(error) || !await this.#hasEpochs(terms)) throw error
+        })
         this.#epochsSaved = version
       }
       if (!claimsLess) await write()
@@ -62,6 +64,16 @@ export class Checkpointer {
     })
     this.#last = saved.catch(() => {})
     return saved
+  }
+
+  /**
+   * Whether the epoch file durably lists these terms already, perhaps after older ones. A full disk cannot replace the
+   * file, and that must not prevent the checkpoint which lets the log delete segments.
+   */
+  async #hasEpochs (terms: Uint8Array): Promise<boolean> {
+    await this.#disk.syncFolder(this.#directory)
+    const saved = await readChecked(this.#disk, epochsPath(this.#directory), epochsFormatVersion)
+    return saved !== undefined && Buffer.compare(saved.subarray(-terms.length), terms) === 0
   }
 
   /**

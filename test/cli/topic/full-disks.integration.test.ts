@@ -1,4 +1,5 @@
 /** An operator frees full disks with the `topic` commands. Each broker has a small file system of its own. */
+import { existsSync, readdirSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../broker/brokers.ts'
@@ -36,6 +37,8 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
   const producer = sdk.producer({ compression: 'none' })
   const sent = []
   for (let at = 0; at < 32; at++) sent.push(await producer.send({ topic: 'logs', value, timestamp: firstMs + at }))
+  const logs = disks.flatMap(({ folder }) => readdirSync(`${folder}/topics`).map(name => `${folder}/topics/${name}`))
+  await until(() => logs.every(log => existsSync(`${log}/checkpoint`)), 'the new logs have created all their files')
 
   await using hasty = new RingMQ({ brokers: address, timeoutMs: 500 })
   await until(async () => {
