@@ -3,15 +3,16 @@ import type { VNode } from 'preact'
 import type { TopicSummary } from '../../console/api/schemas/topics.ts'
 import type { GroupSummary } from '../../console/api/schemas/groups.ts'
 import { Opener } from '../components/action.tsx'
-import { Card, Empty, Notice, Stat, Stats, Time } from '../components/basics.tsx'
+import { Card, Empty, Notice, Stat, Stats } from '../components/basics.tsx'
 import { History } from '../components/history.tsx'
 import { lagColumns, lagText } from '../components/lag.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { numberColumn, Table } from '../components/table.tsx'
 import { api, link } from '../state/api.ts'
+import { nowMs } from '../state/clock.ts'
 import { maySeeCluster, useMe } from '../state/me.ts'
 import { useList, usePolled } from '../state/polling.ts'
-import { bytes, count, type Known, plural, rate, sum, unknown } from '../text/format.ts'
+import { bytes, count, dateTime, duration, type Known, plural, rate, sum, unknown } from '../text/format.ts'
 import { AlertList, distinct } from './alerts.tsx'
 import { groupName, noGroups } from './groups/group-list.tsx'
 import { clusterPlots } from './plots.ts'
@@ -87,9 +88,9 @@ export function Overview (): VNode {
       </Stat>
       {seesCluster && <Stat
         label='Last backup'
-        note={backup && <span title={backup.id}>{bytes(backup.bytes)}</span>}
+        note={backup && <span title={`${backup.id}, ${dateTime(backup.createdMs)}`}>{bytes(backup.bytes)}</span>}
         tone={firing?.some(({ rule }) => rule === 'BackupOld') === true && 'warning'}>
-        {backup ? <Time ms={backup.createdMs} /> : cluster?.incomplete.length === 0 ? 'None' : unknown}
+        {backup ? shortAge(backup.createdMs) : cluster?.incomplete.length === 0 ? 'None' : unknown}
       </Stat>}
     </Stats>
     {(firing === undefined ? alerts.problem !== undefined : firing.length > 0) &&
@@ -151,6 +152,9 @@ function partitionTrouble (
   }
   return undefined
 }
+
+/** Formats an age in its largest unit only, so that it fits on one line. */
+const shortAge = (timeMs: number): string => `${duration(Math.max(0, nowMs() - timeMs)).split(' ', 2).join(' ')} ago`
 
 const totalLag = (groups: readonly GroupSummary[]): string =>
   lagText({ lag: sum(groups, group => group.lag), isLagPartial: groups.some(group => group.isLagPartial) })
