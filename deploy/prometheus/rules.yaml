@@ -59,6 +59,23 @@ groups:
         annotations:
           summary: The disk of the data folder is more than 90 % full
           description: Enlarge the disk, or lower the retention of the largest topics.
+      - alert: RingMQBackupOld
+        expr: time() - max by (job) (ringmq_last_backup_timestamp_seconds > 0) > 172800
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The newest backup is more than 2 days old
+          description: Check the job that runs "ringmq backup create". If you no longer make backups, add BackupOld to
+            alerts.disabled.
+      - alert: RingMQExpirySuspended
+        expr: ringmq_expiry_suspended > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker runs with --restore-from, so old messages and consumer groups do not expire
+          description: Check the restored data and the retention of its topics. Then restart the broker without --restore-from and
+            --restore-backup, before its disk fills.
       - alert: RingMQTopicSkew
         expr: max by (job, topic) (ringmq_topic_skew_ratio > 2 and ringmq_topic_busiest_partition_rate > 100)
         for: 10m
