@@ -112,9 +112,10 @@ t.test('a backup goes from one broker to three, and back to one', async t => {
     return await backUp(original, store)
   })
 
-  const three = await Brokers.three(t, first)
+  const three = await Brokers.three(t, { ...first, monitorIntervalMs: 500 })
   const middle = connect(t, three.running.get(0)!)
   t.not(three.running.get(0)!.clusterId, original.clusterId)
+  await until(async () => (await middle.admin().listAlerts()).firing.some(({ rule }) => rule === 'ExpirySuspended'))
   t.match(await middle.admin().getGroupInfo('billing'), { state: 'Empty', offsets: [{ offset: offset! + 1 }] })
   await middle.producer().send({ topic: 'orders', value: 'first' })
   await middle.producer({ transactionalId: 'shop' }).transaction(async tx => {

@@ -1,7 +1,9 @@
 /** An operator frees full disks with the `topic` commands. Each broker has a small file system of its own. */
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import t, { type Test } from 'tap'
+import { RealDisk } from '../../../src/disk/disk.ts'
 import { RingMQ } from '../../../src/index.ts'
+import { readCheckpoint } from '../../../src/log/recovery/checkpoint.ts'
 import { Brokers } from '../../broker/brokers.ts'
 import { SmallDisk } from '../../cluster/disks.ts'
 import { until } from '../../until.ts'
@@ -38,7 +40,10 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
   const sent = []
   for (let at = 0; at < 32; at++) sent.push(await producer.send({ topic: 'logs', value, timestamp: firstMs + at }))
   const logs = disks.flatMap(({ folder }) => readdirSync(`${folder}/topics`).map(name => `${folder}/topics/${name}`))
-  await until(() => logs.every(log => existsSync(`${log}/checkpoint`)), 'the new logs have created all their files')
+  await until(async () => {
+    const saved = await Promise.all(logs.map(async log => await readCheckpoint(new RealDisk(), log, 0)))
+    return saved.filter(one => one !== undefined && one.state.durable.segmentBase >= 30).length === replicas
+  }, 'the messages are older than the last checkpoint')
 
   await using hasty = new RingMQ({ brokers: address, timeoutMs: 500 })
   await until(async () => {
