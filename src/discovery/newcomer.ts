@@ -68,7 +68,7 @@ export async function askToJoin (
     const at = formatAddress(address)
     if (restore !== undefined && address.backupId !== restore.backupId) {
       throw new DiscoveryError(
-        `the broker at ${at} belongs to cluster ${clusterId}, which was not restored from backup ${restore.backupId}: ` +
+        `${at} belongs to cluster ${clusterId}, which was not restored from backup ${restore.backupId}: ` +
           'a restore creates a new cluster, so all its brokers need an empty data_dir'
       )
     }
