@@ -54,9 +54,19 @@ export function compactionOf (entry: Entry): CompactionEntry | undefined {
   return typeOf(entry) === ControlType.compaction ? controlRecordOf(entry.batch!) as CompactionEntry : undefined
 }
 
+/** Notes how far an entry has its group's logs compacted, purged or deleted. */
+export function noteCleanup (group: GroupView, entry: Entry): void {
+  const { cleanTo = 0, purgeTo = 0 } = compactionOf(entry) ?? {}
+  group.cleanTo = Math.max(group.cleanTo, cleanTo)
+  group.purgeTo = Math.max(group.purgeTo, purgeTo)
+  if (cleanTo > 0) group.compactedAt = Math.max(group.compactedAt, entry.base)
+  group.removedEnd = Math.max(group.removedEnd, entry.deletesBefore ?? 0)
+}
+
 /** Returns the committed batches from which compaction made a stored one, or undefined if it is an original. */
-export function originalsOf ({ committed, cleanTo }: GroupView, stored: Entry): Entry[] | undefined {
-  const first = stored.base < cleanTo ? entryAt(committed, stored.base) : undefined
+export function originalsOf ({ committed, cleanTo, restoredEnd }: GroupView, stored: Entry): Entry[] | undefined {
+  // A restore makes gaps too.
+  const first = stored.base < Math.max(cleanTo, restoredEnd) ? entryAt(committed, stored.base) : undefined
   if (first === undefined) return undefined
   // A deposed leader may hold a batch of its own at a committed offset.
   const isOriginal = typeOf(stored) !== ControlType.gap && (first.term !== stored.term || first.crc === stored.crc)

@@ -143,6 +143,8 @@ export class GroupView {
   start = 0
   /** The highest log start that any replica has begun to save, or any entry has set. */
   removedEnd = 0
+  /** In a restored cluster, the end of the batches that came from the backup. */
+  restoredEnd = 0
 
   constructor (name: string) {
     this.name = name

@@ -7,6 +7,7 @@ import { paddingPace } from '../../src/log/writing/padding.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
 import { gatheringPace } from '../../src/replica/gathering.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
+import { paceBackups } from './backups/backup-pace.ts'
 import { paceCompaction } from './compaction-pace.ts'
 import { pacePending } from './pending-pace.ts'
 import type { SimBroker } from './sim-broker.ts'
@@ -30,6 +31,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(keptRuns, { newest: runs, longest: runs }),
     adjust(gatheringPace, world.random('gathering-pace').next() < 0.5 ? { bytesPerMsMin: 0, bytesMax: 1024 } : {}),
     adjust(paddingPace, world.random('padding').next() < 0.5 ? { unitBytes: 512, unitMsMax: 5000 } : {}),
+    paceBackups(shape.backups),
     pacePending(world, shape),
     paceTransactions(shape.transactions),
     paceCompaction(world, brokers, shape.compaction)

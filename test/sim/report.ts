@@ -32,7 +32,7 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
     ...generations === 0 ? [] : [`${generations} places in generations of groups`],
     ...outcome.compaction[0] === 0 ? [] : [compactionLine(outcome.compaction)],
     ...outcome.journal[0] === 0 ? [] : [journalLine(outcome.journal)],
-    ...[...outcome.workflows].filter(([, count]) => count > 0).map(([name, count]) => `${count} ${name}`),
+    ...[...outcome.counts].filter(([, count]) => count > 0).map(([name, count]) => `${count} ${name}`),
     `digest ${digest}`,
     `${Math.round(tookMs)} ms`
   ].join('  ')
@@ -75,6 +75,8 @@ export function shapeLine (shape: Shape): string {
         : `compaction ${inspect(shape.compaction, { breakLength: Infinity, compact: true })}, `
     }${shape.workflows === undefined ? '' : `workflows ${JSON.stringify(shape.workflows)}, `}${
       shape.sparse === undefined ? '' : `sparse ${inspect(shape.sparse, { breakLength: Infinity, compact: true })}, `
+    }${
+      shape.backups === undefined ? '' : `backups ${JSON.stringify(shape.backups)}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 
@@ -134,7 +136,19 @@ export function problemOf ({ seed, shape, outcome, error, tookMs }: SeedResult):
  * What a promise about many seeds is made of. Clients, protocol and edges change more often, and their own tests cover
  * them.
  */
-const replicatedCode = ['actors', 'disk', 'log', 'net/peers', 'pending', 'raft', 'record', 'replica', 'runtime']
+const replicatedCode = [
+  'actors',
+  'backup',
+  'broker/restore',
+  'disk',
+  'log',
+  'net/peers',
+  'pending',
+  'raft',
+  'record',
+  'replica',
+  'runtime'
+]
 
 /**
  * Names the present state of the replicated code: as long as it stays, the seeds of several runs and commits add up.

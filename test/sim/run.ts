@@ -2,7 +2,7 @@
  * Runs seeds and says what came of them.
  *
  * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
- * [--compaction | --journal | --workflows | --offsets]`
+ * [--compaction | --journal | --workflows | --offsets | --backups]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
@@ -19,6 +19,7 @@ const { values } = parseArgs({
     from: { type: 'string', default: '0' },
     mutation: { type: 'string' },
     scenario: { type: 'string' },
+    backups: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },

@@ -19,6 +19,6 @@ t.test('a seed with workflows violates nothing, and gives the same run each time
   const run = async () => await runSeed(firstSeed, { workflows: true })
   const { outcome, error } = await run()
   t.same(error === undefined ? [] : failureLines(firstSeed, error, ' --workflows'), [])
-  t.ok(outcome?.workflows.get('signals'))
+  t.ok(outcome?.counts.get('signals'))
   t.equal((await run()).outcome?.digest, outcome?.digest)
 })

@@ -14,6 +14,8 @@ import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { ZoneTable } from '../../src/base/timing/zones.ts'
 import { featureRange } from '../../src/base/versions.ts'
+import type { Store } from '../../src/backup/stores/store.ts'
+import { RestoringStart } from '../../src/broker/restore/restoring-start.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
@@ -81,6 +83,8 @@ export interface SimBrokerOptions {
   /** All brokers of the world have the same date, as long as no fault changes it. */
   readonly hasDate: boolean
   readonly zones?: ZoneTable
+  /** Opens the store for one run of a broker that restores a backup. */
+  readonly openStore?: (incarnation: Incarnation) => Store
 }
 
 export function raftAddress (broker: number): string {
@@ -100,17 +104,20 @@ export class SimBroker {
   readonly #world: World
   readonly #clients: ClientNetwork
   readonly #peers: PeerNetwork
-  readonly #config: BrokerConfig
   readonly #random: RandomSource
   readonly #zones: ZoneTable | undefined
+  readonly #openStore: SimBrokerOptions['openStore']
+  #config: BrokerConfig
   #directory: DataDirectory | undefined
   /** The run that was told to stop. Its start fails if it has not finished, which is no reason to start again. */
   #stopping: Incarnation | undefined
   #incarnations = 0
   #boots = 1
 
-  constructor ({ number, world, clients, peers, founders, config, lowered, diskMs, hasDate, zones }: SimBrokerOptions) {
-    this.#zones = zones
+  constructor (options: SimBrokerOptions) {
+    const { number, world, clients, peers, founders, config, lowered, diskMs, hasDate } = options
+    this.#zones = options.zones
+    this.#openStore = options.openStore
     this.number = number
     this.#world = world
     this.#clients = clients
@@ -142,6 +149,11 @@ export class SimBroker {
   }
 
   // ---- what happens to it
+
+  /** Changes settings for its next start. */
+  configure (changes: Partial<BrokerConfig>): void {
+    this.#config = { ...this.#config, ...changes }
+  }
 
   start (): void {
     if (this.incarnation !== undefined) return
@@ -264,7 +276,7 @@ export class SimBroker {
     })
     const transport = this.#peers.transport(incarnation)
     const scheduler = this.#scheduler(incarnation)
-    const membership = await findMembership({
+    const finding = {
       config,
       directory,
       calls: new PeerCalls({ transport, scheduler, logger }),
@@ -273,12 +285,16 @@ export class SimBroker {
       random,
       client,
       features: featureRange,
-      sleep: async delayMs =>
-        await new Promise(resolve => {
+      sleep: async (delayMs: number) =>
+        await new Promise<void>(resolve => {
           this.#later(incarnation, delayMs, () => resolve(undefined))
         }),
       clock: scheduler.clock
-    })
+    }
+    const openStore = async (): Promise<Store> => this.#openStore!(incarnation)
+    const membership = config.restoreFrom === ''
+      ? await findMembership(finding)
+      : await new RestoringStart({ ...finding, disk, lowerSecurity: false, openStore }).findMembership()
     const raft = raftAddresses(config)
     const init: ReactorInit = {
       config,

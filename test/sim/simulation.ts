@@ -9,6 +9,9 @@ import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/base/versions.ts'
 import { check } from '../cluster/checker.ts'
+import { backupShapeOf } from './backups/backup-shape.ts'
+import { Backups } from './backups/backups.ts'
+import { outputTopic } from './backups/caller.ts'
 import { skewMsOf } from './broker-clock.ts'
 import { Admin, type TopicWish } from './clients/admin.ts'
 import { Compacted, compactedTopic, compactionSettings } from './clients/compacted.ts'
@@ -65,8 +68,8 @@ export interface Outcome {
   readonly records: number
   readonly compaction: CompactionCounts
   readonly journal: JournalCounts
-  /** How often each feature of schedules, conditions and flows was used. It is empty in a run without them. */
-  readonly workflows: ReadonlyMap<string, number>
+  /** How often each feature of workflows or of backups was used. It is empty in a run without them. */
+  readonly counts: ReadonlyMap<string, number>
   readonly events: number
   readonly digest: string
 }
@@ -85,6 +88,8 @@ export interface SimulationOptions {
   readonly workflows?: boolean | undefined
   /** Whether the seed is a short one that concentrates on the offsets that clients see. */
   readonly offsets?: boolean | undefined
+  /** Whether the seed is a short one that makes backups and restores one. */
+  readonly backups?: boolean | undefined
 }
 
 /** The shapes that an option selects in place of the general one. */
@@ -92,7 +97,8 @@ const shapes = {
   compaction: compactedShapeOf,
   journal: journalShapeOf,
   workflows: denseShapeOf,
-  offsets: offsetsShapeOf
+  offsets: offsetsShapeOf,
+  backups: backupShapeOf
 }
 export type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: Pick<SimulationOptions, ShapeName>): ShapeName | undefined =>
@@ -131,6 +137,7 @@ export class Simulation {
   readonly #mutation: Mutation | undefined
   readonly #scenario: Scenario | undefined
   readonly #journalCounts: JournalCounts = [0, 0, 0, 0]
+  #backups: Backups | undefined
   #offsets = 0
 
   constructor (seed: number, { trace, mutation, scenario, ...flags }: SimulationOptions = {}) {
@@ -145,7 +152,7 @@ export class Simulation {
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers
-    const hasDate = shape.ages || shape.sparse !== undefined ||
+    const hasDate = shape.ages || (shape.sparse ?? shape.backups) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
       number,
@@ -154,7 +161,9 @@ export class Simulation {
       peers,
       founders,
       config: shape.config,
-      lowered: shape.compaction === undefined ? {} : { performanceMaxBatchBytes: copyMessageBytes },
+      lowered: shape.compaction === undefined && shape.backups?.pipelines.includes('reminders') !== true
+        ? {}
+        : { performanceMaxBatchBytes: copyMessageBytes },
       diskMs: shape.diskMs,
       hasDate,
       zones: zoneTableOf(shape.workflows?.zoneHours[number - 1])
@@ -174,6 +183,15 @@ export class Simulation {
   /** @throws Violation */
   run (): Outcome {
     const takeOut = this.#mutation?.inject()
+    try {
+      const outcome = this.#runWatched()
+      return this.#backups?.restore(outcome) ?? outcome
+    } finally {
+      takeOut?.()
+    }
+  }
+
+  #runWatched (): Outcome {
     const restorePace = undoAll(
       pace(this.world, this.brokers, this.shape),
       paceJournals(this.world, this.#journalCounts, this.#scenario === undefined && this.shape.isBrief !== true)
@@ -184,7 +202,6 @@ export class Simulation {
     } finally {
       this.#watch.end()
       restorePace()
-      takeOut?.()
     }
   }
 
@@ -201,6 +218,9 @@ export class Simulation {
     this.#haveFaults(compacted, parts[0]!.workflows ?? parts[0]!.sparse)
     const faultsEndMs = world.nowMs
     for (const { probe } of parts) probe()
+    // A cluster with backups is lost in the middle of its work, and the restored one is read instead.
+    this.#backups?.finish()
+    if (this.#backups !== undefined) return this.#outcome(parts, 0)
     world.run(faultsEndMs + recoveryMsMax, () => parts.every(({ takesWrites }) => takesWrites()))
     for (const { takesWrites, name } of parts) {
       if (!takesWrites()) {
@@ -252,6 +272,11 @@ export class Simulation {
     world.run(world.nowMs)
     const { client } = parts[0]!
     if (shape.ages) new IdleWeek({ world, shape, brokers, watch: this.#watch, client, delaysTopic }).pass()
+    return this.#outcome(parts, report.records)
+  }
+
+  #outcome (parts: readonly Part[], records: number): Outcome {
+    const { world, brokers } = this
     const { ok, failed, unknown } = this.#ledger.counts
     const total = (note: string): number => brokers.reduce((sum, { number }) => sum + world.noted(note, number), 0)
     return {
@@ -262,10 +287,10 @@ export class Simulation {
       faults: this.#nemesis.counts,
       elections: this.#watch.elections,
       generations: parts.reduce((sum, { groups }) => sum + (groups?.generations ?? 0), 0),
-      records: report.records,
+      records,
       compaction: [total('round-done'), total('swapped'), total('purged'), total('copy-restarted')],
       journal: this.#journalCounts,
-      workflows: workflows === undefined ? new Map() : this.#watch.workflows.counts,
+      counts: this.shape.workflows === undefined ? new Map() : this.#watch.workflows.counts,
       events: world.events,
       digest: world.digest.hex
     }
@@ -275,7 +300,8 @@ export class Simulation {
     const { world, shape, brokers } = this
     const { faults: kinds, faultCount: count, faultsMs: withinMs, faultMsMax } = shape
     const field = { world, brokers, clients: this.#clients, peers: this.#peers, random: world.random('nemesis') }
-    if (compacted !== undefined && this.#scenario === undefined) playPrelude(field, this.#nemesis, compacted, shape)
+    const hasPrelude = compacted !== undefined && (this.#scenario ?? shape.backups) === undefined
+    if (hasPrelude) playPrelude(field, this.#nemesis, compacted, shape)
     const endMs = world.nowMs + withinMs
     const lossesMax = shape.flush === 'always' ? Infinity : 1
     this.#nemesis.unleash({
@@ -504,6 +530,12 @@ export class Simulation {
     }
     const sparse = shape.sparse && new Sparse({ shape, brokers: members, client, watch: this.#watch })
     if (sparse !== undefined) whenRaised(() => sparse.prepare())
+    const backups = this.#backups = shape.backups &&
+      new Backups({ world, shape, brokers: members, client, ledger, watch: this.#watch })
+    if (backups !== undefined) {
+      whenRaised(() => backups.prepare())
+      operators.push(...mover('output', outputTopic, [0, 1]), ...mover('jobs', jobsTopic.name, [0], internal))
+    }
     const probes = keys.map((_, partition) => new Producer({
       client: client(`probe-${partition}`),
       ledger,
@@ -539,7 +571,7 @@ export class Simulation {
       ready: () =>
         created === 1 + Number(delays !== undefined) + Number(transactions !== undefined) &&
         (compacted === undefined || compactedGroup() !== undefined) && workflows?.isReady !== false &&
-        sparse?.isReady !== false,
+        sparse?.isReady !== false && backups?.isReady !== false,
       compactedGroup,
       groups,
       transactions,
@@ -554,6 +586,7 @@ export class Simulation {
         compacted?.start()
         workflows?.start()
         sparse?.start()
+        backups?.start()
       },
       probe: () => {
         groups?.calm()
@@ -614,6 +647,7 @@ const topicsOfSubjects: Readonly<Record<Subject, string>> = {
   compacted: compactedTopic,
   conditions: conditionsTopic,
   sparse: sparseTopic,
+  output: outputTopic,
   groups: groupsTopic.name,
   jobs: jobsTopic.name,
   transactions: transactionsTopic.name

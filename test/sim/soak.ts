@@ -3,7 +3,7 @@
  * code: a run that was stopped goes on where it was, and several add up.
  *
  * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
- * [--compaction | --journal | --workflows | --offsets]`
+ * [--compaction | --journal | --workflows | --offsets | --backups]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
  * select the shapes that docs/internals/testing.md describes. Each has its own file, such as `<state>-journal.txt`.
@@ -30,6 +30,7 @@ const { values } = parseArgs({
     workers: { type: 'string', default: '1' },
     out: { type: 'string', default: join(import.meta.dirname, 'results') },
     first: { type: 'string', default: '1' },
+    backups: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
@@ -57,8 +58,8 @@ async function work (from: number, step: number): Promise<void> {
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
     const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
-    const named = [...outcome?.workflows ?? [], ...values.workflows ? outcome?.faults ?? [] : []].map(pair =>
-      pair.join('=')
+    const named = [...outcome?.counts ?? [], ...values.workflows || values.backups ? outcome?.faults ?? [] : []].map(
+      pair => pair.join('=')
     )
     console.log([seed, what, outcome?.digest ?? '-', ...counts, ...outcome?.journal ?? [], ...named].join('  '))
     if (error !== undefined) console.error(failureLines(seed, error, flags.map(flag => ` ${flag}`).join('')).join('\n'))
@@ -116,7 +117,7 @@ async function soak (): Promise<void> {
 /** Returns for each `NAME=COUNT` its total, and the number of seeds in which it is above 0. */
 function namedCountLines (rows: readonly string[][]): string[] {
   const pairs = rows.flat().filter(word => word.includes('=')).map(word => word.split('='))
-  return Array.from(Map.groupBy(pairs, ([name]) => name!), ([name, all]) => {
+  return Array.from(Map.groupBy(pairs.sort(), ([name]) => name!), ([name, all]) => {
     const counts = all.map(([, count]) => Number(count)).filter(count => count > 0)
     return `${String(counts.reduce((sum, count) => sum + count, 0)).padStart(9)} ${name} in ${counts.length} seeds`
   })

@@ -4,6 +4,7 @@ import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/dom
 import { pendingLevel } from '../../src/domain/pending-level.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
+import type { BackupsShape } from './backups/backup-shape.ts'
 import type { CompactionShape } from './compaction-shape.ts'
 import { dateFaults } from './faults/date-faults.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
@@ -158,6 +159,8 @@ export interface Shape extends Schedule {
   readonly workflows?: WorkflowsShape | undefined
   /** Left out if there is no topic for the offsets that clients see. */
   readonly sparse?: SparseShape
+  /** Left out if no backups are made. */
+  readonly backups?: BackupsShape
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>

@@ -18,7 +18,7 @@ import { skewMsOf } from './broker-clock.ts'
 import type { OnBatch } from './clients/fetched.ts'
 import type { OnAcknowledged, Place } from './clients/ledger.ts'
 import { CommittedSteps } from './committed-steps.ts'
-import { compactionOf, originalsOf, recordsOf } from './compaction-view.ts'
+import { noteCleanup, originalsOf, recordsOf } from './compaction-view.ts'
 import { entriesIn, entryOf } from './entries.ts'
 import { type Entry, GroupView, indexAt, ReplicaView } from './group-view.ts'
 import { invariants } from './invariants.ts'
@@ -56,11 +56,11 @@ export class Watch {
   readonly #cut = new WeakSet<ReplicaView>()
   #restore: () => void = () => {}
 
-  constructor (world: World, brokers: readonly SimBroker[], shape: Shape, nemesis: Nemesis) {
+  constructor (world: World, brokers: readonly SimBroker[], shape: Shape, nemesis: Nemesis, more: Invariant[] = []) {
     this.#world = world
     this.#brokers = brokers
     this.#apart = shape.apart
-    this.#keepsBatches = (shape.compaction ?? shape.workflows ?? shape.sparse) !== undefined
+    this.#keepsBatches = (shape.compaction ?? shape.workflows ?? shape.sparse ?? shape.backups) !== undefined
     this.#steps = shape.workflows && new CommittedSteps(() => world.nowMs, (group, step) => {
       world.tell('step', 0, () => `${group.name} ${describeStep(step)}`)
       for (const invariant of this.#observed.stepped) invariant.stepped(group, step)
@@ -88,7 +88,7 @@ export class Watch {
       metadataChangesMax: shape.config.raftControllerSnapshotFreq ?? Infinity,
       snapshotBytesMin: shape.snapshotBytesMin
     })
-    this.#invariants = [...judges, this.workflows]
+    this.#invariants = [...more, ...judges, this.workflows]
     this.#observed = listenersOf(this.#invariants)
     const isUpgraded = shape.level >= visibleOffsetsLevel
     this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder), isUpgraded)
@@ -118,6 +118,27 @@ export class Watch {
   /** Returns the Raft group whose log lies in a folder of this name. */
   groupIn (folder: string): GroupView | undefined {
     return this.#byKey.get(folder)
+  }
+
+  /** Returns the Raft group of a broker's log, and adds it if it is new. */
+  groupOf (broker: SimBroker, directory: string): GroupView {
+    const name = this.#nameOf(broker, directory)
+    let group = this.#groups.get(name)
+    if (group === undefined) {
+      this.#groups.set(name, group = new GroupView(name))
+      this.#byKey.set(basename(directory), group)
+    }
+    return group
+  }
+
+  /** Forgets what was committed, after a loss that no promise of the product excludes. No broker may be running. */
+  forget (): void {
+    this.#groups.clear()
+    this.#byKey.clear()
+  }
+
+  get groups (): GroupView[] {
+    return [...this.#groups.values()]
   }
 
   /** Returns the rows that the committed entries of a partition make, in a run with workflows. */
@@ -359,12 +380,7 @@ export class Watch {
   #opened (log: Log, disk: unknown, snapshot: Uint8Array | undefined): void {
     const broker = this.#brokers.find(broker => broker.disk === disk)
     if (broker === undefined || broker.incarnation === undefined) return
-    const name = this.#nameOf(broker, log.directory)
-    let group = this.#groups.get(name)
-    if (group === undefined) {
-      this.#groups.set(name, group = new GroupView(name))
-      this.#byKey.set(log.directory.slice(log.directory.lastIndexOf('/') + 1), group)
-    }
+    const group = this.groupOf(broker, log.directory)
     const before = group.replicas.get(broker.number)
     const view = new ReplicaView(group, broker.number, log)
     view.incarnation = broker.incarnation
@@ -407,11 +423,7 @@ export class Watch {
   /** Returns the batches that a stored one stands for, and has the invariants check what compaction made of them. */
   #originalsOf (view: ReplicaView, stored: Entry): readonly Entry[] {
     const { group } = view
-    const { cleanTo = 0, purgeTo = 0 } = compactionOf(stored) ?? {}
-    group.cleanTo = Math.max(group.cleanTo, cleanTo)
-    group.purgeTo = Math.max(group.purgeTo, purgeTo)
-    if (cleanTo > 0) group.compactedAt = Math.max(group.compactedAt, stored.base)
-    group.removedEnd = Math.max(group.removedEnd, stored.deletesBefore ?? 0)
+    noteCleanup(group, stored)
     const originals = originalsOf(group, stored)
     if (originals === undefined) return [stored]
     for (const invariant of this.#observed.rewritten) invariant.rewritten(group, view, stored, originals)

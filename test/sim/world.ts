@@ -40,7 +40,7 @@ export class World {
   incarnation: Incarnation | undefined
   readonly digest = new Digest()
   readonly #queue = new EventQueue()
-  readonly #trace: Trace | undefined
+  readonly trace: Trace | undefined
   /** What waits for paused runs. */
   readonly #held = new Map<Incarnation, Planned[]>()
   /** How often each note was made, by broker. */
@@ -50,7 +50,7 @@ export class World {
 
   constructor (seed: number, trace?: Trace) {
     this.seed = seed
-    this.#trace = trace
+    this.trace = trace
   }
 
   /** Milliseconds since the beginning. */
@@ -89,7 +89,7 @@ export class World {
     let counts = this.#notes.get(name)
     if (counts === undefined) this.#notes.set(name, counts = [])
     counts[broker] = (counts[broker] ?? 0) + 1
-    this.#trace?.line(this.now, broker, `* ${name}`, detail())
+    this.trace?.line(this.now, broker, `* ${name}`, detail())
   }
 
   /** Returns how often a note was made about a broker so far. */
@@ -99,7 +99,7 @@ export class World {
 
   /** For the trace alone. */
   tell (name: string, broker: number, detail: () => string): void {
-    this.#trace?.line(this.now, broker, `* ${name}`, detail())
+    this.trace?.line(this.now, broker, `* ${name}`, detail())
   }
 
   /** A run that was paused goes on: what it missed happens to it now, in the order of its times. */
@@ -125,6 +125,37 @@ export class World {
     this.now = Math.max(this.now, end)
   }
 
+  /**
+   * Lets time pass until `holds` does, which must be within `withinMs`.
+   * @throws Violation
+   */
+  await (what: string, withinMs: number, holds: () => boolean): void {
+    let hasHeld = holds()
+    if (!hasHeld) this.run(this.nowMs + withinMs, () => (hasHeld = holds()))
+    if (!hasHeld) this.violate('Liveness', `the run waited ${withinMs} ms in vain until ${what}`)
+    this.#check()
+  }
+
+  /** Begins asynchronous work in an event of its own. If the work fails, so does the run. */
+  spawn (work: () => Promise<unknown>): void {
+    this.plan(0, 'spawn', undefined, () => {
+      work().catch((error: Error) => this.violate('NoUncaughtError', error.stack ?? String(error)))
+    })
+  }
+
+  /**
+   * Begins asynchronous work, and lets time pass until it is done.
+   * @throws Violation
+   */
+  complete (what: string, withinMs: number, work: () => Promise<unknown>): void {
+    let isDone = false
+    this.spawn(async () => {
+      await work()
+      isDone = true
+    })
+    this.await(what, withinMs, () => isDone)
+  }
+
   #step (event: Planned): void {
     const { incarnation, work } = event
     if (work === undefined) return
@@ -141,7 +172,7 @@ export class World {
     work()
     settlePromises()
     if (incarnation !== undefined && incarnation.hasTurns) incarnation.endTurns(settlePromises)
-    this.#trace?.event(event)
+    this.trace?.event(event)
   }
 
   #hold (incarnation: Incarnation, event: Planned): void {

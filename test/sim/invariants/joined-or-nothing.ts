@@ -47,7 +47,10 @@ export class JoinedOrNothing implements Invariant {
       const entry = committed[known.seen]!
       if (!isJoined(entry)) continue
       const next = committed[known.seen + 1]!
-      const stands = known.behind.get(keyOf(entry)) === next.crc
+      // The original cluster's run has checked what a backup holds, and a batch beyond the backup never stands.
+      const stands = entry.base < group.restoredEnd
+        ? next.base < group.restoredEnd && next.term === entry.term
+        : known.behind.get(keyOf(entry)) === next.crc
       if (stands !== (next.term === entry.term)) {
         this.#violate(
           'JoinedOrNothing',

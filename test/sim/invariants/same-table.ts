@@ -15,8 +15,9 @@ export class SameTable implements Invariant {
     this.#violate = violate
   }
 
-  rewritten (_group: GroupView, replica: ReplicaView): void {
-    this.#unchecked.add(replica)
+  rewritten (group: GroupView, replica: ReplicaView): void {
+    // A restore also makes gaps in logs that are not compacted.
+    if (group.cleanTo > 0) this.#unchecked.add(replica)
   }
 
   swapped (group: GroupView, replica: ReplicaView): void {

@@ -1,6 +1,7 @@
 /** All planted bugs. */
 import { acknowledgeBeforeSync } from './acknowledge-before-sync.ts'
 import { acknowledgeDuplicateEarly } from './acknowledge-duplicate-early.ts'
+import { backups } from './backups.ts'
 import { beginBeforeMarkers } from './begin-before-markers.ts'
 import { promoteWithAmnesia, readUnconfirmed, resetWithUncommitted } from './believe-members.ts'
 import { changeTwice } from './change-twice.ts'
@@ -106,7 +107,8 @@ export const mutations: readonly Mutation[] = [
   ...journal,
   ...diskFailures,
   ...offsets,
-  ...workflows
+  ...workflows,
+  ...backups
 ]
 
 /** @throws Error  there is none of that name */

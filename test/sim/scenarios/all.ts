@@ -1,4 +1,5 @@
 /** All scenarios, by name. */
+import { backups } from './backups.ts'
 import { compaction } from './compaction.ts'
 import { diskFailures } from './disk-failures.ts'
 import { drills } from './drills.ts'
@@ -9,6 +10,7 @@ import type { Scenario } from './scenario.ts'
 import { workflows } from './workflows.ts'
 
 export type ScenarioName =
+  keyof typeof backups |
   keyof typeof compaction |
   keyof typeof diskFailures |
   keyof typeof drills |
@@ -24,7 +26,8 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...diskFailures,
   ...compaction,
   ...offsets,
-  ...workflows
+  ...workflows,
+  ...backups
 }
 
 /** @throws Error  there is none of that name */

@@ -15,6 +15,7 @@ export type Subject =
   'compacted' |
   'conditions' |
   'sparse' |
+  'output' |
   'groups' |
   'jobs' |
   'transactions'

@@ -1,0 +1,156 @@
+/** One process of `ringmq backup create`: the product's own code, with this world's network, clock and store. */
+import { BackupError } from '../../../src/backup/backup-error.ts'
+import type { Located } from '../../../src/backup/cluster/brokers.ts'
+import { RunningCluster } from '../../../src/backup/cluster/running-cluster.ts'
+import { Pruning } from '../../../src/backup/copy/prune.ts'
+import { createBackup } from '../../../src/backup/create.ts'
+import { manifestsFolder } from '../../../src/backup/names.ts'
+import type { ClusterPort } from '../../../src/backup/source.ts'
+import type { RandomSource } from '../../../src/base/prng.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
+import { BrokerClock } from '../broker-clock.ts'
+import type { SimClient } from '../clients/sim-client.ts'
+import type { GroupView } from '../group-view.ts'
+import { FaultyStore, type FaultyStoreOptions } from './faulty-store.ts'
+
+export interface RunPlan {
+  /** The time from the beginning of its round to its start. */
+  readonly afterMs: number
+  /** The mean delay of each request to a broker, during which the cluster moves on. */
+  readonly lagMs?: number
+  readonly full?: boolean
+  /** Without it, the run does not prune. */
+  readonly keep?: number | undefined
+  /** The process is killed when it has sent this many requests to brokers and to the store. */
+  readonly requestsMax?: number | undefined
+  /** The process stands still once, before a step of the cut or before it writes its manifest. */
+  readonly stall?: {
+    readonly before: string
+    readonly ms: number
+    /** Ends the stall as soon as it holds for any log. */
+    readonly until?: (group: GroupView) => boolean
+  } | undefined
+}
+
+export interface BackupRunOptions extends Omit<FaultyStoreOptions, 'before'> {
+  readonly plan: RunPlan
+  readonly client: SimClient
+  readonly groups: () => readonly GroupView[]
+  /** Called when the run has its holds, and begins to have the ends marked. */
+  readonly onCut: () => void
+  /** Called when it sends the manifest of its last cut. */
+  readonly onManifest: (name: string) => void
+}
+
+export class BackupRun implements ClusterPort {
+  readonly clock: BrokerClock
+  readonly random: RandomSource
+  readonly #options: BackupRunOptions
+  readonly #killed = Promise.withResolvers<'killed'>()
+  #requests = 0
+  #lastStep = ''
+  #stall: Promise<void> | undefined
+
+  constructor (options: BackupRunOptions) {
+    this.#options = options
+    this.clock = new BrokerClock(options.world, options.world.nowMs)
+    this.random = options.client.random
+  }
+
+  /** Resolves with `finished`, with `killed`, or with the error that the command would print. */
+  async run (): Promise<'finished' | 'killed' | BackupError> {
+    const { world, process, plan, count } = this.#options
+    await this.sleep(plan.afterMs)
+    const end = await Promise.race([this.#killed.promise, this.#createAndPrune()]).catch((error: unknown) => {
+      // Neither the disks nor the store damage any data here.
+      if (error instanceof BackupError && error.problem !== 'damaged') return error
+      throw error
+    })
+    process.alive = false
+    world.note('backup-ends', 0, () => `run ${process.number}: ${String(end)}`)
+    count(`runs-${typeof end === 'string' ? end : 'failed'}`)
+    return end
+  }
+
+  async brokers (): Promise<readonly number[]> {
+    return this.#options.client.servers.map(({ number }) => number)
+  }
+
+  async request<A extends AnyApi> (broker: number, api: A, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
+    const { world, client, process, plan: { lagMs = 0 } } = this.#options
+    const step = stepOf(request as Partial<StepRequest>)
+    await this.#before(step)
+    if (step.startsWith('mark') && this.#lastStep === 'hold') this.#options.onCut()
+    if (step !== 'renew') this.#lastStep = step
+    if (lagMs > 0) await this.sleep(2 * lagMs * this.random.next())
+    return await new Promise((resolve, reject) => {
+      client.call(client.servers[broker - 1]!, api, 0, request, response => {
+        if (!process.alive) return
+        world.tell('backup', broker, () => `run ${process.number}: ${step} ${textOf(request)} -> ${textOf(response)}`)
+        if (response === undefined) reject(new BackupError('unreachable', `broker ${broker} does not respond`))
+        else resolve(response)
+      })
+    })
+  }
+
+  async sleep (ms: number, signal?: AbortSignal): Promise<void> {
+    await new Promise<void>(resolve => {
+      this.#options.world.plan(ms, 'backup-timer', this.#options.process, resolve)
+      signal?.addEventListener('abort', () => resolve())
+    })
+  }
+
+  async #createAndPrune (): Promise<'finished'> {
+    const { world, plan: { full, keep }, count, onManifest } = this.#options
+    const store = new FaultyStore({
+      ...this.#options,
+      before: async (method, name) => {
+        const isManifest = method === 'put' && name.startsWith(manifestsFolder)
+        await this.#before(isManifest ? 'manifest' : method)
+        if (isManifest) onManifest(name)
+      }
+    })
+    const onRepeat = (reason: string): void => {
+      world.note('cut-repeated', 0, () => reason)
+      count('cuts-repeated')
+    }
+    const { manifest } = await createBackup({ source: new RunningCluster(this, { onRepeat }), store, port: this, full })
+    if (keep !== undefined) await new Pruning(store, manifest).run(keep)
+    return 'finished'
+  }
+
+  async #before (step: string): Promise<void> {
+    const { world, client, process, plan: { requestsMax, stall } } = this.#options
+    if (this.#requests++ === requestsMax) {
+      process.alive = false
+      this.#killed.resolve('killed')
+    }
+    if (!process.alive) await new Promise(() => {})
+    if (stall !== undefined && step.startsWith(stall.before) && this.#stall === undefined) {
+      // A script can wait only for a note about a broker.
+      for (const { number } of client.servers) world.note('backup-stalls', number, () => `before ${step}`)
+      this.#stall = this.#standStill(stall)
+    }
+    await this.#stall
+  }
+
+  async #standStill ({ ms, until }: NonNullable<RunPlan['stall']>): Promise<void> {
+    if (until === undefined) return await this.sleep(ms)
+    for (let leftMs = ms; leftMs > 0 && !this.#options.groups().some(until); leftMs--) await this.sleep(1)
+  }
+}
+
+interface StepRequest {
+  readonly step: string
+  readonly partitions: readonly Located[]
+}
+
+/** Names a request, such as `read`, `hold`, `mark groups` or `mark data`. */
+const stepOf = ({ step = 'read', partitions }: Partial<StepRequest>): string =>
+  step === 'mark' ? `mark ${partitions![0]!.holds || 'data'}` : step
+
+const textOf = (message: unknown): string =>
+  JSON.stringify(
+    message,
+    (_, value) => value instanceof Uint8Array ? value.length : value?.type === 'Buffer' ? value.data.length : value
+  )
