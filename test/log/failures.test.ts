@@ -67,6 +67,24 @@ for (const flush of ['always', 'os'] as const) {
   })
 }
 
+t.test('segments are deleted although the disk is too full to record a new term', async t => {
+  const disk = new FaultyDisk({ random: seededRandom(1) })
+  const host = await LogHost.open({ directory, disk, bootId: 'a', config: { segmentBytesMax: 500 } })
+  for (const term of [1, 1, 1, 2, 2]) {
+    host.append(batchOf(1, 300), term)
+    await host.flush()
+    if (term === 1) host.log.checkpoint(host)
+    await host.rest()
+  }
+  disk.fault = (operation, path) => operation === 'write' && path.endsWith('.new') ? 'ENOSPC' : undefined
+  host.log.deleteBefore(4 as Offset, host)
+  await host.rest()
+  t.same([host.log.logStartOffset, await logFiles(disk)], [2, [2, 3, 4]], 'as far as the last checkpoint reaches')
+  disk.fault = () => undefined
+  const { log } = await LogHost.open({ directory, disk: disk.crash(), bootId: 'b' })
+  t.same([log.logStartOffset, log.logEndOffset, log.termAt(2 as Offset), log.termAt(3 as Offset)], [2, 5, 1, 2])
+})
+
 t.test('a file whose sync found the disk full is replaced, and the log goes on', async t => {
   const disk = new FaultyDisk({ random: seededRandom(1) })
   const host = await LogHost.open({ directory, disk, config: { segmentBytesMax: 500 } })

@@ -20,6 +20,8 @@ export class Checkpointer {
    * order, so checkpoints no longer set the `ordered` flag, even if the log returns to that mode.
    */
   #relaxed = false
+  /** The exact content of the newest checkpoint. Undefined before the first write, and after one that failed. */
+  #onDisk: CheckpointState | undefined
   /** The last state that was written. */
   saved: CheckpointState | undefined
 
@@ -45,7 +47,7 @@ export class Checkpointer {
     const terms = version === this.#epochsSaved ? undefined : epochs.encode()
     const saved = this.#last.then(async () => {
       const write = (): Promise<void> =>
-        this.#checkpoint.write({
+        this.#write({
           ...state,
           ordered: state.ordered && !this.#relaxed,
           logStartOffset: this.#logStartOffset,
@@ -61,6 +63,32 @@ export class Checkpointer {
       }
       if (!claimsLess) await write()
       this.saved = state
+    })
+    this.#last = saved.catch(() => {})
+    return saved
+  }
+
+  async #write (state: CheckpointState, sync: boolean): Promise<void> {
+    this.#onDisk = undefined
+    await this.#checkpoint.write(state, sync)
+    this.#onDisk = state
+  }
+
+  /** The highest log start offset that {@link saveOnlyStart} can save. */
+  get startMax (): number {
+    return Math.min(this.#onDisk?.durable.segmentBase ?? 0, this.#onDisk?.highWatermark ?? 0)
+  }
+
+  /**
+   * Writes the last checkpoint again with a higher log start offset, after {@link save} has failed on a full disk. That
+   * checkpoint covers no new term, so this needs no new epoch file.
+   */
+  saveOnlyStart (start: Offset, visibleStart: Offset): Promise<void> {
+    const saved = this.#last.then(async () => {
+      const last = this.#onDisk
+      if (last === undefined || start > this.startMax) throw new Error('the last checkpoint does not cover the start')
+      const visible = last.visible && { start: visibleStart, end: last.visible.end }
+      await this.#write(start > last.logStartOffset ? { ...last, logStartOffset: start, visible } : last, true)
     })
     this.#last = saved.catch(() => {})
     return saved
