@@ -13,6 +13,8 @@ import type { PackedSecurity } from '../../security/tables.ts'
 import type { AlterSilence, NoteBackup, NoteDecided, SilenceAltered } from './monitor-messages.ts'
 import type { Outcome } from './outcome.ts'
 
+export type { NoteDecided, Outcome, SilenceAltered }
+
 export interface TopicRequest {
   readonly name: string
   /** The number of partitions, or -1 for the broker's default. */

@@ -55,7 +55,7 @@ t.test('a committed offset below the start; markers before the next message; a p
       return {
         topics: [{
           name: 't',
-          partitions: [{ index, errorCode: 0, offset: timestamp === -2 ? 4 : index === 0 ? 6 : 5 }]
+          partitions: [6, 5].map((end, index) => ({ index, errorCode: 0, offset: timestamp === -2 ? 4 : end }))
         }]
       }
     }

@@ -1,5 +1,5 @@
 /** The APIs for history, alerts, silences and webhooks, and the one that reports a finished backup. */
-import type { NoteDecided, SilenceAltered } from '../../../../actors/controller/monitor-messages.ts'
+import type { NoteDecided, SilenceAltered } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { historyRanges, isSeriesName } from '../../../../base/metrics/series.ts'
 import { backupLevel } from '../../../../base/versions.ts'

@@ -1,6 +1,5 @@
 /** The common steps of the handlers for users, ACLs and quotas: reading current tables, and audited changes. */
-import type { SecurityAltered, SecurityResult } from '../../../../actors/controller/messages.ts'
-import type { Outcome } from '../../../../actors/controller/outcome.ts'
+import type { Outcome, SecurityAltered, SecurityResult } from '../../../../actors/controller/messages.ts'
 import { aclText, resourceText } from '../../../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../../../domain/error-code.ts'
 import { encodeInPlace } from '../../../../base/encoding/msgpack.ts'
