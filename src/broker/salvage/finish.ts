@@ -4,6 +4,7 @@ import { writeManifest } from '../../backup/catalog.ts'
 import type { LogEnd, Manifest } from '../../backup/manifest.ts'
 import { damageSuffix, dataFolder, newBackupId, stateName } from '../../backup/names.ts'
 import { checkPresent, getObject, putObject } from '../../backup/objects.ts'
+import type { ClusterPort } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
 import { version } from '../../base/package-version.ts'
@@ -49,7 +50,8 @@ type Holdings = Pick<Inventory, 'metadata' | 'partitions'> & { readonly source: 
 export async function finishSalvage (
   store: Store,
   wantedCluster: string | undefined,
-  warn: (text: string) => void
+  warn: (text: string) => void,
+  { clock, random }: Pick<ClusterPort, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom }
 ): Promise<Finished> {
   const inventories = await inventoriesToFinish(store, wantedCluster)
   const { clusterId } = inventories[0]!
@@ -85,10 +87,10 @@ export async function finishSalvage (
     }))
   )
 
-  const createdMs = systemClock.wallMs()
-  const snapshot = await putObject(store, stateName(clusterId, 'metadata', cryptoRandom), [entries.snapshot()])
+  const createdMs = clock.wallMs()
+  const snapshot = await putObject(store, stateName(clusterId, 'metadata', random), [entries.snapshot()])
   const manifest: Manifest = {
-    id: newBackupId(createdMs, cryptoRandom),
+    id: newBackupId(createdMs, random),
     clusterId,
     origin: 'salvage',
     createdMs,

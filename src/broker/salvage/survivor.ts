@@ -41,12 +41,15 @@ export class Survivor {
   }
 
   /** @throws BackupError  if the folder holds no cluster's data, or is in use */
-  static async open (path: string): Promise<Survivor> {
-    const disk = new RealDisk(undefined, undefined, { isPrivate: true })
+  static async open (
+    path: string,
+    { disk = new RealDisk(undefined, undefined, { isPrivate: true }), lock = true }: { disk?: Disk, lock?: boolean } =
+      {}
+  ): Promise<Survivor> {
     if (await disk.stat(join(path, 'meta', 'identity')) === undefined) {
       throw new BackupError('notFound', `${path} is not a broker's data folder: it has no file meta/identity`)
     }
-    const directory = await DataDirectory.open({ path, disk, random: cryptoRandom, lock: true }).catch(error => {
+    const directory = await DataDirectory.open({ path, disk, random: cryptoRandom, lock }).catch(error => {
       if (!(error instanceof FolderLockedError)) throw error
       throw new BackupError('rejected', `${path} is in use by a broker or another salvage; stop that first`)
     })

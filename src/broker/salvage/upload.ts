@@ -1,6 +1,6 @@
 /** The first step of a salvage: uploads the logs of one survivor, as far as the cluster's last backup lacks them. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Copier } from '../../backup/copy/copier.ts'
+import { Copier, type CopierOptions } from '../../backup/copy/copier.ts'
 import { Draft } from '../../backup/copy/draft.ts'
 import type { Chunk } from '../../backup/manifest.ts'
 import type { LogSource, LogStatus } from '../../backup/source.ts'
@@ -12,20 +12,25 @@ import type { OffsetRange } from './intact-batches.ts'
 import { type Inventory, type SalvagedLog, writeInventory } from './inventory.ts'
 import type { FoundPartition, Survivor } from './survivor.ts'
 
-const port = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => sleep(ms) }
+const systemPort = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => sleep(ms) }
 
 /** @param onProgress  receives the number of finished partitions, and the bytes that have been copied */
 export async function uploadSurvivor (
   survivor: Survivor,
   store: Store,
-  onProgress: (partitions: number, bytes: number) => void
+  onProgress: (partitions: number, bytes: number) => void,
+  port: CopierOptions['port'] = systemPort
 ): Promise<{ readonly inventory: Inventory, readonly uploadedBytes: number }> {
   const { directoryId, nodeNumber, founders } = survivor.directory.identity
   const clusterId = survivor.directory.identity.clusterId!
   let [finished, copiedBytes] = [0, 0]
+  const onCopied = (bytes: number): void => {
+    copiedBytes += bytes
+    onProgress(finished, copiedBytes)
+  }
   const openRun = async (source: string): Promise<{ readonly draft: Draft, readonly copier: Copier }> => {
     const draft = await Draft.open({ store, clusterId, port, source })
-    return { draft, copier: new Copier(draft, { port, onCopied: bytes => onProgress(finished, copiedBytes += bytes) }) }
+    return { draft, copier: new Copier(draft, { port, onCopied }) }
   }
 
   const { entries, bounds: { end, lastTerm }, lost, doubt } = await survivor.readMetadata()
