@@ -14,10 +14,20 @@ export function sha256Of (parts: ReadonlyArray<Uint8Array | string>): string {
   return hash.digest('hex')
 }
 
-export async function putObject (store: Store, name: string, parts: readonly Uint8Array[]): Promise<StoredObject> {
-  const object = { name, bytes: parts.reduce((sum, part) => sum + part.length, 0), sha256: sha256Of(parts) }
+/** @param nextTurn  is awaited before each part is hashed, so that reads and writes go on during a long hash */
+export async function putObject (
+  store: Store,
+  name: string,
+  parts: readonly Uint8Array[],
+  nextTurn?: () => Promise<void>
+): Promise<StoredObject> {
+  const hash = createHash('sha256')
+  for (const part of parts) {
+    await nextTurn?.()
+    hash.update(part)
+  }
   await store.put(name, parts)
-  return object
+  return { name, bytes: parts.reduce((sum, part) => sum + part.length, 0), sha256: hash.digest('hex') }
 }
 
 /** @throws BackupError  `damaged` if the object is missing or has changed */

@@ -89,6 +89,8 @@ export interface ClusterPort {
   request<A extends AnyApi>(broker: number, api: A, request: RequestToWrite<A>): Promise<ResponseToRead<A>>
   /** Takes back the bytes of a response that is no longer needed, so that the port can use their memory again. */
   recycle?(bytes: Uint8Array): void
+  /** Resolves once the event loop has served its sockets and files. */
+  readonly nextTurn?: () => Promise<void>
   /** Resolves after `ms`, and may do so earlier once `signal` is aborted. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>
   readonly clock: { wallMs(): number, monotonicMs(): number }

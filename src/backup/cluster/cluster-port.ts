@@ -42,6 +42,7 @@ export function clusterPort (cluster: Cluster): ClusterPort {
         .then(connection => requestExtension(connection, api, request, backups))
         .catch(fail(`broker ${broker}`)),
     recycle: bytes => buffers.recycle(bytes),
+    nextTurn: () => new Promise(resolve => setImmediate(resolve)),
     sleep,
     clock: systemClock,
     random: cryptoRandom

@@ -1,6 +1,6 @@
 /**
  * Copies logs into a store. A copy extends the one that the draft holds, as long as the two together still form a valid
- * log. Reading continues while full chunks are uploaded.
+ * log. Reading continues while full chunks are hashed and uploaded.
  */
 import type { Offset, Term } from '../../base/ids.ts'
 import { crcOf } from '../../record/record-batch.ts'
@@ -20,7 +20,7 @@ const attemptsMax = 3
 const catchUpMs = 100
 
 export interface CopierOptions {
-  readonly port: Pick<ClusterPort, 'clock' | 'random' | 'sleep' | 'recycle'>
+  readonly port: Omit<ClusterPort, 'brokers' | 'request'>
   readonly bytesPerSecond?: number | undefined
   /** Stops the work after the requests in flight. */
   readonly signal?: AbortSignal | undefined
@@ -239,7 +239,7 @@ export class Copier {
   }
 
   async #upload (name: string, parts: readonly Uint8Array[]): Promise<StoredObject> {
-    const object = await putObject(this.#draft.store, name, parts)
+    const object = await putObject(this.#draft.store, name, parts, this.#options.port.nextTurn)
     this.uploadedBytes += object.bytes
     return object
   }

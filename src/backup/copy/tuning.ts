@@ -2,7 +2,7 @@
 export const copyTuning = {
   /** A chunk ends with the read that takes it to this size. */
   chunkBytes: 16 * 1024 ** 2,
-  readBytes: 1024 ** 2,
+  readBytes: 2 * 1024 ** 2,
   /** How many partitions are copied at a time. Each holds one read in memory, unless it is filling a chunk. */
   partitionsMax: 16,
   /** How many chunks of all partitions together are being filled, uploaded or verified at a time. */
