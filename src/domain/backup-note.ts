@@ -1,4 +1,4 @@
-/** What a cluster remembers of its newest backup. Brokers never contact the store, so the backup's client tells them. */
+/** What a cluster remembers of its newest backup. Brokers never contact the store, so the client tells them. */
 
 export interface BackupNote {
   readonly id: string

@@ -221,7 +221,7 @@ function orderedTopics (topics: Iterable<TopicImage>): TopicImage[] {
   }).toArray()
 }
 
-/** Samples the health of brokers, partitions and backups, unless there is no controller and the metadata may be stale. */
+/** Samples brokers, partitions and backups, unless there is no controller and the metadata may be stale. */
 function sampleCluster (sample: Sample, { metadata }: Gateway, wallMs: number): void {
   const { cluster } = metadata
   if (cluster.controller === noNode) return

@@ -172,7 +172,7 @@ export class ClusterAdmin {
     })
   }
 
-  /** Tells the cluster that a backup has finished. Repeating this is harmless, so all temporary failures are retried. */
+  /** Tells the cluster that a backup has finished. Repeating this is harmless, so temporary failures are retried. */
   async noteBackup (backup: BackupNote): Promise<void> {
     await retrying(this.#cluster.timeoutMs, async () => {
       const { errorCode, errorMessage } = await (await this.#cluster.any()).request(noteBackup, 0, backup)
