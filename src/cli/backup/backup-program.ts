@@ -6,11 +6,7 @@ import { examples } from '../help.ts'
 import type { CreateFlags } from './create-command.ts'
 import type { ReplayFlags } from './replay-command.ts'
 import type { SalvageFlags } from './salvage-command.ts'
-
-export interface StoreFlags {
-  readonly store: string
-  readonly json?: boolean
-}
+import type { StoreFlags } from './store-commands.ts'
 
 const storeFlag = ['--store <url>', 'where the backups are kept: a folder, or s3://BUCKET/PREFIX'] as const
 

@@ -134,9 +134,9 @@ async function report (run: Run, { manifest, uploadedBytes, pauseMs }: CreatedBa
     const { text, code } = describeFailure(error)
     throw new CliError(`backup ${id} is complete, but old backups could not be removed: ${text}`, code)
   })
-  if (removed.length === 0 && freedBytes === 0) return
   const print = json === true ? printNote : printLine
-  print(`removed ${plural(removed.length, 'old backup')}, and ${formatBytes(freedBytes)} of unused data`)
+  if (removed.length > 0) print(`removed ${plural(removed.length, 'old backup')}`)
+  if (freedBytes > 0) print(`removed ${formatBytes(freedBytes)} of unused data`)
 }
 
 const warn = (text: string): void => printNote(`ringmq: ${text}`)

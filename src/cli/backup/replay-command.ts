@@ -13,7 +13,7 @@ import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
-import type { StoreFlags } from './backup-program.ts'
+import type { StoreFlags } from './store-commands.ts'
 
 export interface ReplayFlags extends StoreFlags {
   readonly as?: string

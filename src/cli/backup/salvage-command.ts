@@ -12,7 +12,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
-import type { StoreFlags } from './backup-program.ts'
+import type { StoreFlags } from './store-commands.ts'
 
 export interface SalvageFlags extends StoreFlags {
   readonly dataDir?: string

@@ -11,7 +11,11 @@ import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
-import type { StoreFlags } from './backup-program.ts'
+
+export interface StoreFlags {
+  readonly store: string
+  readonly json?: boolean
+}
 
 export async function list (flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
