@@ -140,6 +140,7 @@ const replicatedCode = [
   'actors',
   'backup',
   'broker/restore',
+  'broker/salvage',
   'disk',
   'log',
   'net/peers',

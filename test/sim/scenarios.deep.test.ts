@@ -22,3 +22,11 @@ t.test('a seed with workflows violates nothing, and gives the same run each time
   t.ok(outcome?.counts.get('signals'))
   t.equal((await run()).outcome?.digest, outcome?.digest)
 })
+
+t.test('a seed with backups violates nothing, and gives the same run each time', async t => {
+  const run = async () => await runSeed(firstSeed, { backups: true })
+  const { outcome, error } = await run()
+  t.same(error === undefined ? [] : failureLines(firstSeed, error, ' --backups'), [])
+  t.ok(outcome?.counts.get('backups-checked'))
+  t.equal((await run()).outcome?.digest, outcome?.digest)
+})

@@ -23,6 +23,8 @@ export interface BackupsShape {
   readonly pauseMs: number
   /** Whether the only broker loses its unsynced writes after the first round, although it has committed them. */
   readonly losesWrites?: boolean
+  /** Whose folders are salvaged and restored, in place of one of the backups. */
+  readonly survivors?: 'all' | 'minority' | undefined
   /** The size of the restored cluster. */
   readonly founders: number
   /** How often a founder is killed or loses its power during its start. */
@@ -109,8 +111,9 @@ function drawBackups (random: RandomSource, brokers: number, { workflows }: Part
       pick('transfers-1', 'transfers-2', 'reminders')
     ],
     pauseMs: pick(150, 300),
-    founders: pick(...[1, 1, 2, 3, 3, 4].filter(count => count !== brokers)),
+    founders: pick(...[1, 1, 1, 1, 1, 2, 2, 2, 3, 3, 4].filter(count => count !== brokers)),
     crashes: pick(0, 1, 2),
-    mixesUp: random.next() < 0.15
+    mixesUp: random.next() < 0.15,
+    survivors: random.next() < 0.2 ? pick('all', brokers === 1 ? 'all' : 'minority') : undefined
   }
 }

@@ -22,6 +22,7 @@ import type { Connect, Count, Pipeline } from './pipeline.ts'
 import { Relay, Worker } from './progress.ts'
 import { Reminders } from './reminders.ts'
 import { Restoration } from './restoration.ts'
+import { salvage } from './salvage.ts'
 import { Transfers } from './transfers.ts'
 import { WatchedStore } from './watched-store.ts'
 
@@ -75,7 +76,9 @@ export class Backups {
     const { world } = this.#options = options
     this.#shape = options.shape.backups!
     this.#store = new WatchedStore(world, () => beginningMs + world.nowMs + this.#storeAheadMs, this.#count)
-    this.#store.onManifest = manifest => this.#check(manifest)
+    this.#store.onManifest = manifest => {
+      if (manifest.origin === 'cluster') this.#check(manifest)
+    }
     this.#pipelines = this.#shape.pipelines.map((name, index) => pipelines[name](index))
   }
 
@@ -103,6 +106,7 @@ export class Backups {
       const end = await this.#rounds ? 'finished' : await this.#run({ afterMs: 0 }, 0)
       if (end !== 'finished') world.violate('Liveness', `a backup fails without faults: ${String(end)}`)
     })
+    if (this.#shape.survivors !== undefined) this.#salvage(this.#shape.survivors === 'minority')
   }
 
   /**
@@ -113,7 +117,9 @@ export class Backups {
     const { world, shape, watch } = this.#options
     const store = this.#store
     const all = [...store.manifests]
-    const [name, manifest] = all.splice(Math.floor(world.random('restored').next() * all.length), 1)[0]!
+    const salvaged = all.findIndex(([, { origin }]) => origin === 'salvage')
+    const drawn = Math.floor(world.random('restored').next() * all.length)
+    const [name, manifest] = all.splice(salvaged < 0 ? drawn : salvaged, 1)[0]!
     const restored = new Restoration({
       original: { world, shape, watch },
       store,
@@ -143,6 +149,17 @@ export class Backups {
       if (this.#shape.losesWrites === true && plans === this.#shape.rounds[0]) this.#loseWrites()
     }
     return hasFinished
+  }
+
+  #salvage (isPartial: boolean): void {
+    const { world } = this.#options
+    // The newest backup competes with the survivors, so even a minority keeps what every backup has.
+    const [oldest] = [...this.#store.manifests.keys()].map(name => this.#cuts.get(name)!).sort((a, b) => a.ms - b.ms)
+    const [manifest, ms] = salvage({ ...this.#options, store: this.#store, isPartial })
+    this.#cuts.set(manifestName(manifest.clusterId, manifest.id), isPartial ? oldest! : { ...oldest!, ms })
+    this.#check(manifest)
+    this.#count(`salvages-of-${this.#shape.survivors}`)
+    world.run(world.nowMs)
   }
 
   #loseWrites (): void {

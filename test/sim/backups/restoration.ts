@@ -38,6 +38,8 @@ const stepMsMax = 60_000
 const mixUpMs = 1500
 /** About the number of disk operations with which a founder writes a small partition. */
 const eventsPerPartition = 30
+/** The logs of a minority end at different moments, so the pipelines cannot expect these. */
+const brokenBySalvage = ['BackupIsPrefix', 'TransactionsWhole', 'ProgressBehindData']
 
 export class Restoration {
   readonly #options: RestorationOptions
@@ -142,12 +144,16 @@ export class Restoration {
     const world = this.#world
     const connect: Connect = (name, topic = outputTopic) =>
       new Caller(new SimClient({ name, world, net: this.#clients, servers: this.#brokers, topic }), name)
+    const excused = this.#shape.backups!.survivors === 'minority' ? brokenBySalvage : []
+    const violate: Violate = (name, message) => {
+      if (!excused.includes(name)) world.violate(name, message)
+    }
     const queue = manifest.partitions.find(({ topic }) => topic === jobsTopic.name)
     const cluster = {
       connect,
       cutMs,
       jobs: queue && this.#watch.groupIn(folderOf(queue)),
-      violate: this.#violate,
+      violate,
       count
     }
     world.complete(

@@ -76,7 +76,7 @@ export class Transfers implements Pipeline {
     const oldIds = new Set(this.#all.map(({ producerId }) => producerId))
     while (await this.#transfer(caller, await this.#introduce(caller), true, 0) === undefined);
     const { name, producerId } = this.#all.at(-1)!
-    if (!(await this.#readWhole(caller, cluster)).has(name)) violate('TransactionsWhole', `the new ${name} is lost`)
+    if (!(await this.#readWhole(caller, cluster)).has(name)) violate('AllOrNothing', `the new ${name} is lost`)
     if (oldIds.has(producerId)) violate('IdentityGivenOnce', `both clusters have given out producer id ${producerId}`)
   }
 
@@ -93,7 +93,7 @@ export class Transfers implements Pipeline {
     const [half] = names.symmetricDifference(new Set(second))
     const aborted = this.#all.find(({ name, isCommit }) => !isCommit && names.has(name))
     if (half !== undefined) violate('TransactionsWhole', `${half} is committed in only one partition`)
-    if (aborted !== undefined) violate('TransactionsWhole', `${aborted.name} was aborted, and can be read`)
+    if (aborted !== undefined) violate('AbortedNeverRead', `${aborted.name} was aborted, and can be read`)
     if (progress !== first.at(-1)) {
       violate('TransactionsWhole', `the last message is of ${first.at(-1)}, but the offset is of ${progress}`)
     }

@@ -2,6 +2,7 @@
 import { TransactionCuts } from '../../../src/actors/backup/coordinator-cuts.ts'
 import { PartitionCuts } from '../../../src/actors/backup/partition-cuts.ts'
 import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'
+import type { Term } from '../../../src/base/ids.ts'
 import { writeManifest } from '../../../src/backup/catalog.ts'
 import { CutAttempt } from '../../../src/backup/cluster/cut-attempt.ts'
 import { RunningCluster } from '../../../src/backup/cluster/running-cluster.ts'
@@ -11,12 +12,13 @@ import { Pruning } from '../../../src/backup/copy/prune.ts'
 import type { CreatedBackup } from '../../../src/backup/create.ts'
 import type { Cut } from '../../../src/backup/source.ts'
 import type { Store } from '../../../src/backup/stores/store.ts'
+import { LogWriter } from '../../../src/broker/restore/log-writer.ts'
 import { RestoredTransactions } from '../../../src/broker/restore/restored-transactions.ts'
 import { RestoringStart } from '../../../src/broker/restore/restoring-start.ts'
 import { ListedBrokers } from '../../../src/discovery/listed-brokers.ts'
 import { DataDirectory } from '../../../src/disk/data-directory.ts'
 import { undoAll } from '../undo.ts'
-import { type Mutation, override } from './mutation.ts'
+import { type Mutation, override, overrideGetter } from './mutation.ts'
 
 /** @param onCheck  is told whether the coordinator should be paused */
 const skipPause = (onCheck?: (isPaused: boolean) => void): () => void =>
@@ -184,5 +186,15 @@ export const backups: readonly Mutation[] = [
     bug: 'a founder whose restore was interrupted starts with the logs that it has',
     scenario: 'interrupted-restore',
     inject: keepLeftovers
+  },
+  {
+    name: 'restore-markers-in-old-term',
+    bug: 'a marker that the restore appends passes for the batch of a delivery that the cut has split',
+    scenario: 'cut-inside-delivery',
+    inject: () =>
+      overrideGetter(LogWriter.prototype, 'lastTerm', truth =>
+        function (this: LogWriter) {
+          return truth.call(this) - 1 as Term
+        })
   }
 ]

@@ -91,6 +91,10 @@ export const backups = {
     story: 'one of three founders names another backup at first',
     ...backedUp({ rounds: [[{ afterMs: 600 }], [{ afterMs: 300 }]], founders: 3, mixesUp: true })
   },
+  'salvaged-minority': {
+    story: 'three brokers fail one after the other, and a new cluster is founded from the folder of one',
+    ...backedUp({ pipelines: ['transfers-1', 'worker', 'reminders'], pauseMs: 150, survivors: 'minority' }, {})
+  },
   'interrupted-restore': {
     story: 'founders are killed or lose their power while they write their logs',
     ...backedUp({ founders: 2, crashes: 3 })
