@@ -71,6 +71,10 @@ const trial: Choices = {
     about: 'upgrades three brokers of the last version while consumers of six clients wait',
     command: `${quietTimers} test/clients/upgrade/run.ts`
   },
+  backup: {
+    about: 'backs up a cluster under load and faults, and restores and checks every backup',
+    command: `${quietTimers} test/backup/trial/run.ts`
+  },
   deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
   kubernetes: {
     about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",

@@ -19,6 +19,8 @@ export interface Size {
   readonly seed: number
   /** Whether the brokers require TLS, logins and ACLs. The rig's own client is then the administrator. */
   readonly isSecured?: boolean
+  /** Flags of the brokers, which add to the usual ones or replace them. */
+  readonly flags?: readonly string[]
 }
 
 interface Kills {
@@ -62,7 +64,13 @@ export class Rig {
       folder,
       ...security?.clusterOptions,
       // The slower Raft clock keeps a busy machine from causing elections all the time.
-      flags: ['--threads=1', '--jobs-port=0', '--default-replication-factor=3', '--raft-rtt-millisecond=200']
+      flags: [
+        '--threads=1',
+        '--jobs-port=0',
+        '--default-replication-factor=3',
+        '--raft-rtt-millisecond=200',
+        ...size.flags ?? []
+      ]
     })
     const rig = new Rig(size, folder, cluster, security)
     let result: T

@@ -3,9 +3,10 @@
  * `npm run trial streams` runs only the trial of Kafka Streams.
  *
  *   --trial A,B    only these trials: streams, connect, mirror, quix, faust, debezium, flink, flink-pooling,
- *                  spark-structured, spark-dstream, kafka-go, kafka-python-2
+ *                  spark-structured, spark-dstream, kafka-go, kafka-python-2, streams-restore
  *   --kills N      SIGKILLs in the first three trials, of brokers and of the program in turn; default 50
- *   --changes N    leader changes while nothing is produced, in the trials from debezium on; default 10
+ *   --changes N    leader changes while nothing is produced, in the trials from debezium to kafka-python-2;
+ *                  default 10
  *   --workers N    workers of Kafka Connect; default 2
  *   --seed N       chooses the words and the victims, but not the timing
  */

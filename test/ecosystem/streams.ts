@@ -11,12 +11,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CompactedTopic } from './compacted-topic.ts'
 import { compileJava, examples, javaLogin, startJava } from './java.ts'
 import { endOffsets, hasNoLag } from './offsets.ts'
+import type { Program } from './program.ts'
 import type { Rig } from './rig.ts'
 import { wordCountRights } from './rights.ts'
 import { feed } from './traffic.ts'
 import { WordCounts } from './word-counts.ts'
 
-const partitions = 3
+export const partitions = 3
 const commonWords = 50
 const linesPerRareWord = 5
 /** The feed pauses at this many uncounted words. On a slow machine, more might not fit into a transaction's time. */
@@ -29,35 +30,40 @@ const commitMs = 500
 /** The application is at rest if it writes nothing during this many commit intervals. */
 const restingCommits = 6
 const repartitionTopic = 'word-count-words-repartition'
-const changelogTopic = 'word-count-counts-changelog'
+export const changelogTopic = 'word-count-counts-changelog'
 
-export async function streams (rig: Rig): Promise<string> {
-  const { client, folder, size: { kills } } = rig
-  await compileJava(rig, join(examples, 'WordCount.java'), 'ecosystem')
-  await client.admin().createTopic({ name: 'lines', partitions })
-  await client.admin().createTopic({ name: 'word-counts', partitions, config: { 'cleanup.policy': 'compact' } })
+const stateFolder = ({ folder }: Rig): string => join(folder, 'state')
+
+export async function createTopics (rig: Rig): Promise<void> {
+  await rig.client.admin().createTopic({ name: 'lines', partitions })
+  await rig.client.admin().createTopic({ name: 'word-counts', partitions, config: { 'cleanup.policy': 'compact' } })
   await CompactedTopic.open(rig, 'word-counts')
+}
 
-  const counts = new WordCounts(rig, 'word-counts')
-  const send = async (words: readonly string[], partition: number): Promise<void> => {
-    counts.expect(words)
-    await client.producer().send({ topic: 'lines', partition, value: words.join(' ') })
-  }
-  const stopFeed = feed(rig, async line => {
+export async function sendLine (rig: Rig, counts: WordCounts, words: string[], partition: number): Promise<void> {
+  counts.expect(words)
+  await rig.client.producer().send({ topic: 'lines', partition, value: words.join(' ') })
+}
+
+/** @returns a function that ends the feed */
+export function feedLines (rig: Rig, counts: WordCounts): () => Promise<void> {
+  return feed(rig, async line => {
     if (counts.backlog >= backlogMax) return
     const common = Array.from({ length: 9 }, () => `common-${rig.below(commonWords)}`)
-    await send([...common, `rare-${Math.floor(line / linesPerRareWord)}`], line % partitions)
+    await sendLine(rig, counts, [...common, `rare-${Math.floor(line / linesPerRareWord)}`], line % partitions)
   })
+}
 
-  const state = join(folder, 'state')
-  const application = await startJava(rig, {
+export async function startWordCount (rig: Rig): Promise<Program> {
+  await compileJava(rig, join(examples, 'WordCount.java'), 'ecosystem')
+  return await startJava(rig, {
     name: 'word-count',
     main: 'WordCount',
     example: 'word-count.properties',
     overrides: {
       'bootstrap.servers': rig.brokers,
       ...await javaLogin(rig, 'word-count', wordCountRights),
-      'state.dir': state,
+      'state.dir': stateFolder(rig),
       // A static member takes over from its killed predecessor without waiting for the session to expire.
       'group.instance.id': 'only',
       'commit.interval.ms': commitMs,
@@ -66,13 +72,21 @@ export async function streams (rig: Rig): Promise<string> {
       'statestore.cache.max.bytes': 0
     }
   })
+}
+
+export async function streams (rig: Rig): Promise<string> {
+  const { kills } = rig.size
+  await createTopics(rig)
+  const counts = new WordCounts(rig, 'word-counts')
+  const stopFeed = feedLines(rig, counts)
+  const application = await startWordCount(rig)
   const changelog = await CompactedTopic.open(rig, changelogTopic)
   let restarts = 0
   let wipes = 0
   const restart = async (wipe = restarts++ % restartsPerWipe === 0): Promise<void> => {
     await application.stop('SIGKILL')
     if (wipe) {
-      await rm(state, { recursive: true })
+      await rm(stateFolder(rig), { recursive: true })
       wipes++
     }
     application.start()
@@ -94,7 +108,7 @@ export async function streams (rig: Rig): Promise<string> {
   await stopFeed()
   await counts.areExact()
   await restart(true)
-  for (let partition = 0; partition < partitions; partition++) await send(counts.words, partition)
+  for (let partition = 0; partition < partitions; partition++) await sendLine(rig, counts, counts.words, partition)
   await counts.areExact()
   await comesToRest(rig)
   return `exact counts of ${counts.total} words, ${counts.words.length} distinct, after a freeze, ${kills} kills and ` +

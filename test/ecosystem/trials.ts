@@ -8,6 +8,7 @@ import { kafkaGo, kafkaPython2 } from './plain-clients.ts'
 import { faust, quix } from './python.ts'
 import { Rig, type Size } from './rig.ts'
 import { sparkDStream, sparkStructured } from './spark.ts'
+import { streamsRestore } from './streams-restore.ts'
 import { streams } from './streams.ts'
 
 export const trials: Readonly<Record<string, (rig: Rig) => Promise<string>>> = {
@@ -22,7 +23,8 @@ export const trials: Readonly<Record<string, (rig: Rig) => Promise<string>>> = {
   'spark-structured': sparkStructured,
   'spark-dstream': sparkDStream,
   'kafka-go': kafkaGo,
-  'kafka-python-2': kafkaPython2
+  'kafka-python-2': kafkaPython2,
+  'streams-restore': streamsRestore
 }
 
 export async function runTrials (names: readonly string[], size: Size, results: Results): Promise<void> {
