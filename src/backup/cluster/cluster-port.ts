@@ -11,7 +11,7 @@ import { BackupError } from '../backup-error.ts'
 import { ResponseBuffers } from '../copy/response-buffers.ts'
 import type { ClusterPort } from '../source.ts'
 
-const backups = { name: 'backups', level: backupLevel }
+const backups = { name: 'support for backups', level: backupLevel }
 /** A broker responds to a step within 10 s, even if a replica does not. */
 const silenceMs = 15_000
 
