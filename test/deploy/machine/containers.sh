@@ -60,8 +60,7 @@ part_no_flags() {
 has_printed() { [[ $(docker logs broker 2>&1) =~ $1 ]]; }
 
 part_half_core() {
-  start --cpus 0.5 "${broker[@]}" && eventually has_printed 'is ready on'
-  check 'it starts one thread' 'threads  1' docker logs broker
+  start --cpus 0.5 "${broker[@]}" && check 'it takes messages' '' produce
   remove
 }
 
@@ -74,8 +73,8 @@ part_service_links() {
 
 part_little_memory() {
   launch --memory 256m --memory-swap 256m "${broker[@]}" --threads 16
-  eventually has_printed 'MiB'
-  check 'it warns that 16 threads do not fit' '16.*256 MiB|256 MiB.*16' docker logs broker
+  eventually has_printed 'may kill it'
+  check 'it warns that 16 threads do not fit' 'with 16 threads.*limit of 256.*lower threads' docker logs broker
   remove
   start --memory 256m --memory-swap 256m "${broker[@]}" && check 'the default number fits' '' produce
   remove

@@ -95,7 +95,7 @@ part_timer() {
   id=$(ringmq backup verify --store /var/backups/ringmq --json | jq --raw-output .id)
   check 'the backup is intact' '[0-9]' echo "$id" || return
   rm -r /var/lib/ringmq
-  printf 'restore_from: /var/backups/ringmq\nrestore_backup: "%s"\n' "$id" >> /etc/ringmq/broker.yaml
+  printf 'restore: { from: /var/backups/ringmq, backup: "%s" }\n' "$id" >> /etc/ringmq/broker.yaml
   check 'the service restores it' '' start_service && check 'it has the messages' '' has_messages
   systemctl stop ringmq
 }
