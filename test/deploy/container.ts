@@ -39,6 +39,8 @@ const imageArgs = JSON.parse(/^CMD (.*)/m.exec(dockerfile)![1]!) as string[]
 /** The words that run `ringmq` from the sources. */
 export const ringmq = startCommand().slice(0, -1)
 
+let hasBoundHosts = false
+
 export class Container {
   readonly #spec: ContainerSpec
   readonly #root: string
@@ -66,7 +68,9 @@ export class Container {
     const hosts = join(root, 'hosts')
     const lines = containers.map(container => `${container.#address} ${container.#spec.hostNames.join(' ')}\n`)
     writeFileSync(hosts, ['127.0.0.1 localhost\n', ...lines].join(''))
+    if (hasBoundHosts) execFileSync('umount', ['--lazy', '/etc/hosts'])
     execFileSync('mount', ['--bind', hosts, '/etc/hosts'])
+    hasBoundHosts = true
     await Promise.all(containers.flatMap(container => [container.#publish(), container.start()]))
     return containers
   }

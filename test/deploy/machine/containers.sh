@@ -25,7 +25,7 @@ check_use() {
 
 part_docker() {
   start --volume data:/data "${broker[@]}" && check_use
-  check 'a second container on the volume is refused' 'in use|another' fails once --volume data:/data "${broker[@]}"
+  check 'a second container on the volume is refused' 'is in use' fails once --volume data:/data "${broker[@]}"
   docker kill broker > /dev/null; remove
   start --volume data:/data "${broker[@]}" && check 'a new container has the messages after a kill' '' has_messages
   docker stop --timeout 90 broker > /dev/null
