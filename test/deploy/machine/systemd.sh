@@ -92,7 +92,7 @@ part_timer() {
   eventually has_logged ringmq-backup 'Finished|Failed'
   check 'the timer makes a backup' 'Finished ringmq-backup' journal ringmq-backup
   systemctl stop ringmq-backup.timer ringmq-backup ringmq
-  id=$(ringmq backup verify --store /var/backups/ringmq --json | jq --raw-output .id)
+  id=$(ringmq backup verify --store /var/backups/ringmq --json | jq --raw-output 'select(.intact).id')
   check 'the backup is intact' '[0-9]' echo "$id" || return
   rm -r /var/lib/ringmq
   printf 'restore: { from: /var/backups/ringmq, backup: "%s" }\n' "$id" >> /etc/ringmq/broker.yaml
