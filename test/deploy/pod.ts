@@ -1,4 +1,4 @@
-/** Resolves a pod's references to Secrets, ConfigMaps, claims and Services, as a kubelet and the cluster's DNS would. */
+/** Resolves a pod's references to Secrets, ConfigMaps, claims and Services, as a kubelet and DNS would. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import type { ContainerSpec } from './container.ts'

@@ -2,7 +2,7 @@
  * `npm run trial kubernetes -- [PART...]` installs the chart in a real API server, whose controllers create the pods.
  * There is no kubelet, so their commands and probes run as plain processes, in network namespaces of this run.
  *
- * The parts are `values`, `probes`, `bucket` and `claim`, and all run by default. The trial needs the Helm and SeaweedFS
+ * The parts are `values`, `probes`, `bucket` and `claim`, and all run by default. It needs the Helm and SeaweedFS
  * that `.ci/run` installs, and `micromamba create -p .peers/kubernetes -c conda-forge kubernetes-server
  * kubernetes-client etcd`. A failed run leaves its logs in the folder that it prints first.
  */

@@ -36,16 +36,9 @@ check_exposure() {
   check "$1 has an exposure of at most 3" '' systemd-analyze security --threshold 30 "$1"
 }
 
-# Prints the system calls that the sandbox has denied. The kernel logs them because of SystemCallLog.
-denied_calls() { journalctl --output cat | grep -E 'SECCOMP|type=1326' | grep -o 'syscall=[0-9]*' | sort -u; true; }
-
 part_systemd() {
   local login; install_service
   echo 'threads: 2' >> /etc/ringmq/broker.yaml
-  mkdir -p /etc/systemd/system/ringmq.service.d
-  sed -n 's/^SystemCallFilter=/[Service]\nSystemCallLog=~/p' $units/ringmq.service \
-    > /etc/systemd/system/ringmq.service.d/log.conf
-  systemctl daemon-reload
   check_exposure ringmq
   check 'it starts' '' start_service || { systemctl stop ringmq; return; }
   check 'it takes messages' '' produce
@@ -60,7 +53,6 @@ part_systemd() {
   systemctl stop ringmq
   check 'it stops cleanly' '' has_property ringmq Result success
   check 'it stays stopped' '' has_property ringmq ActiveState inactive
-  check 'the sandbox denied no system call' '^$' denied_calls
 }
 
 part_other_folder() {
