@@ -220,7 +220,7 @@ t.test("a Kubernetes service's address is ignored with a warning if its variable
 t.test('true and false stand for on and off, as Helm writes them', async t => {
   t.equal(loadConfig({ file: file('http.console: true') }).config.httpConsole, 'on')
   t.equal(loadConfig({ file: file('http.console: false') }).config.httpConsole, 'off')
-  t.throws(() => loadConfig({ file: file('log.flush: true') }), /log.flush: true is not allowed/)
+  t.throws(() => loadConfig({ file: file('log.flush: true') }), /log.flush: true .* is not allowed/)
 })
 
 t.test('every wrong value is named with where it came from and what is allowed', async t => {
