@@ -4,7 +4,6 @@ import { readManifest } from '../../backup/catalog.ts'
 import { TopicReplay } from '../../backup/replay/replay.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
-import { backupOfPredecessor, newestBackupWith, storedTopic } from '../../broker/salvage/stored-topic.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
@@ -44,6 +43,7 @@ async function replayInto (
   if ((await cluster.existingTopics([target])).length > 0) {
     throw new BackupError('rejected', `topic ${target} exists already; delete it, or choose another name with --as`)
   }
+  const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../broker/salvage/stored-topic.ts')
   const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
   const manifest = id === undefined
     ? await newestBackupWith(store, name, clusterId ?? '')

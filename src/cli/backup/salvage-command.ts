@@ -2,10 +2,9 @@
 import { bytesOf } from '../../backup/objects.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import { type Choice, type Finished, finishSalvage, type Source } from '../../broker/salvage/finish.ts'
+import type { Choice, Finished, Source } from '../../broker/salvage/finish.ts'
 import { keyOf, type SalvagedLog } from '../../broker/salvage/inventory.ts'
-import { Survivor } from '../../broker/salvage/survivor.ts'
-import { uploadSurvivor } from '../../broker/salvage/upload.ts'
+import type { Survivor } from '../../broker/salvage/survivor.ts'
 import { expandHome } from '../../config/home-path.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -25,6 +24,7 @@ const warn = (text: string): void => printNote(`warning: ${text}`)
 export async function salvage (flags: SalvageFlags): Promise<void> {
   if (flags.finish === true && flags.dataDir === undefined) return await finish(flags)
   if (flags.dataDir !== undefined && flags.finish !== true && flags.cluster === undefined) {
+    const { Survivor } = await import('../../broker/salvage/survivor.ts')
     const survivor = await Survivor.open(expandHome(flags.dataDir))
     return await upload(survivor, flags).finally(() => survivor.close())
   }
@@ -35,6 +35,7 @@ export async function salvage (flags: SalvageFlags): Promise<void> {
 }
 
 async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
+  const { uploadSurvivor } = await import('../../broker/salvage/upload.ts')
   const count = (await survivor.listPartitions()).length
   const store = await openStore(flags.store, { create: true })
   const progress = await showProgress('salvaging {bar} {value} of {total} partitions, {size}', count, { size: '' })
@@ -57,6 +58,7 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
 }
 
 async function finish (flags: SalvageFlags): Promise<void> {
+  const { finishSalvage } = await import('../../broker/salvage/finish.ts')
   const store = await openStore(flags.store)
   const finished = await finishSalvage(store, flags.cluster, warn).finally(() => store.close())
   const { manifest, ...choices } = finished
