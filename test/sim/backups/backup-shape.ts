@@ -39,18 +39,27 @@ const pickerOf = (random: RandomSource) => <const T>(...items: readonly T[]): T 
 export function backupShapeOf (world: World): Shape {
   const random = world.random('backup-shape')
   const pick = pickerOf(random)
-  const brokers = pick(1, 1, 3, 3, 3, 4)
+  const brokers = pick(1, 1, 1, 3, 3, 3, 4)
   const apart = brokers === 1
   const faults = [
     pick('crash', 'kill', 'stop', 'stop'),
     apart ? 'clients-cut-off' : pick('isolated', 'isolated', 'mute', 'deaf', 'split', 'pause', 'clients-cut-off'),
     pick('failed-sync', 'failed-io', 'full-disk', 'slow-disk', 'stalled-disk', 'clock-step', 'clock-drift')
   ]
-  const compaction = { ...compactedShapeOf(world).compaction!, transactionalIds: pick(0, 1), readPauseMs: 1000 }
+  const compaction = {
+    ...compactedShapeOf(world).compaction!,
+    transactionalIds: pick(0, 1),
+    readPauseMs: 1000,
+    deleteRetentionMs: 0,
+    dirtyRatioMin: 0,
+    lagMsMin: 0,
+    lagMsMax: 200
+  }
   const retention = pick(undefined, { name: 'retention.bytes', value: '1024' }, { name: 'retention.ms', value: '1000' })
   // One feature at a time, beside the pipelines, keeps a seed short.
   const common: Array<Partial<Shape>> = [
-    { compaction },
+    // A partition needs several rounds until it purges tombstones.
+    { compaction, faultsMs: 4500 },
     { delays: { ...delays, producers: [true], requesters: 1, pauseMs: 250, retention } }
   ]
   const feature = pick<Partial<Shape>>(
@@ -66,13 +75,13 @@ export function backupShapeOf (world: World): Shape {
     apart,
     replicas: apart ? 1 : pick(1, 2, 3, 3),
     isBrief: true,
-    faultsMs: 4000,
+    faultsMs: 3000,
     faultMsMax: 1500,
     faults: faults.map(faultKindOf),
     faultCount: faults.length,
     internalPartitions: apart ? 2 : pick(1, 1, 1, 2),
     snapshotBytesMin: pick(2048, 256 << 10),
-    config: { logSegmentBytes: pick(2048, 4096), raftHeartbeatRtt: 4, raftCheckQuorum: pick(true, true, false) },
+    config: { logSegmentBytes: pick(2048, 4096, 8192), raftHeartbeatRtt: 4, raftCheckQuorum: pick(true, true, false) },
     diskMs: pick(0.1, 1),
     changePauseMs: pick(Infinity, 1500),
     producers: [],
@@ -83,7 +92,7 @@ export function backupShapeOf (world: World): Shape {
   return shapeOfScenario({ shape })
 }
 
-function drawBackups (random: RandomSource, brokers: number, { workflows }: Partial<Shape>): BackupsShape {
+function drawBackups (random: RandomSource, brokers: number, { compaction, workflows }: Partial<Shape>): BackupsShape {
   const pick = pickerOf(random)
   const drawRun = (): RunPlan => ({
     afterMs: Math.floor(700 * random.next()),
@@ -110,7 +119,7 @@ function drawBackups (random: RandomSource, brokers: number, { workflows }: Part
       pick('transfers-1', 'transfers-2'),
       pick('transfers-1', 'transfers-2', 'reminders')
     ],
-    pauseMs: pick(150, 300),
+    pauseMs: compaction === undefined ? pick(150, 300) : 500,
     founders: pick(...[1, 1, 1, 1, 1, 2, 2, 2, 3, 3, 4].filter(count => count !== brokers)),
     crashes: pick(0, 1, 2),
     mixesUp: random.next() < 0.15,
