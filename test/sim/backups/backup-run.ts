@@ -73,7 +73,10 @@ export class BackupRun implements ClusterPort {
   }
 
   async brokers (): Promise<readonly number[]> {
-    return this.#options.client.servers.map(({ number }) => number)
+    const { client } = this.#options
+    const numbers = client.servers.map(({ number }) => number)
+    // The cluster is described by the first one, which should not always be the same.
+    return [...numbers.splice(client.below(numbers.length)), ...numbers]
   }
 
   async request<A extends AnyApi> (broker: number, api: A, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {

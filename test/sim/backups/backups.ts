@@ -94,7 +94,7 @@ export class Backups {
     const { world, client } = this.#options
     const connect: Connect = (name, topic = outputTopic) => new Caller(client(name, topic), name)
     for (const pipeline of this.#pipelines) world.spawn(() => pipeline.work(connect, this.#shape.pauseMs))
-    world.spawn(() => this.#rounds = this.#playRounds())
+    world.spawn(() => (this.#rounds = this.#playRounds()))
   }
 
   /** Call it after the last fault. If the last round has not succeeded, a run without faults must. */

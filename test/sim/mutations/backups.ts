@@ -32,9 +32,9 @@ const skipPause = (onCheck?: (isPaused: boolean) => void): () => void =>
   )
 
 /**
- * Loses the commits and aborts that arrive during a pause, and lets everything else through. That alone does no harm,
- * because the restore aborts a transaction that its coordinator does not know. So this bug also leaves the markers to
- * the restored coordinator.
+ * Loses the commits and aborts that arrive during a pause, and lets everything else through. The restore would conceal
+ * this, because it aborts a transaction that the coordinator does not know. So the bug also leaves the markers to the
+ * restored coordinator, which is harmless with a full pause.
  */
 function pauseOnlyEnds (): () => void {
   let isPaused = false

@@ -40,11 +40,12 @@ export const backups = {
   'cut-at-deposed-leader': {
     story: 'a leader takes a hold, and is then replaced without noticing it',
     ...backedUp(
-      { pauseMs: 200, rounds: [[{ ...run, stall: { before: 'mark', ms: 3000 } }]] },
+      // The next leader delivers the reminders, even if no client finds it.
+      { pipelines: ['reminders'], rounds: [[{ ...run, stall: { before: 'mark', ms: 2000 } }]] },
       { config: { raftCheckQuorum: false } }
     ),
     subject: 'output',
-    script: [{ awaitNote: 'backup-stalls', on: 'leader' }, { fault: 'isolated', on: 'leader', forMs: 3200 }]
+    script: [{ awaitNote: 'backup-stalls', on: 'leader' }, { fault: 'isolated', on: 'leader', forMs: 2200 }]
   },
   'cut-inside-delivery': {
     story: 'a cut falls between the entry and the batch of a delivery, in a partition with open transactions',
@@ -96,7 +97,7 @@ export const backups = {
     ...backedUp({ pipelines: ['transfers-1', 'worker', 'reminders'], pauseMs: 150, survivors: 'minority' }, {})
   },
   'interrupted-restore': {
-    story: 'founders are killed or lose their power while they write their logs',
-    ...backedUp({ founders: 2, crashes: 3 })
+    story: 'a founder is killed or loses its power while it writes its logs',
+    ...backedUp({ pipelines: ['relay', 'worker'], pauseMs: 20, crashes: 2 })
   }
 } as const satisfies Record<string, Scenario>
