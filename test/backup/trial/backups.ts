@@ -48,7 +48,7 @@ export class Backups {
     for (let made = 0, repeats = 0; made < count;) {
       const [terms, first] = [await this.#terms(), strict.loop.acknowledged]
       for (const { errors } of loops) errors.length = 0
-      await this.make(['none'])
+      await this.make('none')
       await strict.loop.reaches(strict.loop.acknowledged + 1)
       const errors = loops.flatMap(({ errors }) => errors)
       const elected = [...terms.difference(await this.#terms())]
@@ -77,20 +77,20 @@ export class Backups {
     )
   }
 
-  /** Makes one backup, which must succeed in spite of the faults, and then repairs the cluster. */
-  async make (faults: readonly Fault[]): Promise<void> {
-    if (faults.includes('backup killed')) await this.#killBackup()
-    if (faults.includes('tombstones purged')) await outlastTombstones(this.#source)
-    const name = `backup ${this.made.length + 1} (${faults.join(', ')})`
+  /** Makes one backup, which must succeed in spite of the fault, and then repairs the cluster. */
+  async make (fault: Fault): Promise<void> {
+    if (fault === 'backup killed') await this.#killBackup()
+    if (fault === 'tombstones purged') await outlastTombstones(this.#source)
+    const name = `backup ${this.made.length + 1} (${fault})`
     const before = this.#loops.map(({ acknowledged }) => acknowledged)
     const run = await this.#operator.start()
     const startMs = performance.now()
     const creating = this.#record(name, run, before).catch(error => this.#report.fail(name, error))
-    if (faults.includes('broker killed')) {
+    if (fault === 'broker killed') {
       await sleep(this.#randomMomentMs())
       this.#report.add({ 'brokers killed during a backup': Number(run.isRunning()) })
       await this.#killBroker(creating)
-    } else if (faults.includes('partitions moved')) {
+    } else if (fault === 'partitions moved') {
       // A move takes a while to reach the replicas, so it begins earlier than a kill.
       await sleep(this.#randomMomentMs() / 2)
       this.#report.add({ 'moves begun during a backup': run.isRunning() ? partitionsPerMove : 0 })

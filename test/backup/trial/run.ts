@@ -15,18 +15,9 @@ import { runTrial } from './trial.ts'
 import { startUnreliableS3 } from './unreliable-s3.ts'
 
 const pauseMsMax = 1500
-/** The lengths of these two cycles have no common factor, so each fault meets each size. */
-const faults: Fault[][] = [
-  ['broker killed'],
-  ['partitions moved'],
-  ['tombstones purged'],
-  ['backup killed'],
-  ['broker killed'],
-  ['none'],
-  ['partitions moved'],
-  ['backup killed'],
-  ['none']
-]
+const quickFaults: Fault[] = ['broker killed', 'partitions moved', 'backup killed', 'none']
+/** Waiting for a purge is slow, so it is rare. The cycles differ in length, so that each fault meets several sizes. */
+const faults: Fault[] = [...quickFaults, 'tombstones purged', ...range(4).flatMap(() => quickFaults)]
 const sizes = [1, 3, 1, 2, 1, 1, 1, 4, 1, 1, 1, 1, 3, 1, 1, 1, 2, 1, 1, 1]
 
 const { values } = parseArgs({

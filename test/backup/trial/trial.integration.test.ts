@@ -9,7 +9,7 @@ t.test('backups that were made under load and faults restore what the clients we
     seed: 1,
     threads: 1,
     calmBackups: 1,
-    faults: [['broker killed']],
+    faults: ['broker killed'],
     targets: [{ brokers: 1, threads: 1, isKilled: true }, { brokers: 2, threads: 1, isKilled: false }]
   }, report)
   t.has(report.counts, { 'restores into 1 broker': 1, 'restores into 2 brokers': 1 })

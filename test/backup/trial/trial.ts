@@ -23,8 +23,8 @@ export interface Plan {
   readonly threads: number
   /** The number of backups before the first fault; at least 1. */
   readonly calmBackups: number
-  /** The faults of each further backup. */
-  readonly faults: ReadonlyArray<readonly Fault[]>
+  /** The fault of each further backup. */
+  readonly faults: readonly Fault[]
   /** The cluster into which each backup is restored. */
   readonly targets: readonly Target[]
   /** A folder by default. */
@@ -69,9 +69,9 @@ async function makeBackups (
   const quick = loops.filter((_, index) => workloads[index]!.pauseMs < 500)
   try {
     await backups.makeCalmly(calmBackups)
-    for (const each of faults) {
+    for (const fault of faults) {
       const before = quick.map(({ acknowledged }) => acknowledged)
-      await backups.make(each)
+      await backups.make(fault)
       // A client that is stuck would make all later checks trivial.
       for (const [index, loop] of quick.entries()) await loop.reaches(before[index]! + 1)
     }
