@@ -23,7 +23,7 @@ type RestoreConfig = Values<typeof restoreSettings>
 export const suspendsExpiry = ({ restoreFrom }: RestoreConfig): boolean => restoreFrom !== ''
 
 export function restoreProblems (
-  { restoreFrom, restoreBackup, dataDir }: RestoreConfig & { readonly dataDir: string }
+  { restoreFrom, restoreBackup, dataDir, discoveryType }: RestoreConfig & Record<'dataDir' | 'discoveryType', string>
 ): string[] {
   if (restoreFrom === '' && restoreBackup === '') return []
   if (restoreFrom === '') {
@@ -33,6 +33,12 @@ export function restoreProblems (
     return [
       `restore.backup: "${restoreBackup}" is not allowed; ` +
       'allowed: an id that ringmq backup list shows, as restore.from is set'
+    ]
+  }
+  if (discoveryType === 'etcd') {
+    return [
+      'discovery.type: "etcd" is not allowed; allowed: memory, as restore.from is set. With etcd, one broker would ' +
+      'get the only replica of every partition. List the brokers in discovery.endpoints until the restore is finished'
     ]
   }
   return dataDir === 'memory' ? ['data_dir: "memory" is not allowed; allowed: a folder, as restore.from is set'] : []

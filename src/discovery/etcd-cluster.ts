@@ -12,7 +12,7 @@
 import { formatAddress, type HostPort } from '../base/address.ts'
 import type { MemberId, NodeId } from '../base/ids.ts'
 import type { EtcdPort, Lease } from './etcd-client.ts'
-import { DiscoveryError, founderOf, type Joined, originOf } from './membership.ts'
+import { DiscoveryError, founderOf, type Joined } from './membership.ts'
 import { readDiscovered } from './responses.ts'
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
 import type { Discovered } from './peer-calls.ts'
@@ -136,8 +136,7 @@ export async function joinByEtcd (newcomer: Newcomer, cluster: EtcdCluster, clus
           nodeId: founder.nodeId,
           member: founder.member,
           founders: [founder],
-          peers: [],
-          ...originOf(newcomer.restore)
+          peers: []
         }
       }
       const members = await waiting.unlessStopped(membersToAsk(record, cluster, directoryId))
