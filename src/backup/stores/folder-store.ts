@@ -1,5 +1,5 @@
 /** A store in a folder. Only its owner can read it, because a backup holds all messages and password verifiers. */
-import { constants, type FileHandle, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises'
+import { constants, type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { cryptoRandom } from '../../base/prng.ts'
 import { errorCode, isMissing, privateModes } from '../../disk/disk.ts'
@@ -38,7 +38,7 @@ export class FolderStore implements Store {
   }
 
   async get (name: string): Promise<Uint8Array | undefined> {
-    return await this.#explained(orAbsent(readFile(this.#pathOf(name))))
+    return await this.#explained(orAbsent(readAtOnce(this.#pathOf(name))))
   }
 
   /** Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. */
@@ -74,6 +74,17 @@ export class FolderStore implements Store {
       const message = `cannot use the store ${this.url}: ${cause.message}${advice}`
       throw new BackupError(isDenied ? 'denied' : 'failed', message, { cause })
     })
+  }
+}
+
+/** Node's `readFile` needs a turn of the event loop for every 512 KiB, so it stalls while another object is hashed. */
+async function readAtOnce (path: string): Promise<Uint8Array> {
+  const file = await open(path, 'r')
+  try {
+    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafeSlow((await file.stat()).size))
+    return bytesRead === buffer.length ? buffer : Buffer.concat([buffer.subarray(0, bytesRead), await file.readFile()])
+  } finally {
+    await file.close()
   }
 }
 

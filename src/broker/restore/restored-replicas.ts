@@ -10,7 +10,7 @@ import { TransactionTable } from '../../actors/transactions/transaction-table.ts
 import { BackupError } from '../../backup/backup-error.ts'
 import { batchesOf, checkChunk, trimBatches } from '../../backup/batches.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
-import type { LogEnd, Manifest, PartitionCopy, StoredObject } from '../../backup/manifest.ts'
+import type { Chunk, LogEnd, Manifest, PartitionCopy, StoredObject } from '../../backup/manifest.ts'
 import { getObject, sizeOf } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -21,6 +21,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { Membership } from '../../discovery/membership.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { groupsTopic, heldBy, isInternal, jobsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
+import { EntryWriter } from '../../pending/entries.ts'
 import { votersOnly } from '../../raft/configuration.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { gapBatch } from '../../record/gap-batch.ts'
@@ -35,7 +36,7 @@ import { restoredMetadata, skippedIds } from './restored-metadata.ts'
 import { RestoredTransactions } from './restored-transactions.ts'
 
 /**
- * How many logs are written at once. Each holds one chunk in memory, so only a few may be large.
+ * How many logs are written at once. Each holds two chunks in memory, so only a few may be large.
  * Small logs mostly wait for syncs and round trips, which overlap well.
  */
 const concurrency = { small: 16, large: 2, smallBytesMax: 4 << 20 }
@@ -189,7 +190,7 @@ export class RestoredReplicas {
   }
 
   async #writePartition (group: Group): Promise<void> {
-    const { store, config } = this.#options
+    const { store, config, manifest } = this.#options
     const { copy } = group
     const state = new PartitionState(partitionConfig(config, group.config).dedup)
     if (copy !== undefined) await load(store, copy.state, state)
@@ -203,9 +204,8 @@ export class RestoredReplicas {
       state.transactions?.settle(log.end)
       state.compactions.commit(log.end)
     }
-    for (const chunk of copy?.chunks ?? []) {
+    for await (const [chunk, bytes] of download(store, copy?.chunks ?? [])) {
       if (chunk.start > log.end) break
-      const bytes = await getObject(store, chunk)
       checkChunk(bytes, chunk)
       await append(batchesOf(trimBatches(bytes, { start: log.end, end: copy!.end }, chunk.name)).map(withoutMembers))
       this.#advance(chunk.bytes)
@@ -214,11 +214,11 @@ export class RestoredReplicas {
       const name = `${copy.topic}-${copy.partition}`
       throw new BackupError('damaged', `the chunks of ${name} end at offset ${log.end} instead of ${copy.end}`)
     }
-    const markers = copy === undefined ? [] : this.#transactions.markersFor(copy, state)
+    const added = copy === undefined ? [] : this.#transactions.markersFor(copy, state)
+    if (heldBy(group) === jobsTopic.holds) added.push(skipJobIds(state, manifest.createdMs))
     // The log may end between a delivery's entry and its batch. A record of the same term would pass for that batch.
-    for (const [index, marker] of markers.entries()) stamp(marker, 0, log.end + index, log.lastTerm + 1)
-    await append(markers.values())
-    if (heldBy(group) === jobsTopic.holds) state.highestJob += skippedIds
+    for (const [index, batch] of added.entries()) stamp(batch, 0, log.end + index, log.lastTerm + 1)
+    await append(added.values())
     await log.finish(snapshotOf(group, state))
   }
 
@@ -243,6 +243,27 @@ export class RestoredReplicas {
 }
 
 const bytesOf = ({ copy }: Group): number => copy === undefined ? 0 : copy.state.bytes + sizeOf(copy.chunks)
+
+/** Yields each chunk with its bytes. The next chunk is downloaded and hashed while the caller writes this one. */
+async function* download (store: Store, chunks: readonly Chunk[]): AsyncGenerator<[Chunk, Uint8Array]> {
+  let next: Promise<Uint8Array> | undefined
+  for (const [index, chunk] of chunks.entries()) {
+    const bytes = await (next ?? getObject(store, chunk))
+    const following = chunks[index + 1]
+    next = following && getObject(store, following)
+    // The download may fail before the next round awaits it, or after the caller has stopped.
+    next?.catch(() => {})
+    yield [chunk, bytes]
+  }
+}
+
+/**
+ * Returns a batch that puts no job, but raises the highest job id. Raising it only in the snapshot is not enough,
+ * because a replica that is added later may copy the whole log and no snapshot.
+ */
+function skipJobIds ({ highestJob }: PartitionState, timestampMs: number): Uint8Array {
+  return new EntryWriter(true).frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highestJob + skippedIds)
+}
 
 function emptyAt (offset: Offset, previousTerm: Term): LogStart {
   return { firstOffset: offset, previousTerm, logStart: offset, visibleStart: offset }

@@ -143,6 +143,32 @@ t.test('a backup goes from one broker to three, and back to one', async t => {
   t.ok(await after.jobs().triggerSchedule('report') > 2 ** 33)
 })
 
+t.test('old messages expire only once the broker starts without the restore settings', async t => {
+  const folder = await temporaryFolder(t)
+  const original = await openBroker(t, { dataDir: join(folder, 'original'), threads: 1, logRetentionMs: -1 })
+  const before = connect(t, original)
+  // Retention checks a compacted topic with short segments every second, and any other topic only every 30 seconds.
+  const config = { 'cleanup.policy': 'compact,delete', 'segment.ms': '1000' }
+  const message = { key: 'key', value: 'old', timestamp: Date.UTC(2020, 0, 1) }
+  await before.admin().createTopic({ name: 'orders', config })
+  await before.producer().send({ topic: 'orders', ...message })
+  const restore = await backUp(original, join(folder, 'store'))
+  const hasExpired = async (client: RingMQ, topic: string): Promise<boolean> =>
+    (await client.admin().getTopicInfo(topic)).partitions[0]!.start > 0
+
+  const options = { dataDir: join(folder, 'restored'), threads: 1 }
+  const restored = await openBroker(t, { ...options, ...restore })
+  const during = connect(t, restored)
+  await during.admin().createTopic({ name: 'sized', config: { ...config, 'retention.bytes': '0' } })
+  await during.producer().send({ topic: 'sized', ...message })
+  await until(async () => await hasExpired(during, 'sized'), 'retention has applied a size limit')
+  t.notOk(await hasExpired(during, 'orders'))
+  await restored.close()
+
+  const after = connect(t, await openBroker(t, options))
+  await t.resolves(until(async () => await hasExpired(after, 'orders')))
+})
+
 t.test('two founders serve while the third finds damage, and it catches up after its own restore', async t => {
   const folder = await temporaryFolder(t)
   const [good, bad] = [join(folder, 'good'), join(folder, 'bad')]

@@ -26,6 +26,7 @@ const term = 7 as Term
 const oldMembers = [7, 8, 9] as MemberId[]
 const idOf = (name: string): TopicId => Buffer.from(name.padEnd(16)).toString('hex', 0, 16) as TopicId
 export const ordersId = idOf('orders')
+export const jobsId = idOf('__jobs')
 /** What the coordinator knows of each transaction that is open in `orders-0`. The producer ids are 1 to 5. */
 const openTransactions = ['committing', 'open', 'unknown', 'finished', 'committing elsewhere']
 

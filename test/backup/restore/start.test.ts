@@ -1,5 +1,6 @@
 /** The start of brokers that restore a backup, in virtual time and on disks that crash. */
 import t from 'tap'
+import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { batchesOf } from '../../../src/backup/batches.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { sha256Of } from '../../../src/backup/objects.ts'
@@ -12,7 +13,7 @@ import { leaderEpochOf } from '../../../src/record/record-batch.ts'
 import { isMarker } from '../../../src/record/transaction-marker.ts'
 import { listedMachines, type Machine, World } from '../../discovery/world.ts'
 import { MemoryStore } from '../memory-store.ts'
-import { ordersId, sampleId, writeSample } from './sample-backup.ts'
+import { jobsId, ordersId, sampleId, writeSample } from './sample-backup.ts'
 
 t.setTimeout(600_000)
 
@@ -147,6 +148,28 @@ t.test('the records that end open transactions have a term of their own', async 
   t.same([...markers.map(batch => leaderEpochOf(batch, 0))], Array(5).fill(manifest.partitions[0]!.lastTerm + 1))
 })
 
+t.test('a replica that copies the restored job log without its snapshot skips job ids too', async t => {
+  const { world, alone } = await setUp()
+  await start(alone)
+  const segment = readWhole(alone.disk, logFiles(alone).find(path => path.includes(jobsId) && path.endsWith('.log'))!)
+  await world.run(100)
+  const state = new PartitionState()
+  for (const batch of batchesOf((await segment)!)) state.apply(batch)
+  t.equal(state.highestJob, 2 ** 32)
+})
+
+t.test('the next chunk is downloaded before the current one is written', async t => {
+  const { store, manifest, alone } = await setUp()
+  const get = store.get.bind(store)
+  let files: string[] | undefined
+  store.get = async name => {
+    if (name === manifest.partitions[1]!.chunks[1]!.name) files = logFiles(alone)
+    return await get(name)
+  }
+  t.equal(await start(alone), 'started')
+  t.same(files?.filter(path => path.includes(`${ordersId}-1/`)), [])
+})
+
 t.test('founders must name the same backup', async t => {
   for (const other of [otherId, '']) {
     const { world, three: [a, b, c] } = await setUp()
@@ -203,6 +226,8 @@ t.test('the settings come as a pair, and suspend expiry by age', async t => {
   t.throws(() => brokerConfig({ restoreFrom: 'backups' }), /restore.backup.*ringmq backup list/)
   t.throws(() => brokerConfig({ restoreBackup: sampleId }), /restore.from/)
   t.throws(() => brokerConfig({ ...flagsFor(sampleId), dataDir: 'memory' }), /data_dir/)
+  const etcd = { raftAddr: '127.0.0.1:7001', discoveryType: 'etcd', discoveryEndpoints: ['127.0.0.1:2379'] } as const
+  t.throws(() => brokerConfig({ ...flagsFor(sampleId), ...etcd }), /only replica.*discovery.endpoints/)
   const config = brokerConfig(flagsFor(sampleId))
   t.match(logConfig(config, { 'retention.ms': '5', 'retention.bytes': '7' }), { retentionMs: -1, retentionBytes: 7 })
   t.equal(groupConfig(config).offsetsRetentionMs, Infinity)

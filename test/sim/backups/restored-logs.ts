@@ -37,7 +37,7 @@ export class RestoredLogs implements Invariant {
     // An internal topic gets further replicas if the new cluster is larger, and those begin empty.
     if (logEnd === 0 && group.restoredEnd > 0 && this.#internal.has(group)) return
     if (this.#unopened.delete(group)) {
-      commit(group, entries.filter(({ base, marker }) => base >= group.restoredEnd && marker !== undefined))
+      commit(group, entries.filter(entry => entry.base >= group.restoredEnd && isAdded(entry)))
       this.#ends.set(group, group.committedEnd)
     }
     const end = this.#ends.get(group)
@@ -50,6 +50,9 @@ export class RestoredLogs implements Invariant {
     return this.#unopened.size === 0 && this.#ends.keys().every(({ leaders }) => leaders.size > 0)
   }
 }
+
+/** A restore appends the markers of open transactions, and the entry that skips job ids. */
+const isAdded = (entry: Entry): boolean => entry.marker !== undefined || typeOf(entry) === ControlType.put
 
 function commit (group: GroupView, entries: readonly Entry[]): void {
   group.committed.push(...entries)
