@@ -60,8 +60,8 @@ export interface Manifest {
   /** The time of the cut and a random part, such as `20270104-031500-250f3a`. Ids sort by time. */
   readonly id: string
   readonly clusterId: string
-  /** Whether a running cluster was copied, or the folders of stopped brokers. */
-  readonly origin: 'cluster' | 'salvage'
+  /** What was copied: a running cluster, the folders of stopped brokers, or the intact parts of another backup. */
+  readonly origin: 'cluster' | 'salvage' | 'repair'
   /** The time of the cut, in milliseconds since 1970. */
   readonly createdMs: number
   /** The version of RingMQ that wrote the backup. */

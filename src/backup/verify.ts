@@ -11,6 +11,8 @@ import type { Store } from './stores/store.ts'
 export interface Verification {
   /** A sentence for each damaged or missing part. The backup is intact if there is none. */
   readonly problems: readonly string[]
+  /** The names of the damaged and missing objects. */
+  readonly damaged: ReadonlySet<string>
   /** Why a damaged object could not be marked, for example because the store is read-only. */
   readonly markFailure: string | undefined
 }
@@ -28,6 +30,7 @@ export async function verifyBackup (
     if (!isCovered(copy)) problems.push(`${owner}: its chunks do not cover offsets ${copy.firstOffset} to ${copy.end}`)
     for (const object of [copy.state, ...copy.chunks]) parts.push([owner, object])
   }
+  const damaged = new Set<string>()
   let markFailure: string | undefined
   await forEach(parts, copyTuning.chunksMax, async ([owner, object]) => {
     try {
@@ -36,13 +39,14 @@ export async function verifyBackup (
     } catch (error) {
       if (!(error instanceof BackupError) || error.problem !== 'damaged') throw error
       problems.push(`${owner}: ${error.message}`)
+      damaged.add(object.name)
       await store.put(object.name + damageSuffix, []).catch((error: Error) => {
         markFailure = error.message
       })
     }
     onChecked?.(object.bytes)
   })
-  return { problems: problems.sort(), markFailure }
+  return { problems: problems.sort(), damaged, markFailure }
 }
 
 function isCovered ({ chunks, firstOffset, end }: PartitionCopy): boolean {

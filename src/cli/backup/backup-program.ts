@@ -41,6 +41,14 @@ export function addBackupCommands (program: Command): void {
       await (await import('./store-commands.ts')).verify(id, flags)
     )
 
+  addStoreCommand(
+    'repair [id]',
+    'make a backup from the intact parts of a damaged one, and list the losses (default: the newest)',
+    ['repair --store backups']
+  ).action(async (id: string | undefined, flags: StoreFlags) =>
+    await (await import('./store-commands.ts')).repair(id, flags)
+  )
+
   addClientCommand<ReplayFlags>(
     backup,
     'replay [id]',

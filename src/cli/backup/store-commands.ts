@@ -1,10 +1,13 @@
-/** Implements `ringmq backup list` and `ringmq backup verify`, which need only the store. */
+/** Implements `ringmq backup list`, `verify` and `repair`, which need only the store. */
 import { BackupError } from '../../backup/backup-error.ts'
 import { listBackups, type ListedBackup, readManifest } from '../../backup/catalog.ts'
+import type { Manifest } from '../../backup/manifest.ts'
 import { bytesOf } from '../../backup/objects.ts'
+import { repairBackup } from '../../backup/repair.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
-import { verifyBackup } from '../../backup/verify.ts'
+import { type Verification, verifyBackup } from '../../backup/verify.ts'
+import { cryptoRandom } from '../../base/prng.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { internalTopic } from '../../domain/internal-topics.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -16,6 +19,8 @@ export interface StoreFlags {
   readonly store: string
   readonly json?: boolean
 }
+
+const originNotes = { cluster: '', salvage: 'salvaged', repair: 'repaired' }
 
 export async function list (flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
@@ -36,7 +41,7 @@ export async function list (flags: StoreFlags): Promise<void> {
     }
     const { id, createdMs, clusterId, topics, bytes, origin, excluded } = backup
     const time = new Date(createdMs).toISOString().slice(0, 16).replace('T', ' ')
-    const note = origin === 'salvage' ? 'salvaged' : excluded.length > 0 ? `without ${excluded.join(', ')}` : ''
+    const note = [originNotes[origin], excluded.length > 0 ? `without ${excluded.join(', ')}` : ''].join(' ').trim()
     table.push([id, time, clusterId, topics.length, formatBytes(bytes), note])
   }
   console.log(table.toString())
@@ -61,15 +66,13 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
   try {
     const manifest = await readManifest(store, wanted)
     const [id, bytes] = [manifest.id, bytesOf(manifest)]
-    const bar = await showProgress(`verifying {bar} {percentage}% of ${formatBytes(bytes)}`, bytes)
-    let checkedBytes = 0
-    const { problems, markFailure } = await verifyBackup(store, manifest, more => bar?.update(checkedBytes += more))
-      .finally(() => bar?.stop())
+    const { problems, markFailure } = await verifyWithProgress(store, manifest)
     const intact = problems.length === 0
     if (flags.json === true) printJson({ id, bytes, intact, problems })
     else if (intact) printLine(`backup ${id} is intact: ${formatBytes(bytes)} checked`)
     else problems.forEach(printLine)
     if (intact) return
+    printNote('note: if the cluster is lost, "backup repair" makes a backup from the intact parts')
     const advice = markFailure === undefined
       ? 'make a new backup, which will not use the damaged parts'
       : `make a new backup with --full, because the damage could not be marked: ${markFailure}`
@@ -77,4 +80,31 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
   } finally {
     store.close()
   }
+}
+
+export async function repair (wanted: string | undefined, flags: StoreFlags): Promise<void> {
+  const store = await openStore(flags.store)
+  try {
+    const manifest = await readManifest(store, wanted)
+    const { damaged } = await verifyWithProgress(store, manifest)
+    const { id, losses } = damaged.size === 0
+      ? { id: manifest.id, losses: [] }
+      : await repairBackup(store, manifest, damaged, cryptoRandom)
+    if (flags.json === true) return printJson({ id, losses })
+    if (damaged.size === 0) return printLine(`backup ${id} has no damaged or missing file`)
+    for (const { topic, partition, offsets } of losses) {
+      const lost = offsets === undefined ? 'everything' : `offsets ${offsets.start} to ${offsets.end - 1}`
+      printLine(`LOST in partition ${partition} of ${topic}: ${lost}`)
+    }
+    printLine(`made backup ${id} from the intact parts of ${manifest.id}`)
+  } finally {
+    store.close()
+  }
+}
+
+async function verifyWithProgress (store: Store, manifest: Manifest): Promise<Verification> {
+  const bytes = bytesOf(manifest)
+  const bar = await showProgress(`verifying {bar} {percentage}% of ${formatBytes(bytes)}`, bytes)
+  let checkedBytes = 0
+  return await verifyBackup(store, manifest, more => bar?.update(checkedBytes += more)).finally(() => bar?.stop())
 }

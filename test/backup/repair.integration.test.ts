@@ -1,0 +1,58 @@
+/** A backup with damaged files is repaired, and a real broker restores what is left. */
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import t from 'tap'
+import { readManifest } from '../../src/backup/catalog.ts'
+import { openStore } from '../../src/backup/stores/open-store.ts'
+import { RingMQ } from '../../src/index.ts'
+import { openBroker, temporaryFolder } from '../broker/kit.ts'
+import { ringmq } from '../cli/kit.ts'
+
+t.setTimeout(300_000)
+
+t.test('a repair loses only what the damaged files held', async t => {
+  const folder = await temporaryFolder(t)
+  const store = join(folder, 'store')
+  const backup = async (...words: string[]) => await ringmq(['backup', ...words, '--store', store, '--json'])
+  const original = await openBroker(t, { dataDir: join(folder, 'original'), threads: 1 })
+  await using before = new RingMQ({ brokers: original.address })
+  const topics = ['first', 'middle', 'last', 'all']
+  // Each backup adds one chunk to each partition.
+  for (const value of ['a', 'b', 'c']) {
+    for (const topic of topics) await before.producer().send({ topic, partition: 0, value })
+    await before.jobs().put('mail', value)
+    if (value === 'c') await before.jobs().delete(2)
+    t.equal((await backup('create', '--broker', original.address)).code, 0)
+  }
+  const { partitions, metadata } = await readManifest(await openStore(store))
+  const copyOf = (name: string) => partitions.find(({ topic, partition }) => topic === name && partition === 0)!
+  await rm(join(store, copyOf('first').chunks[0]!.name))
+  await writeFile(join(store, copyOf('middle').chunks[1]!.name), 'changed')
+  await rm(join(store, copyOf('last').chunks[2]!.name))
+  await rm(join(store, copyOf('all').state.name))
+  await rm(join(store, copyOf('__jobs').chunks[1]!.name))
+
+  const { id, losses } = JSON.parse(String((await backup('repair')).stdout))
+  t.same(losses.map(({ topic }: { topic: string }) => topic).sort(), ['__jobs', ...topics].sort())
+  t.match(JSON.parse(String((await backup('verify')).stdout)), { id, intact: true })
+
+  const restored = await openBroker(t, {
+    dataDir: join(folder, 'new'),
+    threads: 1,
+    restoreFrom: store,
+    restoreBackup: id
+  })
+  await using after = new RingMQ({ brokers: restored.address })
+  for (const [topic, expected] of Object.entries({ first: 'bcd', middle: 'acd', last: 'abd', all: 'd' })) {
+    await after.producer().send({ topic, partition: 0, value: 'd' })
+    let values = ''
+    for await (const { value } of after.reader({ topic, from: 'earliest' })) {
+      if ((values += String(value)).endsWith('d')) break
+    }
+    t.equal(values, expected, topic)
+  }
+  for (const body of ['a', 'c']) t.equal(String((await after.jobs().reserve('mail'))?.body), body)
+
+  await rm(join(store, metadata.name))
+  t.match(await backup('repair'), { code: 8, stderr: /choose another backup/ })
+})
