@@ -54,5 +54,6 @@ for (const what of Object.keys(report.counts).sort()) {
 }
 const { pauseMs, transactionMs } = report.calm
 console.log(`Without faults, the longest pause took ${pauseMs} ms, and the longest transaction ${transactionMs} ms.`)
-await results.run(`transactions pause for at most ${pauseMsMax} ms`, async () => assert.ok(pauseMs <= pauseMsMax))
+// A backup never reports more than this limit, so reaching it counts as exceeding it.
+await results.run(`transactions pause for less than ${pauseMsMax} ms`, async () => assert.ok(pauseMs < pauseMsMax))
 results.finish()
