@@ -28,7 +28,7 @@ part_docker() {
   check 'a second container on the volume is refused' 'is in use' fails once --volume data:/data "${broker[@]}"
   docker kill broker > /dev/null; remove
   start --volume data:/data "${broker[@]}" && check 'a new container has the messages after a kill' '' has_messages
-  docker stop --timeout 90 broker > /dev/null
+  docker stop -t 90 broker > /dev/null
   check 'it stops cleanly' '^exited 0$' state broker
   remove
 }
