@@ -69,7 +69,8 @@ export async function askToJoin (
     if (restore !== undefined && address.backupId !== restore.backupId) {
       throw new DiscoveryError(
         `${at} belongs to cluster ${clusterId}, which was not restored from backup ${restore.backupId}: ` +
-          'a restore creates a new cluster, so all its brokers need an empty data_dir'
+          'a restore creates a new cluster, so discovery.endpoints must name only the new brokers; ' +
+          'to restore onto one broker, omit discovery.endpoints and raft_addr'
       )
     }
     let response

@@ -207,7 +207,7 @@ t.test('a broker that restores never joins the original cluster', async t => {
   for (const machine of three) begin(machine, '')
   await world.run(10_000)
   three[2].erase()
-  t.match(await start(three[2]), 'a restore creates a new cluster')
+  t.match(await start(three[2]), 'discovery.endpoints must name only the new brokers')
   t.equal([...world.tables.values()][0]!.members.size, 3)
 })
 
