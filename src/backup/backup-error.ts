@@ -19,3 +19,10 @@ export class BackupError extends Error {
     this.problem = problem
   }
 }
+
+/** A write has failed because the store's disk or quota is used up. */
+export class StoreFull extends BackupError {
+  constructor (message: string, options?: ErrorOptions) {
+    super('failed', message, options)
+  }
+}

@@ -1,13 +1,20 @@
 /** Tests the S3 store against SeaweedFS, directly and through a proxy that disturbs its requests. */
+import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { promisify } from 'node:util'
 import t, { type Test } from 'tap'
+import { readManifest } from '../../src/backup/catalog.ts'
 import { openStore } from '../../src/backup/stores/open-store.ts'
 import type { Store } from '../../src/backup/stores/store.ts'
+import { Site } from '../broker/salvage/kit.ts'
+import { blocksOf, root } from '../docs/pages.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 import { hangs, quickFaults, S3Proxy } from './s3-proxy.ts'
 import { needsSeaweed, startSeaweed } from './seaweed.ts'
 import { checkStore, namesIn } from './store-contract.ts'
+
+t.setTimeout(600_000)
 
 const retries = { attemptsMax: 20, backOff: { firstMs: 1, msMax: 10 }, idleMs: 30_000 }
 
@@ -35,6 +42,27 @@ t.test('S3', needsSeaweed, async t => {
     t.same(await namesIn(await open(t, 'S3://backups//my störe+&/a/', env), 'data/'), ['data/ab/other'])
   })
 
+  await t.test('the commands of backup-s3.md make a backup in the bucket', async t => {
+    await using running = await (await Site.open(t)).start('data')
+    await running.run('produce orders lamp')
+    const page = blocksOf('docs/operations/backup-s3.md', 'sh').map(({ code }) => code).join('\n')
+    const script = [
+      'ringmq () { "$0" src/cli/main.ts "$@"; }',
+      page.replace(/(AWS_\w+)=(\S+)/g, (_, name: string, shown: string) => `${name}=${server.env[name] ?? shown}`)
+    ].join('\n')
+    // The endpoint is set here too, so that no change to the page can send requests elsewhere.
+    const env = { RINGMQ_BROKER: running.broker.address, AWS_ENDPOINT_URL: server.env.AWS_ENDPOINT_URL }
+    const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script, process.execPath], { cwd: root, env })
+    t.match(stdout, /^created backup (\S+): .*\nbackup \1 is intact/)
+    t.match((await readManifest(await open(t, server.url))).partitions, [{ topic: 'orders' }])
+  })
+
+  await t.test('a listing omits what other programs have added', async t => {
+    const store = await open(t, 's3://backups/.copied')
+    for (const name of ['data/a/', 'data/a/chunk', 'data/a/._chunk', 'data/b/']) await store.put(name, [])
+    t.same(await namesIn(store, 'data/'), ['data/a/chunk'])
+  })
+
   await t.test('a listing continues beyond its first page', async t => {
     const store = await open(t, 's3://backups/pages')
     const names = Array.from({ length: 1010 }, (_, index) => `data/t-${index % 12}/${index}`)
@@ -47,7 +75,10 @@ t.test('S3', needsSeaweed, async t => {
 
   await t.test('a wrong bucket, key or address is named when the store is opened', async t => {
     await t.rejects(open(t, 's3://bakcups/a'), { problem: 'notFound', message: /has no bucket "bakcups"/ })
-    await t.rejects(open(t, server.url, { ...server.env, AWS_SECRET_ACCESS_KEY: 'wrong' }), { problem: 'denied' })
+    await t.rejects(open(t, server.url, { ...server.env, AWS_SECRET_ACCESS_KEY: 'wrong' }), {
+      problem: 'denied',
+      message: /check the access key/
+    })
     const closed = { ...server.env, AWS_ENDPOINT_URL: `http://127.0.0.1:${await freePort()}` }
     await t.rejects(open(t, server.url, closed), { problem: 'unreachable', message: /ECONNREFUSED/ })
   })

@@ -15,7 +15,7 @@ import { checkStore } from './store-contract.ts'
 
 t.test('a folder store keeps objects for its owner alone', async t => {
   const root = join(t.testdir(), 'new', 'my störe')
-  await t.rejects(openStore(root), { problem: 'notFound' })
+  await t.rejects(openStore(root), { problem: 'notFound', message: /does not exist/ })
   const store = await openStore(root, { create: true })
   await checkStore(t, store)
   t.same(['', 'data', 'data/ab/other'].map(name => statSync(join(root, name)).mode & 0o777), [0o700, 0o700, 0o600])

@@ -1,9 +1,9 @@
 /** Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs. */
 import { BackupError } from '../backup-error.ts'
-import { listBackups } from '../catalog.ts'
+import { listBackups, readManifest } from '../catalog.ts'
 import type { Manifest } from '../manifest.ts'
 import { damageSuffix, dataFolder, draftsFolder, manifestName, manifestsFolder } from '../names.ts'
-import { getDocument, objectsOf, sizeOf } from '../objects.ts'
+import { checkPresent, getDocument, objectsOf, sizeOf } from '../objects.ts'
 import type { ListedObject, Store } from '../stores/store.ts'
 import { forEach } from './concurrency.ts'
 import { type DraftContent, isDocument, namesIn } from './draft.ts'
@@ -15,6 +15,30 @@ export interface Pruned {
   /** The ids of the removed backups. */
   readonly removed: readonly string[]
   readonly freedBytes: number
+}
+
+/**
+ * Prunes a full store, in which no backup can succeed first. The cluster's newest backup takes the place of a new one.
+ * Returns undefined if there is none.
+ * @throws BackupError  `damaged` if that backup lacks an object; nothing has then been removed
+ */
+export async function makeRoom (
+  store: Store,
+  clusterId: string,
+  keep: number,
+  wallMs: number,
+  signal?: AbortSignal
+): Promise<Pruned | undefined> {
+  for (const listed of (await listBackups(store)).filter(other => other.clusterId === clusterId).reverse()) {
+    const manifest = await readManifest(store, listed)
+    if (manifest.origin !== 'cluster' || manifest.createdMs > wallMs) continue
+    await checkPresent(store, manifest)
+    // An empty file usually still fits, and tells the store's time. Later pruning removes it like any temporary file.
+    const probe = `${listed.name}.tmp`
+    const lastWritten = await store.put(probe, []).then(() => probe, () => listed.name)
+    return await new Pruning(store, manifest, signal).run(keep, lastWritten)
+  }
+  return undefined
 }
 
 export class Pruning {
@@ -37,9 +61,10 @@ export class Pruning {
   /**
    * Keeps the given backup and the `keep - 1` before it. Later backups are neither removed nor counted, because two
    * overlapping runs could otherwise remove each other's.
+   * @param lastWritten  the object in the manifests' folder from whose time the ages of the others are measured
    * @throws BackupError  if a remaining manifest or draft cannot be read; no data has then been removed
    */
-  async run (keep: number): Promise<Pruned> {
+  async run (keep: number, lastWritten = manifestName(this.#backup.clusterId, this.#backup.id)): Promise<Pruned> {
     const { id, clusterId } = this.#backup
     const surplus = (await listBackups(this.#store)).filter(other => other.clusterId === clusterId && other.id < id)
     for (let kept = 1; kept < keep && surplus.length > 0;) {
@@ -47,7 +72,7 @@ export class Pruning {
       if ((await getDocument<Manifest>(this.#store, surplus.pop()!.name))?.origin === 'cluster') kept++
     }
     for (const { name } of surplus) await this.#remove(name)
-    const unused = await this.#findUnused()
+    const unused = await this.#findUnused(lastWritten)
     await forEach(unused, copyTuning.partitionsMax, async ({ name }) => await this.#remove(name))
     return { removed: surplus.map(({ id }) => id), freedBytes: sizeOf(unused) }
   }
@@ -63,15 +88,14 @@ export class Pruning {
     return `${manifestsFolder}${this.#backup.clusterId}/`
   }
 
-  async #findUnused (): Promise<ListedObject[]> {
-    const { id, clusterId } = this.#backup
+  async #findUnused (lastWritten: string): Promise<ListedObject[]> {
     const manifests = await Array.fromAsync(this.#store.list(this.#manifestsFolder))
     // Ages are measured by the store's clock alone, which may differ from this machine's.
-    const nowMs = manifests.find(({ name }) => name === manifestName(clusterId, id))?.modifiedMs ?? -Infinity
+    const nowMs = manifests.find(({ name }) => name === lastWritten)?.modifiedMs ?? -Infinity
     const isOld = ({ modifiedMs }: ListedObject): boolean => nowMs - modifiedMs > copyTuning.abandonedMs
     await this.#findNeeded()
     const unused = manifests.filter(object => object.name.endsWith('.tmp') && isOld(object))
-    for await (const object of this.#store.list(dataFolder(clusterId))) {
+    for await (const object of this.#store.list(dataFolder(this.#backup.clusterId))) {
       if (isOld(object) && !this.#needed.has(object.name.replace(damageSuffix, ''))) unused.push(object)
     }
     return unused

@@ -2,10 +2,10 @@
 import { constants, type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { cryptoRandom } from '../../base/prng.ts'
-import { errorCode, isMissing, privateModes } from '../../disk/disk.ts'
-import { BackupError } from '../backup-error.ts'
+import { errorCode, isDiskFull, isMissing, privateModes } from '../../disk/disk.ts'
+import { BackupError, StoreFull } from '../backup-error.ts'
 import { DirectWrites } from './direct-writes.ts'
-import type { ListedObject, Store } from './store.ts'
+import { isForeign, type ListedObject, type Store } from './store.ts'
 
 /** Another run's {@link FolderStore.remove} can remove a folder just after it was made. It is then made again. */
 const createAttemptsMax = 3
@@ -38,13 +38,19 @@ export class FolderStore implements Store {
   }
 
   async get (name: string): Promise<Uint8Array | undefined> {
-    return await this.#explained(orAbsent(readAtOnce(this.#pathOf(name))))
+    const path = this.#pathOf(name)
+    return await this.#explained(orAbsent(readAtOnce(path))).catch((error: Error) => {
+      // A bad sector, or a file system's own checksum, shows as EIO. New backups must stop using such a file.
+      if (errorCode(error.cause) !== 'EIO') throw error
+      throw new BackupError('damaged', `${path} is damaged: the disk cannot read it (EIO)`, { cause: error.cause })
+    })
   }
 
   /** Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. */
   async *list (folder: string): AsyncIterable<ListedObject> {
     for (const entry of await this.#explained(orAbsent(readdir(this.#pathOf(folder)))) ?? []) {
       const name = folder + entry
+      if (isForeign(name)) continue
       const found = await this.#explained(orAbsent(stat(this.#pathOf(name))))
       if (found?.isDirectory() === true) yield* this.list(`${name}/`)
       else if (found !== undefined) yield { name, bytes: found.size, modifiedMs: found.mtimeMs }
@@ -69,6 +75,7 @@ export class FolderStore implements Store {
 
   async #explained<Result> (work: Promise<Result>): Promise<Result> {
     return await work.catch((cause: Error) => {
+      if (isDiskFull(cause)) throw new StoreFull(`the store ${this.url} is full (${errorCode(cause)})`, { cause })
       const isDenied = errorCode(cause) === 'EACCES' || errorCode(cause) === 'EPERM'
       const advice = isDenied ? `; the store must belong to the user of this process (id ${process.getuid?.()})` : ''
       const message = `cannot use the store ${this.url}: ${cause.message}${advice}`

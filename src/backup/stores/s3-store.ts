@@ -7,7 +7,7 @@ import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { loadPackage } from '../../base/load-package.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { BackupError, type BackupProblem } from '../backup-error.ts'
-import type { ListedObject, Store } from './store.ts'
+import { isForeign, type ListedObject, type Store } from './store.ts'
 
 export interface S3Place {
   readonly bucket: string
@@ -121,7 +121,8 @@ export class S3Store implements Store {
         return page
       })
       for (const { Key, Size, LastModified } of page.Contents ?? []) {
-        yield { name: Key!.slice(prefix.length), bytes: Size!, modifiedMs: LastModified!.getTime() }
+        const name = Key!.slice(prefix.length)
+        if (!isForeign(name)) yield { name, bytes: Size!, modifiedMs: LastModified!.getTime() }
       }
       token = page.IsTruncated === false ? undefined : page.NextContinuationToken
     } while (token !== undefined)

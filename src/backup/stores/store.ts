@@ -8,6 +8,12 @@ export interface ListedObject {
 }
 
 /**
+ * Recognizes what other programs add to a store: hidden files and folders, such as the `._NAME` of macOS or a file
+ * server's `.snapshot`, and the empty objects that stand for folders in a bucket. Pruning must not read or remove them.
+ */
+export const isForeign = (name: string): boolean => name.includes('/.') || name.endsWith('/')
+
+/**
  * A store retries failures that may pass, within bounds, and then throws a `BackupError`. A write or removal that has
  * failed or was retried may still take effect later, even after newer requests.
  */
@@ -22,7 +28,7 @@ export interface Store {
   /** Returns undefined if there is no such object. */
   get(name: string): Promise<Uint8Array | undefined>
   /**
-   * Lists all objects below a folder, at any depth and in no particular order.
+   * Lists all objects below a folder, at any depth and in no particular order. Foreign ones are left out.
    * @param folder  ends with a slash
    */
   list(folder: string): AsyncIterable<ListedObject>

@@ -1,7 +1,8 @@
 /** Implements `ringmq backup create`, which makes one backup or repeats it at an interval. */
+import { StoreFull } from '../../backup/backup-error.ts'
 import { clusterPort } from '../../backup/cluster/cluster-port.ts'
 import { RunningCluster } from '../../backup/cluster/running-cluster.ts'
-import { Pruning } from '../../backup/copy/prune.ts'
+import { makeRoom, type Pruned, Pruning } from '../../backup/copy/prune.ts'
 import { createBackup, type CreatedBackup } from '../../backup/create.ts'
 import { bytesOf } from '../../backup/objects.ts'
 import type { ClusterPort } from '../../backup/source.ts'
@@ -48,10 +49,13 @@ export async function createBackups (session: Session, flags: CreateFlags): Prom
   const run = { ...settings, session, store, port: clusterPort(session.cluster), signal: stop.signal }
   try {
     if (run.everyMs !== undefined) return await repeat(run, run.everyMs)
-    await report(run, await copy(run))
+    await report(run, await copyOrMakeRoom(run))
   } catch (error) {
     if (stop.code === undefined) throw error
-    throw new CliError('stopped; the next backup continues where this one ended', stop.code)
+    throw new CliError(
+      `stopped; the next backup ${run.full === true ? 'without --full ' : ''}continues where this one ended`,
+      stop.code
+    )
   } finally {
     stop.release()
     store.close()
@@ -78,7 +82,7 @@ async function repeat (run: Run, everyMs: number): Promise<void> {
     let nextMs = port.clock.monotonicMs() + everyMs
     let backup: CreatedBackup | undefined
     try {
-      await report(run, backup = await copy(run))
+      await report(run, backup = await copyOrMakeRoom(run))
     } catch (error) {
       if (signal.aborted) return
       if (backup === undefined) nextMs = Math.min(nextMs, port.clock.monotonicMs() + retryMs)
@@ -88,6 +92,27 @@ async function repeat (run: Run, everyMs: number): Promise<void> {
       warn(`${backup === undefined ? 'the backup failed: ' : ''}${text}; the next one starts in ${wait}`)
     }
     await port.sleep(Math.max(0, nextMs - port.clock.monotonicMs()), signal)
+  }
+}
+
+/** Old backups are normally removed after a new one. A full store would then stay full, even with a lower `--keep`. */
+async function copyOrMakeRoom (run: Run): Promise<CreatedBackup> {
+  const { store, port, signal, keep } = run
+  for (let isFirst = true;; isFirst = false) {
+    try {
+      return await copy(run)
+    } catch (error) {
+      if (!(error instanceof StoreFull)) throw error
+      const remedy = `enlarge it, or run the backup with ${keep === undefined ? '' : 'a lower '}--keep`
+      const failure = new StoreFull(keep === 1 ? error.message : `${error.message}; ${remedy}`, { cause: error })
+      if (keep === undefined || !isFirst) throw failure
+      warn(`${error.message}; looking for old backups and unused data to remove`)
+      const { clusterId } = await new RunningCluster(port, { signal }).describe()
+      const pruned = await makeRoom(store, clusterId, keep, port.clock.wallMs(), signal)
+      if (pruned === undefined) throw failure
+      printPruned(run, pruned)
+      if (pruned.removed.length === 0 && pruned.freedBytes === 0) throw failure
+    }
   }
 }
 
@@ -130,10 +155,14 @@ async function report (run: Run, { manifest, uploadedBytes, pauseMs }: CreatedBa
     warn(`the backup is complete, but the cluster could not record it for its console and alerts: ${error.message}`)
   )
   if (keep === undefined) return
-  const { removed, freedBytes } = await new Pruning(store, manifest, signal).run(keep).catch((error: unknown) => {
+  const pruned = await new Pruning(store, manifest, signal).run(keep).catch((error: unknown) => {
     const { text, code } = describeFailure(error)
     throw new CliError(`backup ${id} is complete, but old backups could not be removed: ${text}`, code)
   })
+  printPruned(run, pruned)
+}
+
+function printPruned ({ json }: Run, { removed, freedBytes }: Pruned): void {
   const print = json === true ? printNote : printLine
   if (removed.length > 0) print(`removed ${plural(removed.length, 'old backup')}`)
   if (freedBytes > 0) print(`removed ${formatBytes(freedBytes)} of unused data`)

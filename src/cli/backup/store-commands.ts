@@ -65,10 +65,14 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
   const store = await openStore(flags.store)
   try {
     const manifest = await readManifest(store, wanted)
-    const [id, bytes] = [manifest.id, bytesOf(manifest)]
+    const [{ id, clusterId }, bytes] = [manifest, bytesOf(manifest)]
+    // After a disaster, the newest backup may be that of the empty cluster which has started in place of the lost one.
+    if (wanted === undefined && (await listBackups(store)).some(other => other.clusterId !== clusterId)) {
+      printNote(`note: the store has backups of several clusters; checking only the newest, of cluster ${clusterId}`)
+    }
     const { problems, markFailure } = await verifyWithProgress(store, manifest)
     const intact = problems.length === 0
-    if (flags.json === true) printJson({ id, bytes, intact, problems })
+    if (flags.json === true) printJson({ id, clusterId, bytes, intact, problems })
     else if (intact) printLine(`backup ${id} is intact: ${formatBytes(bytes)} checked`)
     else problems.forEach(printLine)
     if (intact) return

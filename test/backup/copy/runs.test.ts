@@ -4,9 +4,10 @@ import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { writeManifest } from '../../../src/backup/catalog.ts'
 import type { DraftContent } from '../../../src/backup/copy/draft.ts'
-import { Pruning } from '../../../src/backup/copy/prune.ts'
+import { makeRoom, Pruning } from '../../../src/backup/copy/prune.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { getDocument, objectsOf } from '../../../src/backup/objects.ts'
+import { verifyBackup } from '../../../src/backup/verify.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { testSeeds } from '../../seeds.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
@@ -145,4 +146,44 @@ t.test("a wrong clock removes neither another run's uploads nor the newest backu
     t.equal(uploadedBytes, 5 * batchBytes + metadataBytes)
     t.same(await world.ids(), [manifest.id, future.manifest.id])
   }
+})
+
+t.test('room is made only behind a whole backup of the same cluster', async t => {
+  const world = await withOldBackups()
+  const { manifest } = await world.backUp()
+  await writeManifest(world.store, { ...manifest, id: `${manifest.id}s`, origin: 'salvage' })
+  world.skewMs = dayMs
+  await world.backUp()
+  const ids = await world.ids()
+  t.equal(await makeRoom(world.store, 'second', 1, world.nowMs), undefined)
+  t.same((await makeRoom(world.store, 'first', 2, world.nowMs))?.removed, [ids[0]])
+  t.same(await world.problems(), [])
+  await world.store.remove(manifest.metadata.name)
+  await t.rejects(makeRoom(world.store, 'first', 1, world.nowMs), /is incomplete/)
+  t.same(await world.ids(), ids.slice(1))
+})
+
+t.test('an object that arrives late or is repaired is used again', async t => {
+  const world = new World()
+  world.log.append(20)
+  const { name } = (await world.backUp()).manifest.partitions[0]!.chunks[0]!
+  const bytes = (await world.store.get(name))!
+  await world.store.remove(name)
+  t.match(await world.problems(), [/is missing/])
+  await world.store.put(name, [bytes])
+  t.equal((await world.backUp()).uploadedBytes, metadataBytes)
+
+  await world.store.put(name, [bytes.toReversed()])
+  t.match(await world.problems(), [/is damaged/])
+  await world.store.put(name, [bytes])
+  t.same(await world.problems(), [])
+  t.equal((await world.backUp()).uploadedBytes, metadataBytes)
+})
+
+t.test('a backup that is pruned during its verification is not called damaged', async t => {
+  const world = new World()
+  const { manifest } = await world.backUp()
+  world.nowMs += 2 * dayMs
+  await world.backUp({ keep: 1 })
+  await t.rejects(verifyBackup(world.store, manifest), { problem: 'notFound', message: /holds no backup/ })
 })
