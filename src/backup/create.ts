@@ -69,10 +69,16 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
         return { bytes: Math.max(0, (status?.bytes ?? 0) - sizeOf(copied)) }
       })
     ))
-    for (let pass = 0; pass < passesMax; pass++) {
+    for (let pass = 0, previousMs = Infinity; pass < passesMax; pass++) {
       const startMs = port.clock.monotonicMs()
       await copier.map(included, async partition => await unlessDeleted(copier.advance(partition)))
-      if (port.clock.monotonicMs() - startMs < longPassMs) return
+      const tookMs = port.clock.monotonicMs() - startMs
+      if (tookMs < longPassMs) return
+      // Another pass would only leave even more to be copied during the cut.
+      if (tookMs >= previousMs) {
+        return options.onWarning?.('messages arrive faster than they are copied, so each backup will take longer')
+      }
+      previousMs = tookMs
     }
   }
 

@@ -161,6 +161,19 @@ t.test('reads keep to their rate', async t => {
   t.equal(Math.round((world.nowMs - startMs) / 1000), 10)
 })
 
+t.test('a run that falls behind the producers warns, and stops chasing them', async t => {
+  const world = new World()
+  world.log.append(10).beforeRead = () => {
+    world.nowMs += 60_000
+    world.log.append(4)
+  }
+  const warnings: string[] = []
+  const { manifest } = await world.backUp({ onWarning: text => warnings.push(text) })
+  t.match(warnings, [/faster than they are copied/])
+  t.ok(manifest.partitions[0]!.end < 100, 'a third pass would have ended beyond offset 150')
+  t.same(await world.problems(), [])
+})
+
 t.test('reads run ahead of a slow store, within one bound for all partitions', async t => {
   const { chunksMax, chunkBytes, partitionsMax, readBytes } = copyTuning
   for (const count of [1, 40]) {
