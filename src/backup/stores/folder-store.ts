@@ -25,8 +25,8 @@ export class FolderStore implements Store {
     if (found?.isDirectory() === false) throw new BackupError('usage', `the store ${root} is a file, not a folder`)
     if (found !== undefined) return store
     if (!create) throw new BackupError('notFound', `the store ${root} does not exist`)
-    const firstMade = await store.#explained(mkdir(root, { recursive: true, mode: privateModes.folder }))
-    await store.#explained(syncFolders(dirname(root), dirname(firstMade ?? root)))
+    const firstMade = await store.#explained(makeFolders(root))
+    await store.#explained(syncFolders(dirname(root), dirname(firstMade)))
     return store
   }
 
@@ -120,12 +120,24 @@ async function replaceFile (path: string, parts: readonly Uint8Array[], direct: 
 async function createFile (path: string): Promise<FileHandle> {
   for (let attempt = 1;; attempt++) {
     try {
-      await mkdir(dirname(path), { recursive: true, mode: privateModes.folder })
+      await makeFolders(dirname(path))
       return await open(path, 'wx', privateModes.file)
     } catch (error) {
       if (!isMissing(error) || attempt === createAttemptsMax) throw error
     }
   }
+}
+
+/**
+ * Makes a folder and its missing parents, and returns the highest of them. The recursive `mkdir` of Node.js would
+ * report a read-only disk or a full quota as ENOENT.
+ */
+async function makeFolders (path: string): Promise<string> {
+  const highest = await orAbsent(stat(dirname(path))) === undefined ? await makeFolders(dirname(path)) : path
+  await mkdir(path, privateModes.folder).catch((error: unknown) => {
+    if (errorCode(error) !== 'EEXIST') throw error
+  })
+  return highest
 }
 
 /** Syncs a folder and its parents, up to and including `top`. */

@@ -1,4 +1,5 @@
 /** The commands with a folder store that fills up, wears out, or is shared with other programs and clusters. */
+import { spawnSync } from 'node:child_process'
 import { existsSync, globSync, promises, utimesSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { basename, dirname, join } from 'node:path'
@@ -55,4 +56,14 @@ t.test('a folder store', async t => {
     const { clusterId } = JSON.parse((await empty.run('backup create --keep 1 --json')).stdout)
     t.match((await site.run('backup verify')).stderr, `only the newest, of cluster ${clusterId}`)
   })
+})
+
+t.test('a read-only disk is named as the cause', async t => {
+  const folder = t.testdir()
+  const mount = ['-rm', 'sh', '-c', 'mount -t tmpfs -o ro none "$0" && "$@"', folder]
+  if (spawnSync('unshare', [...mount, 'true']).status !== 0) return t.pass('mounting', { skip: 'no mount namespaces' })
+  const module = import.meta.resolve('../../../src/backup/stores/folder-store.ts')
+  const script = `import('${module}').then(({ FolderStore }) => FolderStore.open(process.argv[1], true))`
+  const { stderr } = spawnSync('unshare', [...mount, process.execPath, '-e', script, join(folder, 'new/store')])
+  return t.match(String(stderr), /cannot use the store .*: EROFS: read-only file system/)
 })
