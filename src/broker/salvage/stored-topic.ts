@@ -52,10 +52,18 @@ async function findNewest (
   backups: readonly ListedBackup[],
   isWanted: (manifest: Manifest) => boolean
 ): Promise<Manifest | undefined> {
+  let damage: BackupError | undefined
   for (const backup of backups.toReversed()) {
-    const manifest = await readManifest(store, backup)
-    if (isWanted(manifest)) return manifest
+    const manifest = await readManifest(store, backup).catch((error: unknown) => {
+      if (!(error instanceof BackupError && error.problem === 'damaged')) throw error
+      damage ??= error
+    })
+    if (manifest === undefined || !isWanted(manifest)) continue
+    if (damage === undefined) return manifest
+    // The older backup may hold fewer messages, so the user must choose it.
+    throw new BackupError('damaged', `${damage.message}; replay the older backup ${manifest.id} instead`)
   }
+  if (damage !== undefined) throw damage
   return undefined
 }
 

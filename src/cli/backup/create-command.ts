@@ -12,7 +12,7 @@ import { formatBytes, parseSize } from '../../base/text/units.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
 import { internalTopic } from '../../domain/internal-topics.ts'
 import { placeOf, type Session } from '../client-session.ts'
-import { CliError, describeFailure } from '../failure.ts'
+import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
@@ -157,7 +157,8 @@ async function report (run: Run, { manifest, uploadedBytes, pauseMs }: CreatedBa
   if (keep === undefined) return
   const pruned = await new Pruning(store, manifest, signal).run(keep).catch((error: unknown) => {
     const { text, code } = describeFailure(error)
-    throw new CliError(`backup ${id} is complete, but old backups could not be removed: ${text}`, code)
+    const remedy = code === exitCode.damaged ? '; delete that file, which no other backup needs' : ''
+    throw new CliError(`backup ${id} is complete, but old backups could not be removed: ${text}${remedy}`, code)
   })
   printPruned(run, pruned)
 }

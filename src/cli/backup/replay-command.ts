@@ -4,6 +4,7 @@ import { readManifest } from '../../backup/catalog.ts'
 import { TopicReplay } from '../../backup/replay/replay.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
+import { BrokerError, isDenial } from '../../client/errors/broker-error.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
@@ -26,6 +27,10 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
   } catch (error) {
     // The broker's errors concern the new topic, and not the one that --topic names.
     const { text, code } = describeFailure(error, { ...placeOf(session.config), topic: target })
+    if (error instanceof BrokerError && isDenial(error)) {
+      const rights = 'Create, Write, DescribeConfigs and AlterConfigs'
+      throw new CliError(`a replay needs the rights ${rights} on topic ${target}, and this user lacks some`, code)
+    }
     throw new CliError(text, code)
   } finally {
     store.close()
@@ -56,9 +61,8 @@ async function replayInto (
   }
 
   const replay = new TopicReplay(store, topic, cluster, target)
-  await replay.create()
   const offsets = topic.copies.reduce((sum, { logStart, end }) => sum + end - logStart, 0)
-  const progress = await showProgress('replaying {bar} {percentage}%  {eta_formatted} left', offsets)
+  let progress: Awaited<ReturnType<typeof showProgress>>
   const giveUp = (): void => {
     progress?.stop()
     printNote(`${target} is incomplete; before you try again, run: ${commandLine(`topic delete ${target}`, config)}`)
@@ -67,7 +71,12 @@ async function replayInto (
     giveUp()
     process.exit(code)
   })
+  await replay.create().catch((error: unknown) => {
+    release()
+    throw error
+  })
   try {
+    progress = await showProgress('replaying {bar} {percentage}%  {eta_formatted} left', offsets)
     await replay.produce(passed => progress?.update(passed))
     await replay.configure()
   } catch (error) {
@@ -82,4 +91,5 @@ async function replayInto (
   const result = { id: manifest.id, topic: target, partitions: topic.partitionCount, messages }
   printResult(flags, `replayed ${plural(messages, 'message')} from backup ${manifest.id} into ${target}`, result)
   printNote(`note: ${target} keeps all messages until you set its retention.ms or retention.bytes`)
+  printNote("note: waiting delayed messages, schedules and the groups' offsets are not replayed")
 }

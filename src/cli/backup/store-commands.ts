@@ -9,6 +9,7 @@ import type { Store } from '../../backup/stores/store.ts'
 import { type Verification, verifyBackup } from '../../backup/verify.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { formatBytes } from '../../base/text/units.ts'
+import { readInventories } from '../../broker/salvage/inventory.ts'
 import { internalTopic } from '../../domain/internal-topics.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
@@ -27,6 +28,11 @@ export async function list (flags: StoreFlags): Promise<void> {
   const backups = []
   try {
     for (const backup of await listBackups(store)) backups.push(await describe(store, backup))
+    // This is only a hint, so an unreadable inventory must not hide the backups.
+    for (const { broker, clusterId, backup } of await readInventories(store).catch(() => [])) {
+      if (backup !== undefined) continue
+      printNote(`note: the salvage of ${broker} of cluster ${clusterId} waits for "backup salvage --finish"`)
+    }
   } finally {
     store.close()
   }

@@ -51,11 +51,24 @@ t.test('a folder store', async t => {
     t.match(await site.run('backup verify'), { stdout: 'is intact', stderr: /^$/ })
   })
 
+  await t.test('a truncated manifest is reported with a remedy', async t => {
+    await running.run('backup create')
+    const [older, newer] = find('backups/*/*.json').sort()
+    const id = basename(older!, '.json')
+    writeFileSync(newer!, '{')
+    await t.rejects(running.run('backup replay --topic orders --as copy'), new RegExp(`the older backup ${id}`))
+    t.match((await running.run(`backup replay ${id} --topic orders --as copy`)).stderr, 'offsets are not replayed')
+    await t.rejects(running.run('backup create --keep 5'), /delete that file/)
+  })
+
   await t.test('verify says when it has chosen among several clusters', async t => {
     await using empty = await site.start('empty')
     const { clusterId } = JSON.parse((await empty.run('backup create --keep 1 --json')).stdout)
     t.match((await site.run('backup verify')).stderr, `only the newest, of cluster ${clusterId}`)
   })
+
+  await site.run(`backup salvage --data-dir ${site.path('empty')}`)
+  t.match((await site.run('backup list')).stderr, 'waits for "backup salvage --finish"')
 })
 
 t.test('a read-only disk is named as the cause', async t => {
