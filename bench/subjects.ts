@@ -80,24 +80,28 @@ export async function startRingmq (options: RingmqOptions): Promise<Subject> {
   const port = await freePorts(threadAddresses ? 1 + (options.threads ?? availableParallelism()) : 1)
   const flags = [...threadAddresses ? ['--thread-addresses'] : [], ...options.flags ?? []]
   const [command, ...words] = [...options.node ?? [process.execPath], ...startCommand(root).slice(1)]
-  const server = await Server.start({
-    name: 'ringmq',
-    command: command!,
-    args: [
-      ...words,
-      '--bind-port',
-      String(port),
-      '--data-dir',
-      dataDir,
-      '--log-flush',
-      options.flush,
-      ...options.threads === undefined ? [] : ['--threads', String(options.threads)],
-      ...flags
-    ],
-    cwd: root,
-    ...options.env === undefined ? {} : { env: options.env },
-    logFile: `${dataDir}.log`
-  }, async () => await answersKafka(port, options.login), options.withinMs)
+  const server = await Server.start(
+    {
+      name: 'ringmq',
+      command: command!,
+      args: [
+        ...words,
+        '--bind-port',
+        String(port),
+        '--data-dir',
+        dataDir,
+        '--log-flush',
+        options.flush,
+        ...options.threads === undefined ? [] : ['--threads', String(options.threads)],
+        ...flags
+      ],
+      cwd: root,
+      ...options.env === undefined ? {} : { env: options.env },
+      logFile: `${dataDir}.log`
+    },
+    async () => await answersKafka(port, options.login),
+    options.withinMs
+  )
   return { name: 'ringmq', port, server, stop: async signal => await server.stop(signal) }
 }
 
