@@ -51,7 +51,11 @@ t.test('a repair loses only what the damaged files held', async t => {
     }
     t.equal(values, expected, topic)
   }
-  for (const body of ['a', 'c']) t.equal(String((await after.jobs().reserve('mail'))?.body), body)
+  for (const body of ['a', 'c']) {
+    const job = (await after.jobs().reserve('mail'))!
+    t.equal(String(job.body), body)
+    await after.jobs().delete(job)
+  }
 
   await rm(join(store, metadata.name))
   t.match(await backup('repair'), { code: 8, stderr: /choose another backup/ })

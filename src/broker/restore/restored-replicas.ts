@@ -82,7 +82,7 @@ export class RestoredReplicas {
   private constructor (options: RestoredReplicasOptions, metadata: Metadata) {
     const { manifest, membership } = this.#options = options
     this.#metadata = metadata
-    this.#transactions = new RestoredTransactions(manifest.createdMs)
+    this.#transactions = new RestoredTransactions(manifest)
     this.#copies = new Map(manifest.partitions.map(copy => [groupOf(copy.topicId, copy.partition), copy]))
     const groups = [...metadata.state.topics.values()].flatMap(({ id, config, partitions }) =>
       partitions.map(({ replicas: voters }, partition) => {

@@ -7,17 +7,20 @@ import type { OffsetsEnded } from '../../actors/groups/group-entry.ts'
 import type { StagedOffsets } from '../../actors/groups/staged-offsets.ts'
 import type { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { SavedRow, TransactionRow, TransactionTable } from '../../actors/transactions/transaction-table.ts'
-import type { PartitionName } from '../../backup/manifest.ts'
+import type { Manifest, PartitionName } from '../../backup/manifest.ts'
 import { markerBatch, markerBytes } from '../../record/transaction-marker.ts'
 
 export class RestoredTransactions {
   /** The time of the backup. Every founder must write the same bytes, so none may read its own clock. */
   readonly #at: number
+  /** Whether each partition has everything that preceded the coordinators' snapshots. */
+  readonly #isConsistent: boolean
   /** The transactions that the coordinators have yet to end, by producer id and epoch. */
   readonly #ending = new Map<string, TransactionRow>()
 
-  constructor (at: number) {
-    this.#at = at
+  constructor ({ createdMs, origin }: Manifest) {
+    this.#at = createdMs
+    this.#isConsistent = origin === 'cluster'
   }
 
   /** Aborts a coordinator's open transactions, and notes all outcomes. Call it for every coordinator first. */
@@ -46,12 +49,13 @@ export class RestoredTransactions {
       const endedNumber = producers.endedOf(producerId)?.number ?? 0
       const known = this.#ending.get(`${producerId}/${epoch}`)
       // The coordinator's transaction is a different one if it has already ended here, or never wrote here.
-      const isSame = known !== undefined && known.number > endedNumber &&
+      // A salvaged partition may also lag its coordinator, and end within an earlier transaction that was aborted.
+      const isSame = known !== undefined &&
+        (this.#isConsistent ? known.number > endedNumber : known.number === endedNumber + 1) &&
         known.participants.without([[topicId, [partition]]]).length === 0
-      const { number, isCommit, markerEpoch } = isSame
-        ? known
-        : { number: endedNumber + 1, isCommit: false, markerEpoch: epoch + 1 }
-      const marker = { producerId, epoch: markerEpoch, number, isCommit, coordinatorTerm: 0 }
+      const { number, isCommit } = isSame ? known : { number: endedNumber + 1, isCommit: false }
+      // The restored coordinator will send its own marker, whose epoch must not be lower than this one's.
+      const marker = { producerId, epoch: known?.markerEpoch ?? epoch + 1, number, isCommit, coordinatorTerm: 0 }
       return markerBatch(marker, this.#at, new Uint8Array(markerBytes))
     })
   }

@@ -89,7 +89,7 @@ export async function storedTopic (store: Store, manifest: Manifest, name: strin
 async function committingProducers (store: Store, manifest: Manifest): Promise<Set<number>> {
   const producers = new Set<number>()
   // A salvaged coordinator may be ending another transaction than the one that is open in the partition.
-  if (manifest.origin === 'salvage') return producers
+  if (manifest.origin !== 'cluster') return producers
   for (const { state } of copiesOf(manifest, transactionsTopic.name)) {
     const table = new TransactionTable()
     replicaState(new LogEntries(table), await getObject(store, state))

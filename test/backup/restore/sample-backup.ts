@@ -27,8 +27,8 @@ const oldMembers = [7, 8, 9] as MemberId[]
 const idOf = (name: string): TopicId => Buffer.from(name.padEnd(16)).toString('hex', 0, 16) as TopicId
 export const ordersId = idOf('orders')
 export const jobsId = idOf('__jobs')
-/** What the coordinator knows of each transaction that is open in `orders-0`. The producer ids are 1 to 5. */
-const openTransactions = ['committing', 'open', 'unknown', 'finished', 'committing elsewhere']
+/** What the coordinator knows of each transaction that is open in `orders-0`. The producer ids are 1 to 6. */
+const openTransactions = ['committing', 'open', 'unknown', 'finished', 'committing elsewhere', 'committing a later one']
 
 /** The topic `orders` has three partitions, of which the backup lacks the last. The job queue is lost too. */
 export async function writeSample (store: Store, fields: Partial<Manifest> = {}): Promise<Manifest> {
@@ -141,7 +141,7 @@ function transactions (): TransactionTable {
   for (const [index, id] of openTransactions.entries()) {
     if (id === 'unknown') continue
     const next = { producerId: index + 1, epoch: 0 }
-    const step = { id, number: 1, at }
+    const step = { id, number: id.endsWith('later one') ? 3 : 1, at }
     table.apply({ kind: 'producer', id, ...next, previous: null, timeoutMs: 60_000, at })
     table.apply({ kind: 'joined', ...step, topics: [[ordersId, [id.endsWith('elsewhere') ? 2 : 0]]] })
     if (id === 'open') continue

@@ -35,7 +35,7 @@ export class RestoredLogs implements Invariant {
 
   opened (group: GroupView, { broker, entries, logEnd }: ReplicaView, before: ReplicaView | undefined): void {
     // An internal topic gets further replicas if the new cluster is larger, and those begin empty.
-    if (logEnd === 0 && group.restoredEnd > 0 && this.#internal.has(group)) return
+    if (logEnd === 0 && group.committedEnd > 0 && this.#internal.has(group)) return
     if (this.#unopened.delete(group)) {
       commit(group, entries.filter(entry => entry.base >= group.restoredEnd && isAdded(entry)))
       this.#ends.set(group, group.committedEnd)
