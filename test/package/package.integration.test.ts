@@ -278,9 +278,8 @@ t.test('npm installs it from git, with nothing but the tools and libraries of th
     devDependencies: Record<string, string>
   }
   const build = ['typescript-native', 'esbuild', 'preact', 'preact-iso', '@tanstack/virtual-core', 'uplot']
-  const needed = Object.entries(manifest.devDependencies).filter(([name]) =>
-    build.includes(name) || name.startsWith('@types/')
-  )
+  const hasTypes = (name: string): boolean => name.startsWith('@types/') || name === '@aws-sdk/client-s3'
+  const needed = Object.entries(manifest.devDependencies).filter(([name]) => build.includes(name) || hasTypes(name))
   writeFileSync(
     join(repository, 'package.json'),
     JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) })
