@@ -79,7 +79,11 @@ export function throttleResponse (throttle: Throttle, exchange: Throttled): void
 /** Whether a request lets a client read the same message or job bodies repeatedly, so the consumer quota applies. */
 function asksForContent (api: AnyApi, request: unknown): boolean {
   if (api === apis.delayedQuery) return (request as RequestOf<typeof apis.delayedQuery>).withContent
-  if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck || api === apis.backupRead) return true
+  if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck) return true
+  if (api === apis.backupRead) {
+    const { isSnapshot, offset, end } = request as RequestOf<typeof apis.backupRead>
+    return isSnapshot || end > offset
+  }
   if (api === apis.jobReserve) return (request as RequestOf<typeof apis.jobReserve>).id !== 0
   if (api === apis.jobFind) return (request as RequestOf<typeof apis.jobFind>).withBody
   return api === apis.scheduleControl && (request as RequestOf<typeof apis.scheduleControl>).action === 'show'
