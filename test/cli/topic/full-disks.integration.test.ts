@@ -39,8 +39,9 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
   const producer = sdk.producer({ compression: 'none' })
   const sent = []
   for (let at = 0; at < 32; at++) sent.push(await producer.send({ topic: 'logs', value, timestamp: firstMs + at }))
-  const logs = disks.flatMap(({ folder }) => readdirSync(`${folder}/topics`).map(name => `${folder}/topics/${name}`))
   await until(async () => {
+    // The slowest replica may create its folder only after the others have acknowledged everything.
+    const logs = disks.flatMap(({ folder }) => readdirSync(`${folder}/topics`).map(name => `${folder}/topics/${name}`))
     const saved = await Promise.all(logs.map(async log => await readCheckpoint(new RealDisk(), log, 0)))
     return saved.filter(one => one !== undefined && one.state.durable.segmentBase >= 30).length === replicas
   }, 'the messages are older than the last checkpoint')
