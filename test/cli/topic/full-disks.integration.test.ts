@@ -40,6 +40,8 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
   const sent = []
   for (let at = 0; at < 32; at++) sent.push(await producer.send({ topic: 'logs', value, timestamp: firstMs + at }))
   await until(async () => {
+    // A replica skips a checkpoint while it is busy with its files, and tries again only if it gets more writes.
+    await producer.send({ topic: 'logs', value: 'small' })
     // The slowest replica may create its folder only after the others have acknowledged everything.
     const logs = disks.flatMap(({ folder }) => readdirSync(`${folder}/topics`).map(name => `${folder}/topics/${name}`))
     const saved = await Promise.all(logs.map(async log => await readCheckpoint(new RealDisk(), log, 0)))
