@@ -19,9 +19,6 @@ export const restoreSettings = {
 
 type RestoreConfig = Values<typeof restoreSettings>
 
-/** Retention would delete the messages and offsets of an old backup before the operator could read them. */
-export const suspendsExpiry = ({ restoreFrom }: RestoreConfig): boolean => restoreFrom !== ''
-
 export function restoreProblems (
   { restoreFrom, restoreBackup, dataDir, discoveryType }: RestoreConfig & Record<'dataDir' | 'discoveryType', string>
 ): string[] {

@@ -2,7 +2,7 @@
 import type { BrokerConfig } from '../../config/config.ts'
 import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
-import { suspendsExpiry } from '../../config/restore-settings.ts'
+import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import type { GroupConfig } from '../../actors/groups/group-config.ts'
 import type { CompactionConfig, PartitionConfig } from '../../actors/partition/messages.ts'
 import type { LogConfig } from '../../log/log.ts'
