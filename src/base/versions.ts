@@ -97,6 +97,12 @@ export const claimOwnersLevel = 14
 /** From this feature level on, all brokers take part in backups, and the metadata records the last one. */
 export const backupLevel = 14
 
+/**
+ * From this feature level on, coordinators log group settings, the members of KIP-848 and share groups, and the
+ * progress of share groups. Earlier versions cannot replay those entries.
+ */
+export const groupProtocolsLevel = 14
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -119,5 +125,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'and limits of jobs; the release of ordered slots',
   14: 'end offsets that follow the last message; removed brokers stay out until they are admitted; cancelling, ' +
     'debounce, search, strict rates, stack traces and trace context of jobs; control of schedules; ' +
-    'owners of schedules and of claims on dead letters; backups of a running cluster'
+    'owners of schedules and of claims on dead letters; backups of a running cluster; KIP-848 consumer groups, ' +
+    'share groups and group settings'
 }
