@@ -242,6 +242,33 @@ export class Admin {
     })
   }
 
+  /**
+   * Returns the settings that were set on a group. Defaults are not included.
+   *
+   * @example const config = await admin.getGroupConfig('mails')
+   */
+  async getGroupConfig (group: string): Promise<Record<string, string>> {
+    requireGroup(group)
+    const settings = await this.#admit(async ({ router }) =>
+      await (await import('./group-settings.ts')).groupSettings(router.cluster, group)
+    )
+    return Object.fromEntries(settings.filter(({ isDefault }) => !isDefault).map(({ name, value }) => [name, value]))
+  }
+
+  /**
+   * Changes settings of a group atomically. A value of null restores the default. The group need not exist yet, and
+   * its settings outlive it. The order and the isolation level can change only while the group has no members.
+   *
+   * @example await admin.alterGroup('mails', { 'ringmq.share.order': 'key', 'share.auto.offset.reset': 'earliest' })
+   */
+  async alterGroup (group: string, config: Readonly<Record<string, string | null>>): Promise<void> {
+    requireGroup(group)
+    requireObject('config', config, "{ 'ringmq.share.order': 'key' }")
+    await this.#admit(async ({ router }) =>
+      await (await import('./group-settings.ts')).alterGroupSettings(router.cluster, group, config)
+    )
+  }
+
   /** Deletes a group and its committed offsets. The group must have no members. */
   async deleteGroup (group: string): Promise<void> {
     await this.#run(async ({ router }) => {
@@ -421,6 +448,10 @@ async function untilLed (cluster: Cluster, topic: string): Promise<void> {
 function requireTopic (name: string): void {
   const problem = topicProblem(name)
   if (problem !== undefined) throw problem
+}
+
+function requireGroup (name: string): void {
+  if (typeof name !== 'string' || name === '') throw invalidArgument('group', name, 'the name of a group')
 }
 
 function setting (name: string, value: string): { name: string, value: string } {
