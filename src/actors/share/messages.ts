@@ -1,0 +1,149 @@
+/**
+ * The requests that a partition's leader serves for share groups. A ShareFetch becomes up to three of them:
+ *
+ * ```
+ *  share-acknowledge --> share-acknowledged    once the acknowledgements are saved
+ *  share-watch       --> share-ready           once there are records; it locks nothing
+ *  share-acquire     --> share-acquired        once the locks are saved; it does not wait for new records
+ * ```
+ * Requests that arrive in one event loop turn share a save, so a sender should not wait for the reply to its
+ * acknowledgements before it acquires. A replica that does not lead replies NOT_LEADER_OR_FOLLOWER.
+ */
+import type { ActorId } from '../../base/ids.ts'
+import type { Message, Reply, Request } from '../../runtime/actor.ts'
+
+/** The leader replies to every request but {@link ShareWatch} after at most about this time. */
+export const shareReplyMsMax = 5000
+
+/**
+ * The numbers up to `renew` are Kafka's. `unsent` is the broker's own, for acquired records that were never written to
+ * the client: it releases them without counting the delivery.
+ */
+export const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4, unsent: 5 } as const
+export type AcknowledgeType = typeof AcknowledgeType[keyof typeof AcknowledgeType]
+
+/** Ascending, disjoint ranges of offsets. Each takes three numbers: first offset, last offset, and a value. */
+export type OffsetRanges = readonly number[]
+
+interface MemberRequest extends Request {
+  readonly groupId: string
+  readonly memberId: string
+}
+
+/** Applies all of the acknowledgements, or none. The reply is {@link ShareAcknowledged}. */
+export interface ShareAcknowledge extends MemberRequest {
+  readonly kind: 'share-acknowledge'
+  /** The value of a range is its {@link AcknowledgeType}. The sender has checked order and types. */
+  readonly ranges: OffsetRanges
+  /** Whether the member closes its session, which releases its other locks even if the acknowledgements fail. */
+  readonly closes: boolean
+}
+
+export interface ShareAcknowledged extends Reply {
+  readonly kind: 'share-acknowledged'
+  /** INVALID_RECORD_STATE if the member lacks a lock, and REQUEST_TIMED_OUT if the coordinator is away. */
+  readonly errorCode: number
+  /** The group's lock duration, or 0 if the leader does not know it. */
+  readonly lockMs: number
+}
+
+/**
+ * Waits until the member could acquire records. The single reply is {@link ShareReady}, and {@link ShareUnwatch}
+ * cancels the request without one.
+ */
+export interface ShareWatch extends MemberRequest {
+  readonly kind: 'share-watch'
+  /**
+   * Whether the wait ends after 10 ms if other records wait for one that the member holds. A client with one
+   * connection cannot acknowledge while its fetch waits.
+   */
+  readonly yields: boolean
+}
+
+export interface ShareReady extends Reply {
+  readonly kind: 'share-ready'
+  readonly errorCode: number
+  /** About how many records the member could acquire. If 0, the fetch should respond instead of watching again. */
+  readonly count: number
+}
+
+export interface ShareUnwatch extends Message {
+  readonly kind: 'share-unwatch'
+  readonly groupId: string
+  /** These two identify the {@link ShareWatch}. */
+  readonly replyTo: ActorId
+  readonly correlation: number
+}
+
+/** Locks available records. The reply, {@link ShareAcquired}, may be empty even after a {@link ShareReady}. */
+export interface ShareAcquire extends MemberRequest {
+  readonly kind: 'share-acquire'
+  readonly recordsMax: number
+  /** The first record is sent whatever its size. */
+  readonly bytesMax: number
+}
+
+export interface ShareAcquired extends Reply {
+  readonly kind: 'share-acquired'
+  readonly errorCode: number
+  readonly lockMs: number
+  /** Exactly the offsets in `records`. The value of a range is its delivery count. */
+  readonly ranges: OffsetRanges
+  /** Whole record batches. The bytes are borrowed, and valid only inside `receive`. */
+  readonly records: Uint8Array
+}
+
+/** Lists the keys that hold up records. The reply is {@link ShareKeysDescribed}, and empty if no member fetches. */
+export interface DescribeShareKeys extends Request {
+  readonly kind: 'share-describe-keys'
+  readonly groupId: string
+  readonly keysMax: number
+}
+
+/** A key, identified by its head: the oldest of its unfinished records. */
+export interface BlockedKey {
+  readonly offset: number
+  /** The number of records in the window that wait behind the head. */
+  readonly waitingCount: number
+  readonly deliveryCount: number
+  /** The member that holds the head's lock, if it is locked. */
+  readonly memberId: string | null
+  /** How long ago this leader first saw the head fail, or -1 if it has not failed. */
+  readonly failingMs: number
+  /** The time until the head's lock or back-off ends, or 0 if it is available. */
+  readonly remainingMs: number
+}
+
+export interface ShareKeysDescribed extends Reply {
+  readonly kind: 'share-keys-described'
+  readonly errorCode: number
+  /** The number of unfinished records that the leader tracks, and the limit on it. */
+  readonly windowCount: number
+  readonly windowMax: number
+  readonly lockCount: number
+  /** Keys whose head has failed come first, and then those with the most waiting records. */
+  readonly keys: readonly BlockedKey[]
+}
+
+/** A partition in which an ordered group has a failing head or a full window. Alerts are built from these. */
+export interface BlockedShare {
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: number
+  /** Whether records behind failing heads fill the window, so that the leader cannot reach those of other keys. */
+  readonly isWindowFull: boolean
+  /** The head with the most waiting records if the window is full, and otherwise the one that has failed longest. */
+  readonly offset: number
+  /** The age of the oldest failure among the heads. */
+  readonly failingMs: number
+}
+
+export type ShareRequest = ShareAcknowledge | ShareWatch | ShareAcquire | DescribeShareKeys
+
+/** The reply fields, besides the error code, for each kind of request that fails or finds nothing. */
+export const emptyShareReplies = {
+  'share-acknowledge': { kind: 'share-acknowledged', lockMs: 0 },
+  'share-watch': { kind: 'share-ready', count: 0 },
+  'share-acquire': { kind: 'share-acquired', lockMs: 0, ranges: [], records: new Uint8Array(0) },
+  'share-describe-keys': { kind: 'share-keys-described', windowCount: 0, windowMax: 0, lockCount: 0, keys: [] }
+} as const
