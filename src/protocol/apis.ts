@@ -9,6 +9,7 @@ import { alterClientQuotas } from './apis/alter-client-quotas.ts'
 import { alterConfigs } from './apis/alter-configs.ts'
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts'
 import { alterReplicaLogDirs } from './apis/alter-replica-log-dirs.ts'
+import { alterShareGroupOffsets } from './apis/alter-share-group-offsets.ts'
 import { alterSilence } from './apis/alter-silence.ts'
 import { alterUserScramCredentials } from './apis/alter-user-scram-credentials.ts'
 import { apiVersions } from './apis/api-versions.ts'
@@ -16,6 +17,8 @@ import { backupRead } from './apis/backup-read.ts'
 import { backupStep } from './apis/backup-step.ts'
 import { closeConnection } from './apis/close-connection.ts'
 import { clusterStatus } from './apis/cluster-status.ts'
+import { consumerGroupDescribe } from './apis/consumer-group-describe.ts'
+import { consumerGroupHeartbeat } from './apis/consumer-group-heartbeat.ts'
 import { createAcls } from './apis/create-acls.ts'
 import { createPartitions } from './apis/create-partitions.ts'
 import { createTopics } from './apis/create-topics.ts'
@@ -28,6 +31,7 @@ import { delayedReschedule } from './apis/delayed-reschedule.ts'
 import { deleteAcls } from './apis/delete-acls.ts'
 import { deleteGroups } from './apis/delete-groups.ts'
 import { deleteRecords } from './apis/delete-records.ts'
+import { deleteShareGroupOffsets } from './apis/delete-share-group-offsets.ts'
 import { deleteTopics } from './apis/delete-topics.ts'
 import { describeAcls } from './apis/describe-acls.ts'
 import { describeAlerts } from './apis/describe-alerts.ts'
@@ -40,6 +44,8 @@ import { describeHistory } from './apis/describe-history.ts'
 import { describeLogDirs } from './apis/describe-log-dirs.ts'
 import { describeProducers } from './apis/describe-producers.ts'
 import { describeQuorum } from './apis/describe-quorum.ts'
+import { describeShareGroupOffsets } from './apis/describe-share-group-offsets.ts'
+import { describeShareKeys } from './apis/describe-share-keys.ts'
 import { describeTopicPartitions } from './apis/describe-topic-partitions.ts'
 import { describeTransactions } from './apis/describe-transactions.ts'
 import { describeUserScramCredentials } from './apis/describe-user-scram-credentials.ts'
@@ -84,6 +90,10 @@ import { scheduleDelete } from './apis/schedule-delete.ts'
 import { scheduleList } from './apis/schedule-list.ts'
 import { scheduleSet } from './apis/schedule-set.ts'
 import { securityStatus } from './apis/security-status.ts'
+import { shareAcknowledge } from './apis/share-acknowledge.ts'
+import { shareFetch } from './apis/share-fetch.ts'
+import { shareGroupDescribe } from './apis/share-group-describe.ts'
+import { shareGroupHeartbeat } from './apis/share-group-heartbeat.ts'
 import { syncGroup } from './apis/sync-group.ts'
 import { testWebhooks } from './apis/test-webhooks.ts'
 import { txnOffsetCommit } from './apis/txn-offset-commit.ts'
@@ -144,8 +154,17 @@ export const apis = {
   unregisterBroker,
   describeTransactions,
   listTransactions,
+  consumerGroupHeartbeat,
+  consumerGroupDescribe,
   listConfigResources,
   describeTopicPartitions,
+  shareGroupHeartbeat,
+  shareGroupDescribe,
+  shareFetch,
+  shareAcknowledge,
+  describeShareGroupOffsets,
+  alterShareGroupOffsets,
+  deleteShareGroupOffsets,
   halfPrepare,
   halfCommit,
   halfRollback,
@@ -182,6 +201,7 @@ export const apis = {
   drainBroker,
   securityStatus,
   explainAccess,
+  describeShareKeys,
   ...jobApis
 } as const
 

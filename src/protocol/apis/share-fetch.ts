@@ -1,0 +1,58 @@
+/**
+ * Acknowledges records for a member of a share group, and acquires more, waiting up to `maxWaitMs`. The share session
+ * remembers the partitions: `topics` adds to them and `forgottenTopics` removes from them. Version 2 adds the acquire
+ * mode and the renewal of locks.
+ */
+import { defineApi } from '../api.ts'
+import {
+  acknowledgedTopics,
+  currentLeader,
+  error,
+  nodeEndpoints,
+  partitionsByTopicId,
+  shareSession
+} from '../group-fields.ts'
+import { array, bool, byteString, int8, int16, int32, int64, string, uuid } from '../schema.ts'
+
+export const shareFetch = defineApi({
+  key: 78,
+  name: 'shareFetch',
+  versions: [1, 2],
+  flexibleSince: 0,
+  request: {
+    ...shareSession,
+    maxWaitMs: int32(),
+    minBytes: int32().or(0),
+    maxBytes: int32().or(0x7fffffff),
+    maxRecords: int32(),
+    batchSize: int32().or(0),
+    /** 0 allows the broker to exceed `maxRecords` up to the end of a batch, and 1 does not. */
+    shareAcquireMode: int8().since(2).or(0),
+    /** Whether the request renews locks. It then acquires nothing, and its wait and limits must be 0. */
+    isRenewAck: bool().since(2).or(false),
+    topics: acknowledgedTopics,
+    forgottenTopics: partitionsByTopicId.or([])
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    ...error,
+    acquisitionLockTimeoutMs: int32().or(0),
+    topics: array({
+      topicId: uuid(),
+      partitions: array({
+        index: int32(),
+        ...error,
+        acknowledgeErrorCode: int16().or(0),
+        acknowledgeErrorMessage: string().nullable(),
+        currentLeader,
+        records: byteString().or(new Uint8Array(0)),
+        acquiredRecords: array({
+          firstOffset: int64(),
+          lastOffset: int64(),
+          deliveryCount: int16()
+        }).or([])
+      })
+    }).or([]),
+    nodeEndpoints
+  }
+})
