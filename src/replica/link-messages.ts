@@ -100,10 +100,11 @@ export interface TellPartition extends Message {
 
 /**
  * Identifies a partition by topic and index. A partition of `__transactions` is identified by one of its transactional
- * ids or by its index.
+ * ids or by its index, and a partition of `__consumer_offsets` by one of its groups.
  */
 export type Place =
   { readonly topicId: TopicId, readonly partition: number } |
+  { readonly groupId: string } |
   { readonly transactionalId: string } |
   { readonly transactions: number }
 
@@ -115,7 +116,7 @@ export type Place =
 export interface AskLeader extends Request {
   readonly kind: 'ask-leader'
   readonly place: Place
-  /** A message of a kind in {@link RemoteKinds} that contains no byte arrays. */
+  /** A message of a kind in {@link RemoteKinds}. Its byte arrays are not copied, so they must never change. */
   readonly body: Message
   /** How long the leader may take to reply. */
   readonly waitMs: number

@@ -6,7 +6,7 @@ import type { MetadataRead } from '../../actors/controller/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { groupPartition } from '../../domain/group-partition.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { transactionsTopic } from '../../domain/internal-topics.ts'
+import { groupsTopic, isClosed, transactionsTopic } from '../../domain/internal-topics.ts'
 import type { AskLeader, Place, TopicUnknown } from '../../replica/link-messages.ts'
 import { type Reply, undeliverable } from '../../runtime/actor.ts'
 import type { ActorRequest } from './actor-request.ts'
@@ -49,6 +49,11 @@ function findLeader (metadata: MetadataCache, place: Place): Leader | undefined 
   if ('topicId' in place) {
     const topic = metadata.byId(place.topicId)
     return topic === undefined ? 'no-topic' : leaderOf(metadata, topic, place.partition)
+  }
+  if ('groupId' in place) {
+    const topic = metadata.byName(groupsTopic.name)
+    if (topic === undefined || isClosed(topic)) return undefined
+    return leaderOf(metadata, topic, groupPartition(place.groupId, topic.partitions.length))
   }
   const index = 'transactions' in place
     ? place.transactions
