@@ -21,8 +21,10 @@ export interface ShareSettings {
   readonly committedOnly: boolean
   readonly canRenew: boolean
   readonly isOrdered: boolean
-  /** How long a record of an ordered group waits after its first failure. */
+  /** How long a record waits after its first failure. */
   readonly backoffMs: number
+  /** Whether a partition's new leader honours the locks of the previous one. It always does in an ordered group. */
+  readonly inheritsLocks: boolean
 }
 
 export interface GroupSettings {
@@ -48,7 +50,7 @@ const integer = (fallback: number, min: number, max: number, doc: string): Group
 })
 
 const either = (fallback: string, other: string, doc: string): GroupSettingDefinition => ({
-  type: fallback === 'true' ? 'boolean' : 'string',
+  type: fallback === 'true' || fallback === 'false' ? 'boolean' : 'string',
   fallback,
   expected: `${fallback} or ${other}`,
   accepts: value => value === fallback || value === other,
@@ -93,19 +95,31 @@ const definitions = {
     5,
     0,
     32_767,
-    'How often a record is delivered before the group skips it. 0 means no limit, and is the default of ordered groups.'
+    'How often a record is delivered before the group skips it. 0 means no limit.'
   ),
   'ringmq.share.order': either(
     'none',
     'key',
-    'Whether a record waits until the earlier records of its key are finished. It changes only while the group is empty.'
+    'With key, a record waits for the earlier records of its key. It changes only while the group is empty.'
   ),
   'ringmq.share.backoff.ms': integer(
-    1000,
+    0,
     0,
     30_000,
-    'How long a failed record of an ordered group waits. The wait doubles with each failure, up to 30 s.'
+    'How long a failed record waits. The wait doubles with each failure, up to 30 s.'
+  ),
+  'ringmq.share.inherit.locks': either(
+    'false',
+    'true',
+    "Whether locks survive a change of the partition's leader. In an ordered group they always do."
   )
+}
+
+const orderedDefaults: { readonly [Name in GroupSettingName]?: string } = {
+  // With a limit, a short outage of the consumers' database would skip a record of every key.
+  'share.delivery.count.limit': '0',
+  'ringmq.share.backoff.ms': '1000',
+  'ringmq.share.inherit.locks': 'true'
 }
 
 export type GroupSettingName = keyof typeof definitions
@@ -116,9 +130,7 @@ export const groupSettingDefinitions = new Map(Object.entries(definitions)) as R
 
 /** Returns the value that a setting has while it is not set. */
 export function groupSettingDefault (values: GroupSettingValues, name: GroupSettingName): string {
-  // With a limit, a short outage of the consumers' database would skip a record of every key.
-  if (name === 'share.delivery.count.limit' && values['ringmq.share.order'] === 'key') return '0'
-  return definitions[name].fallback
+  return (values['ringmq.share.order'] === 'key' ? orderedDefaults[name] : undefined) ?? definitions[name].fallback
 }
 
 const valueOf = (values: GroupSettingValues, name: GroupSettingName): string =>
@@ -131,6 +143,7 @@ export function groupSettingsOf (values: GroupSettingValues): GroupSettings {
     sessionTimeoutMs: Number(text(`${type}.session.timeout.ms`)),
     heartbeatIntervalMs: Number(text(`${type}.heartbeat.interval.ms`))
   })
+  const isOrdered = text('ringmq.share.order') === 'key'
   return {
     sessions: { consumer: session('consumer'), share: session('share') },
     share: {
@@ -140,7 +153,8 @@ export function groupSettingsOf (values: GroupSettingValues): GroupSettings {
       start: text('share.auto.offset.reset') === 'earliest' ? 'earliest' : 'latest',
       committedOnly: text('share.isolation.level') === 'read_committed',
       canRenew: text('share.renew.acknowledge.enable') === 'true',
-      isOrdered: text('ringmq.share.order') === 'key',
+      isOrdered,
+      inheritsLocks: isOrdered || text('ringmq.share.inherit.locks') === 'true',
       backoffMs: Number(text('ringmq.share.backoff.ms'))
     }
   }

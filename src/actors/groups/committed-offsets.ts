@@ -68,6 +68,11 @@ export class CommittedOffsets {
     return bytesOf(topic.notes?.get(partition))
   }
 
+  /** Returns a partition's offset, or -1 if it has none. */
+  offsetOf (id: TopicId, partition: number): number {
+    return this.#get(this.#topics.get(id), partition).offset
+  }
+
   commit (id: TopicId, offsets: readonly SavedOffset[], at: number): void {
     if (offsets.length === 0) return
     let topic = this.#topics.get(id)

@@ -49,6 +49,9 @@ import type {
 import { OffsetExpiry } from './offset-expiry.ts'
 import { OffsetFetches } from './offset-fetches.ts'
 import { OffsetRequests } from './offset-requests.ts'
+import { GroupAdminRequests } from './share/admin-requests.ts'
+import type { ShareMembership } from './share/ports.ts'
+import { ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
 
 /** Client ids are truncated to this length when they become part of member ids, which are sent and stored often. */
@@ -97,6 +100,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   readonly #fetches: OffsetFetches
   readonly #transactions: TransactionOffsets
   readonly #offsetExpiry: OffsetExpiry
+  readonly #shareStates: ShareStateRequests
+  readonly #admin: GroupAdminRequests
   readonly #deadlines = new Deadlines(groupTimer)
   readonly #context: GroupContext
   readonly #live = new Map<string, LiveGroup>()
@@ -123,6 +128,14 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       return live === undefined || live.group.state === 'Stable'
     })
     this.#context = { config: this.#config, usage: this.#budget.live, deadlines: this.#deadlines, wallMs }
+    const membership: ShareMembership = {
+      hasMembers: groupId => this.#live.has(groupId) || table.groups.get(groupId)?.isEmpty === false,
+      firstCount: () => undefined,
+      membersOn: () => 0
+    }
+    const ports = { table, decisions, busy: this.#busy, budget: this.#budget, membership, wallMs }
+    this.#shareStates = new ShareStateRequests(ports)
+    this.#admin = new GroupAdminRequests(ports)
   }
 
   get groupCount (): number {
@@ -189,6 +202,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #handle (message: GroupMessage | JoinedCommit, out: Outbox, now: number): void {
     if (message.kind === 'transaction-offset-commit') return this.#transactions.join(message, out)
+    // Deliveries must not pause while members come and go.
+    if (message.kind === 'save-share-state') return this.#shareStates.save(message, out, now)
+    if (message.kind === 'check-share-state') return this.#shareStates.check(message, out)
     if ('groupId' in message && this.#busy.isBusy(message.groupId)) return this.#wait(message, out)
     switch (message.kind) {
       case 'join-group':
@@ -217,6 +233,19 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         break
       case 'offset-delete':
         this.#deleteOffsets(message, out)
+        break
+      case 'open-share-state':
+        this.#shareStates.open(message, out, now)
+        break
+      case 'reset-share-offsets':
+      case 'delete-share-offsets':
+      case 'alter-group-settings':
+        this.#admin.alter(message, out, now)
+        break
+      case 'describe-share-offsets':
+      case 'describe-group-settings':
+      case 'list-group-settings':
+        this.#admin.query(message, out)
         break
       case 'forget-topic':
         if (!this.#table.isEmpty) this.#decide([{ kind: 'topic-gone', id: message.id }], () => {}, out)
@@ -548,7 +577,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
    * stale metadata.
    */
   #checkTopics (out: Outbox): void {
-    const ids = this.#table.staged.topics().union(
+    const ids = this.#table.staged.topics().union(this.#table.shares.topics()).union(
       new Set(this.#table.groups.values().flatMap(({ offsets }) => offsets.topics))
     )
     if (ids.size > 0) {

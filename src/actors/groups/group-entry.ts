@@ -4,6 +4,7 @@
  * and times are milliseconds since 1970.
  */
 import type { TopicId } from '../../base/ids.ts'
+import type { SettingsChanged, ShareEntry } from './share/entries.ts'
 
 /**
  * Records a group's generation and members. It is written when a new generation starts (before the assignment is
@@ -117,5 +118,7 @@ export type GroupEntry =
   OffsetsEnded |
   OffsetsGone |
   OffsetsExpired |
+  SettingsChanged |
+  ShareEntry |
   TopicGone |
   GroupGone

@@ -4,10 +4,14 @@
  * they are written.
  */
 import { unreachable } from '../../base/assert.ts'
+import { changedDeliveryRule } from '../../domain/group-settings.ts'
 import type { StateMachine } from '../../replica/log-entries.ts'
 import { CommittedOffsets, type SavedTopic } from './committed-offsets.ts'
 import type { GroupAssigned, GroupChanged, GroupEntry } from './group-entry.ts'
 import { memberBytes, noBytes, objectBytes, textBytes } from './member.ts'
+import type { SettingsChanged, ShareEntry } from './share/entries.ts'
+import { type SavedShareStates, ShareStates } from './share/share-states.ts'
+import { type SavedSettings, StoredSettings } from './share/stored-settings.ts'
 import { StagedOffsets, type SavedStaged } from './staged-offsets.ts'
 import { Usage } from './budget.ts'
 
@@ -33,19 +37,27 @@ export class TableGroup {
 }
 
 type SavedGroup = readonly [id: string, at: number, changed: GroupChanged | null, offsets: readonly SavedTopic[]]
-type Snapshot = readonly [groups: readonly SavedGroup[], staged?: SavedStaged]
+type Snapshot = readonly [
+  groups: readonly SavedGroup[],
+  staged?: SavedStaged,
+  settings?: SavedSettings,
+  shares?: SavedShareStates
+]
 
 export class GroupTable implements StateMachine<GroupEntry> {
-  readonly forms = ['groups-1', 'groups-2']
+  readonly forms = ['groups-1', 'groups-2', 'groups-3']
   #groups = new Map<string, TableGroup>()
   #usage = new Usage()
   #staged = new StagedOffsets(this.#usage)
+  #settings = new StoredSettings(this.#usage)
+  #shares = new ShareStates()
 
   /**
-   * The snapshot format. `groups-2` adds transactions. `groups-1` is written while there are none, so that older
-   * brokers can read it.
+   * The snapshot format. `groups-2` adds transactions, and `groups-3` adds settings and the newer types of group. The
+   * oldest format that can hold the state is written, so that older brokers can read it.
    */
   get form (): string {
+    if (!this.#settings.isEmpty || !this.#shares.isUnused) return 'groups-3'
     return this.#staged.isUnused ? 'groups-1' : 'groups-2'
   }
   get groups (): ReadonlyMap<string, TableGroup> {
@@ -56,6 +68,12 @@ export class GroupTable implements StateMachine<GroupEntry> {
   }
   get staged (): StagedOffsets {
     return this.#staged
+  }
+  get settings (): StoredSettings {
+    return this.#settings
+  }
+  get shares (): ShareStates {
+    return this.#shares
   }
   get usage (): Readonly<Usage> {
     return this.#usage
@@ -90,9 +108,19 @@ export class GroupTable implements StateMachine<GroupEntry> {
       case 'offsets-expired':
         for (const [topic, committedAt] of entry.topics) this.#groups.get(entry.id)?.offsets.expire(topic, committedAt)
         break
+      case 'settings':
+        this.#configure(entry)
+        break
+      case 'share-opened':
+      case 'share-saved':
+      case 'share-reset':
+      case 'share-gone':
+        this.#share(entry)
+        break
       case 'topic-gone':
         for (const { offsets } of this.#groups.values()) offsets.deleteTopic(entry.id)
         this.#staged.deleteTopic(entry.id)
+        this.#shares.deleteTopic(entry.id)
         break
       case 'gone':
         if (entry.at === null || this.#groups.get(entry.id)?.at === entry.at) this.#delete(entry.id)
@@ -107,13 +135,16 @@ export class GroupTable implements StateMachine<GroupEntry> {
       this.#groups,
       ([id, { at, changed, offsets }]): SavedGroup => [id, at, changed ?? null, offsets.save()]
     )
+    if (this.form === 'groups-3') return [groups, this.#staged.save(), this.#settings.save(), this.#shares.save()]
     return this.#staged.isUnused ? [groups] : [groups, this.#staged.save()]
   }
 
-  restore ([groups, staged]: Snapshot): void {
+  restore ([groups, staged, settings, shares]: Snapshot): void {
     this.#groups = new Map()
     this.#usage = new Usage()
     this.#staged = new StagedOffsets(this.#usage, staged)
+    this.#settings = new StoredSettings(this.#usage, settings)
+    this.#shares = new ShareStates(shares)
     for (const [id, at, changed, offsets] of groups) {
       const group = this.#touch({ id, at })
       if (changed !== null) this.#change(group, changed)
@@ -151,11 +182,22 @@ export class GroupTable implements StateMachine<GroupEntry> {
     this.#change(group, { ...group.changed, members, assigned: true })
   }
 
+  #configure ({ id, values }: SettingsChanged): void {
+    if (changedDeliveryRule(this.#settings.valuesOf(id), values) !== undefined) this.#shares.fence(id)
+    this.#settings.set(id, values)
+  }
+
+  #share (entry: ShareEntry): void {
+    const group = this.#groups.get(entry.id)
+    if (group !== undefined) this.#shares.apply(entry, group.offsets)
+  }
+
   #delete (id: string): void {
     const group = this.#groups.get(id)
     if (group === undefined) return
     this.#change(group, undefined)
     group.offsets.clear()
+    this.#shares.deleteGroup(id)
     this.#groups.delete(id)
     this.#usage.groups--
     this.#usage.bytes -= objectBytes + group.bytes

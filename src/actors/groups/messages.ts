@@ -11,6 +11,7 @@ import type { CheckTopics, ForgetTopic } from '../../replica/placement-messages.
 import type { Reply, Request, Message } from '../../runtime/actor.ts'
 import type { MarkersWritten, WriteMarkers } from '../transactions/messages.ts'
 import type { GroupChanged } from './group-entry.ts'
+import type { GroupAlteration, GroupQuery, ShareStateRequest } from './share/messages.ts'
 
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
 
@@ -254,9 +255,13 @@ export interface CommittedGroup {
    * be parsed.
    */
   readonly subscribed: readonly string[] | null
-  readonly topics: ReadonlyArray<
-    { readonly id: TopicId, readonly offsets: ReadonlyArray<readonly [partition: number, offset: number]> }
-  >
+  /** Whether this is a share group that orders by key. */
+  readonly isOrdered?: boolean
+  readonly topics: readonly {
+    readonly id: TopicId
+    /** Only a share group has `finished`, the number of finished offsets above `offset`. */
+    readonly offsets: ReadonlyArray<readonly [partition: number, offset: number, finished?: number]>
+  }[]
 }
 
 export type { CheckTopics, ForgetTopic }
@@ -380,6 +385,9 @@ export type GroupRequest =
   ListGroups |
   DeleteGroups |
   ContinueGroup |
+  ShareStateRequest |
+  GroupAlteration |
+  GroupQuery |
   WriteMarkers
 export type GroupReply =
   Joined |
@@ -413,6 +421,15 @@ const kinds: { readonly [Kind in GroupMessage['kind']]: true } = {
   'list-groups': true,
   'delete-groups': true,
   'continue-group': true,
+  'open-share-state': true,
+  'save-share-state': true,
+  'check-share-state': true,
+  'describe-share-offsets': true,
+  'reset-share-offsets': true,
+  'delete-share-offsets': true,
+  'alter-group-settings': true,
+  'describe-group-settings': true,
+  'list-group-settings': true,
   'write-markers': true,
   'group-timer': true
 }

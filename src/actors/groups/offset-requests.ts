@@ -111,10 +111,11 @@ export class OffsetRequests {
   }
 
   list ({ replyTo, correlation, partitionsMax }: ListCommitted, wallMs: number, out: Outbox): void {
+    const { shares, settings } = this.#table
     const groups: CommittedGroup[] = []
     let remaining = partitionsMax
     let omitted = 0
-    for (const [groupId, { changed, offsets, at }] of this.#table.groups) {
+    for (const [groupId, { changed, offsets, at, type }] of this.#table.groups) {
       if (offsets.isEmpty) continue
       const { partitionCount } = offsets
       if (partitionCount > remaining) omitted++
@@ -122,7 +123,10 @@ export class OffsetRequests {
         remaining -= partitionCount
         const members = changed?.members.length ?? 0
         const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
-        groups.push({ groupId, members, idleMs, subscribed: topicsRead(changed), topics: offsets.list() })
+        const progress = type === 'share'
+          ? { topics: shares.progress(groupId, offsets), isOrdered: settings.of(groupId).share.isOrdered }
+          : { topics: offsets.list() }
+        groups.push({ groupId, members, idleMs, subscribed: topicsRead(changed), ...progress })
       }
     }
     out.tell(replyTo, { kind: 'committed-listed', correlation, groups, omitted } as GroupReply)

@@ -3,8 +3,7 @@
  * validated before it is trusted.
  */
 import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } from '../../base/encoding/guards.ts'
-import type { TopicId } from '../../base/ids.ts'
-import { remoteKind } from '../../replica/remote-kind.ts'
+import { isErrorCode, isTopicId, remoteKind } from '../../replica/remote-kind.ts'
 import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
 import type {
   FindOutcome,
@@ -21,9 +20,7 @@ import type { Participants } from './transaction-entry.ts'
 const listMax = 100_000
 const isCount = integerOf(0)
 const isEpoch = integerOf(0, 2 ** 15 - 1)
-const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 const isId: Guard<string> = (value): value is string => typeof value === 'string' && value.length > 0
-const isTopicId: Guard<TopicId> = (value): value is TopicId => typeof value === 'string' && /^[0-9a-f]{32}$/.test(value)
 const isPartitions = listOf(integerOf(0, 2 ** 31 - 1), listMax)
 const participants: Guard<Participants> = listOf(
   (value): value is Participants[number] =>

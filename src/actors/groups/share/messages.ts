@@ -84,12 +84,15 @@ export interface DescribeShareOffsets extends Request {
   readonly groupId: string
 }
 
-export type ShareProgress = readonly [partition: number, startOffset: number, finishedCount: number]
+export interface ShareProgress {
+  readonly id: TopicId
+  readonly offsets: ReadonlyArray<readonly [partition: number, startOffset: number, finishedCount: number]>
+}
 
 export interface ShareOffsetsDescribed extends Reply {
   readonly kind: 'share-offsets-described'
   /** Empty unless the group is a share group. */
-  readonly topics: ReadonlyArray<readonly [id: TopicId, partitions: readonly ShareProgress[]]>
+  readonly topics: readonly ShareProgress[]
 }
 
 /** Replaces the states of an empty share group by start offsets, and creates the group if necessary. */
