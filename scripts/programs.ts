@@ -36,6 +36,14 @@ const trial: Choices = {
     about: 'records the requests of each client for `npm run docs compatibility`',
     command: 'test/clients/compatibility/record.ts'
   },
+  groups: {
+    about: "redeploys four clients' consumers with the protocol of KIP-848 while brokers are killed",
+    command: 'test/clients/groups/run.ts'
+  },
+  share: {
+    about: "tests share consumers and Kafka's share tools, and order by key through kills",
+    command: 'test/clients/share/run.ts'
+  },
   ecosystem: {
     about: 'runs stream processors and connectors through kills and changes of leader',
     command: 'test/ecosystem/run.ts'

@@ -153,7 +153,7 @@ export const platformatic: Client = {
   }
 }
 
-function security (login: Login | undefined): Pick<ConnectionOptions, 'tls' | 'sasl'> {
+export function security (login: Login | undefined): Pick<ConnectionOptions, 'tls' | 'sasl'> {
   if (login === undefined) return {}
   const tls = nodeTlsOptions(login)
   if (login.mechanism === 'certificate') return { tls }

@@ -1,6 +1,6 @@
 /** Compiles and runs the Java programs, with the files in examples/kafka that the guide shows. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { projectRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
 import { javaSettings } from '../clients/login-settings.ts'
@@ -29,34 +29,44 @@ export interface JavaProgram {
   /** Flags of the JVM, which add to the usual ones or replace them. */
   readonly flags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
+  /** See the constructor of {@link Program}. */
+  readonly history?: number
 }
 
-/** Compiles a source file into the rig's folder. */
+/** Compiles a source file, and the files beside it that it uses, into the rig's folder. */
 export async function compileJava (rig: Rig, source: string, libraries: Libraries): Promise<void> {
   const flags = [...frugalFlags.map(flag => `-J${flag}`), '-proc:none', '-cp', await classpathOf(libraries)]
-  await runProgram('javac', [...flags, '-d', rig.folder, source], { withinMs: waitMsMax })
+  await runProgram('javac', [...flags, '-sourcepath', dirname(source), '-d', rig.folder, source], {
+    withinMs: waitMsMax
+  })
 }
 
 /** Starts a Java program. Classes in the rig's folder are on its class path. */
 export async function startJava (rig: Rig, program: JavaProgram): Promise<Program> {
-  const { name, main, example, overrides, libraries = 'ecosystem', flags = [], env } = program
+  const { name, main, example, overrides, libraries = 'ecosystem', flags = [], env, history } = program
   const file = join(rig.folder, `${name}.properties`)
   const lines = Object.entries(overrides).map(([key, value]) => `${key}=${value}\n`)
   writeFileSync(file, [example === undefined ? '' : readFileSync(join(examples, example), 'utf8'), ...lines].join(''))
-  return new Program(rig, name, [
-    'java',
-    '-Xmx256m',
-    ...frugalFlags,
-    // RocksDB unpacks its native library there at each start, and a killed process leaves it behind.
-    `-Djava.io.tmpdir=${rig.folder}`,
-    '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
-    '-Dorg.slf4j.simpleLogger.showDateTime=true',
-    ...flags,
-    '-cp',
-    `${rig.folder}:${await classpathOf(libraries)}`,
-    main,
-    file
-  ], env)
+  return new Program(
+    rig,
+    name,
+    [
+      'java',
+      '-Xmx256m',
+      ...frugalFlags,
+      // RocksDB unpacks its native library there at each start, and a killed process leaves it behind.
+      `-Djava.io.tmpdir=${rig.folder}`,
+      '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
+      '-Dorg.slf4j.simpleLogger.showDateTime=true',
+      ...flags,
+      '-cp',
+      `${rig.folder}:${await classpathOf(libraries)}`,
+      main,
+      file
+    ],
+    env,
+    history
+  )
 }
 
 /**

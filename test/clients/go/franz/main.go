@@ -30,7 +30,13 @@ func isolation(committedOnly bool) kgo.Opt {
 	return kgo.FetchIsolationLevel(kgo.ReadUncommitted())
 }
 
-func main() { lines.Main(franz{}) }
+func main() {
+	if os.Args[1] == "host" {
+		host(os.Args[2], os.Args[3], os.Args[4])
+	} else {
+		lines.Main(franz{})
+	}
+}
 
 func (franz) Produce(ctx context.Context, brokers []string, topic, codec string, next func() (*lines.Record, error)) error {
 	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic),

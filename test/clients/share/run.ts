@@ -1,0 +1,39 @@
+/**
+ * `npm run trial share`: see trial.ts.
+ *
+ *   --part A,B    only these parts: java, franz-go, confluent-kafka, renewal, console, performance, kills
+ *   --jvms N      JVMs with ten consumers each in the last part; default 5
+ *   --keys N      its keys; default 10000
+ *   --kills N     its SIGKILLs, of brokers and JVMs in turn; default 50
+ *   --lock-ms N   the duration of a lock, which an overloaded machine needs longer; default 10000
+ *   --seed N      chooses the failing records and the killed JVMs, but not the timing
+ */
+import { randomInt } from 'node:crypto'
+import { parseArgs } from 'node:util'
+import { choices, wholeNumber } from '../groups/steps.ts'
+import { Results } from '../results.ts'
+import { partNames, runShare } from './trial.ts'
+
+const { values } = parseArgs({
+  options: {
+    part: { type: 'string', default: partNames.join() },
+    jvms: { type: 'string', default: '5' },
+    keys: { type: 'string', default: '10000' },
+    kills: { type: 'string', default: '50' },
+    'lock-ms': { type: 'string', default: '10000' },
+    seed: { type: 'string', default: String(randomInt(1_000_000)) }
+  }
+})
+const parts = choices(values.part, partNames)
+const seed = wholeNumber(values.seed)
+const size = {
+  jvms: wholeNumber(values.jvms),
+  consumersPerJvm: 10,
+  keys: wholeNumber(values.keys),
+  kills: wholeNumber(values.kills),
+  lockMs: wholeNumber(values['lock-ms'])
+}
+
+const results = new Results()
+await results.run(`share groups, seed ${seed}`, async () => await runShare(parts, size, seed))
+results.finish()

@@ -1,0 +1,35 @@
+/** Third-party share consumers and Kafka's tools, on three brokers with two threads each. */
+import { Rig } from '../../ecosystem/rig.ts'
+import { type ClientName, clientNames, Host } from '../groups/host.ts'
+import { acknowledges, renews } from './acknowledgements.ts'
+import { type KillsSize, survivesKills } from './kills.ts'
+import { consoleTools, performanceTool } from './tools.ts'
+
+const explicitly = (rig: Rig, client: ClientName): Array<Promise<void>> =>
+  [false, true].map(async isOrdered => await acknowledges(rig, client, 'explicit', isOrdered))
+
+/** The checks of a part run at the same time. */
+const parts = {
+  java: rig => [...explicitly(rig, 'java'), acknowledges(rig, 'java', 'implicit', true)],
+  'franz-go': rig => explicitly(rig, 'franz-go'),
+  'confluent-kafka': rig => explicitly(rig, 'confluent-kafka'),
+  // confluent-kafka cannot renew a lock.
+  renewal: (rig, { lockMs }) => [renews(rig, 'java', lockMs), renews(rig, 'franz-go', lockMs)],
+  console: rig => [consoleTools(rig)],
+  performance: rig => [performanceTool(rig)],
+  kills: (rig, size) => [survivesKills(rig, size)]
+} satisfies Record<string, (rig: Rig, size: KillsSize) => Array<Promise<void>>>
+
+type Part = keyof typeof parts
+export const partNames = Object.keys(parts) as Part[]
+
+export async function runShare (names: readonly Part[], size: KillsSize, seed: number): Promise<void> {
+  await Rig.run({ kills: size.kills, workers: 0, seed, flags: ['--threads=2'] }, async rig => {
+    await Host.prepare(rig, clientNames)
+    for (const name of names) {
+      const startedAt = performance.now()
+      await Promise.all(parts[name](rig, size))
+      console.log(`${name}: passed in ${Math.round((performance.now() - startedAt) / 1000)} s`)
+    }
+  })
+}
