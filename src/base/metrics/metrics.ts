@@ -190,7 +190,10 @@ export const metrics = {
   syncSeconds: histogram('sync_seconds', 'Time of one write with its sync', latencySeconds),
   journalGroups: counter('journal_groups_total', 'Group writes made durable through a journal'),
   journalWrites: counter('journal_writes_total', 'Synced writes to journals, each for one or more group writes'),
-  fetchedMemoryBytes: counter('fetched_memory_bytes_total', 'Bytes of fetches served from the log tail in memory'),
+  fetchedMemoryBytes: counter(
+    'fetched_memory_bytes_total',
+    'Bytes of fetches served from memory, and of share fetches'
+  ),
   fetchedFileBytes: counter('fetched_file_bytes_total', 'Bytes of fetches read from segment files'),
   sendfileBytes: counter('sendfile_bytes_total', 'Bytes of fetches sent from segment files without a copy'),
   sendfileThreads: gauge('sendfile_threads', 'Threads that send large fetches with sendfile'),

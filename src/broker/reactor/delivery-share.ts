@@ -21,5 +21,8 @@ export function deliveryShare ({ init, system, thread }: ThreadContext<ReactorIn
   return new TurnShare(() => system.turn, yieldingBudget(measure, () => system.now))
 }
 
+const consuming = [apis.fetch, apis.shareFetch, apis.shareAcknowledge].map(({ key }) => apiIndex(key))
+
 const requestsIn = (row: MetricRow): number =>
-  row.sum(metrics.requests) - row.at(metrics.requests, apiIndex(apis.fetch.key)) + row.sum(metrics.jobCommands)
+  row.sum(metrics.requests) + row.sum(metrics.jobCommands) -
+  consuming.reduce((sum, index) => sum + row.at(metrics.requests, index), 0)

@@ -203,7 +203,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     session.begin(exchange)
     const wanted = affinity?.choose(this.gateway.now)
     if (wanted !== undefined) this.connections.moves!.consider(session, wanted)
-    if (api === apis.produce || api === apis.fetch) this.recordRequests++
+    if (api === apis.produce || api === apis.fetch || api === apis.shareFetch) this.recordRequests++
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))
     return true
   }

@@ -60,6 +60,9 @@ import {
   handleScheduleList,
   handleScheduleSet
 } from './requests/pending/schedules.ts'
+import { handleShareAcknowledge } from './requests/share/share-acknowledge.ts'
+import { handleShareFetch } from './requests/share/share-fetch.ts'
+import { handleDescribeShareKeys } from './requests/share/share-keys.ts'
 import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/admin/topics.ts'
 import {
   handleAddOffsetsToTxn,
@@ -106,6 +109,9 @@ function loadedLate<Name extends keyof typeof securityRoutes> (name: Name): Hand
 export const routes: Routes = {
   produce: handleProduce,
   fetch: handleFetch,
+  shareFetch: handleShareFetch,
+  shareAcknowledge: handleShareAcknowledge,
+  describeShareKeys: handleDescribeShareKeys,
   listOffsets: handleListOffsets,
   offsetForLeaderEpoch: handleOffsetForLeaderEpoch,
   deleteRecords: handleDeleteRecords,

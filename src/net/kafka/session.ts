@@ -13,6 +13,7 @@ import { TrafficMeter } from '../traffic-meter.ts'
 import type { FetchSession } from './fetch-session.ts'
 import type { Affinity } from './moves/affinity.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
+import type { ShareSession } from './share-session.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
 import { throttleResponse } from './throttling.ts'
 
@@ -84,6 +85,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Tracks which thread would serve this connection best. Undefined if it cannot move to another thread. */
   affinity: Affinity | undefined
   fetchSession: FetchSession | undefined
+  shareSession: ShareSession | undefined
   redirectedFetches = new RedirectedFetches()
   clientId: string | null = null
   /** The identity of the client. It is final before the first request reaches a handler. */
@@ -296,6 +298,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 export interface Polled {
   readonly topics: ReadonlyArray<{ readonly name: string, readonly topicId?: string }>
   readonly producerGroup?: string
+  /** The share group for which the poll acquires records. */
+  readonly groupId?: string
 }
 
 /** A handler's state for a request that waits for actors, or whose response uses memory that must be released. */

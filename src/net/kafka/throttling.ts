@@ -49,7 +49,7 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
     return true
   }
   const startedMs = throttle.beginWork()
-  if (exchange.api === apis.fetch || exchange.api === apis.backupRead) {
+  if (exchange.api === apis.fetch || exchange.api === apis.shareFetch || exchange.api === apis.backupRead) {
     // Limit the fetch to one second's worth of the quota, so that the pause which follows it is short.
     const fetch = request as { maxBytes: number }
     fetch.maxBytes = Math.min(fetch.maxBytes, Math.ceil(throttle.valueOf('consumer_byte_rate') ?? Infinity))
@@ -111,7 +111,7 @@ function consumedBytes ({ api, response }: Throttled): number {
   return bytes
 }
 
-/** Returns the size of a response's time-critical data: jobs, job results, or messages to commit or roll back. */
+/** Returns the size of a response's time-critical data: locked records, jobs and their results, or half messages. */
 function takenBytes ({ api, response }: Throttled): number {
   let bytes = 0
   if (api === apis.jobReserve) {
@@ -120,8 +120,8 @@ function takenBytes ({ api, response }: Throttled): number {
     for (const { result, progress } of (response as ResponseOf<typeof apis.jobWait>).jobs ?? []) {
       bytes += (result?.length ?? 0) + (progress?.length ?? 0)
     }
-  } else if (api === apis.halfCheck) {
-    for (const { partitions } of (response as ResponseOf<typeof apis.halfCheck>).topics) {
+  } else if (api === apis.halfCheck || api === apis.shareFetch) {
+    for (const { partitions } of (response as ResponseOf<typeof apis.shareFetch>).topics ?? []) {
       for (const { records } of partitions) bytes += records?.length ?? 0
     }
   }

@@ -30,11 +30,6 @@ export const describeShareKeys = defineApi({
         ...error,
         /** Whether the leader has loaded the group's state. It does so when a member fetches. */
         isOpen: bool().or(false),
-        isOrdered: bool().or(false),
-        /** The first unfinished offset. */
-        startOffset: int64().or(-1),
-        /** The first offset that the leader has not scanned. */
-        scanOffset: int64().or(-1),
         windowRecords: int32().or(0),
         windowRecordsMax: int32().or(0),
         lockedRecords: int32().or(0),
@@ -52,8 +47,8 @@ export const describeShareKeys = defineApi({
           state: string(),
           /** The time until the lock or the back-off ends. */
           remainingMs: int32().or(0),
-          /** The time since this leader first saw the head fail, or 0. */
-          failingMs: int64().or(0)
+          /** The time since this leader first saw the head fail, or -1 if it has not failed. */
+          failingMs: int64().or(-1)
         }).or([])
       })
     }).or([])

@@ -31,7 +31,9 @@ export const shareFetch = defineApi({
     /** Whether the request renews locks. It then acquires nothing, and its wait and limits must be 0. */
     isRenewAck: bool().since(2).or(false),
     topics: acknowledgedTopics,
-    forgottenTopics: partitionsByTopicId.or([])
+    forgottenTopics: partitionsByTopicId.or([]),
+    /** RingMQ's own: the client acknowledges on another connection, so the fetch need not end early to allow that. */
+    acknowledgesElsewhere: bool().tagged(10000)
   },
   response: {
     throttleTimeMs: int32().or(0),
@@ -49,7 +51,9 @@ export const shareFetch = defineApi({
         acquiredRecords: array({
           firstOffset: int64(),
           lastOffset: int64(),
-          deliveryCount: int16()
+          deliveryCount: int16(),
+          /** RingMQ's own, sent only after `acknowledgesElsewhere`: how many locks ended unacknowledged, up to 2. */
+          lapses: int8().tagged(10000)
         }).or([])
       })
     }).or([]),

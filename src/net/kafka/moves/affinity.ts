@@ -12,6 +12,8 @@ import type { RequestTally } from '../../gateway/gateway.ts'
 const workApis: ReadonlySet<AnyApi> = new Set<AnyApi>([
   apis.produce,
   apis.fetch,
+  apis.shareFetch,
+  apis.shareAcknowledge,
   apis.offsetCommit,
   apis.endTxn,
   apis.orderedProduce,

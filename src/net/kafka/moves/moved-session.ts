@@ -4,6 +4,7 @@ import type { Gateway } from '../../gateway/gateway.ts'
 import { FetchSession, type SavedFetchSession } from '../fetch-session.ts'
 import { RedirectedFetches } from '../redirected-fetches.ts'
 import type { SavedLogin, Session } from '../session.ts'
+import type { ShareSession } from '../share-session.ts'
 import type { Itinerary } from './affinity.ts'
 
 export interface MovedSession {
@@ -22,6 +23,7 @@ export interface MovedSession {
   readonly isJava: boolean
   readonly hasFetchedInternal: boolean
   readonly redirects: Map<string, number>
+  readonly shareSession: ShareSession | undefined
   readonly fetchSession: SavedFetchSession | undefined
   /** The version of the ACLs that allowed the partitions of the fetch session. */
   readonly securityVersion: number | undefined
@@ -44,6 +46,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
     isJava: session.isJava,
     hasFetchedInternal: session.hasFetchedInternal,
     redirects: session.redirectedFetches.sentAt,
+    shareSession: session.shareSession,
     fetchSession: session.fetchSession?.save(),
     securityVersion: security?.tables.version
   }
@@ -58,6 +61,7 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.clientId = moved.clientId
   session.takesHints = moved.takesHints
   session.isJava = moved.isJava
+  session.shareSession = moved.shareSession
   session.hasFetchedInternal = moved.hasFetchedInternal
   session.redirectedFetches = new RedirectedFetches(moved.redirects)
   // If ACLs may have changed during the move, drop the fetch session, so that its partitions are authorized anew.

@@ -5,11 +5,12 @@
 import { Operation, ResourceType } from '../../../domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange, Session } from '../session.ts'
-import { type Denial, type NamedTopic, type Need, needs, rightsOf, topic, transaction } from './needs.ts'
+import { type Denial, group, type NamedTopic, type Need, needs, rightsOf, topic, transaction } from './needs.ts'
 import { deniedTopic, type RequestedTopic } from './partition-rows.ts'
 import { notFetched } from './record-rules.ts'
 
 const reads = needs(Operation.Read, topic)
+const readsGroup = needs(Operation.Read, group)
 const writesAsGroup = needs(Operation.Write, transaction)
 
 /** The long-polling APIs, with the right that their topics need and the response fields of a denied partition. */
@@ -17,7 +18,9 @@ const longPolls: Readonly<Record<string, { readonly need: Need<NamedTopic>, read
   fetch: { need: reads, fields: notFetched },
   halfCheck: { need: needs(Operation.Write, topic), fields: {} },
   // No `fields` are needed, because the job queue's leader itself checks the rights on the jobs that it returns.
-  jobReserve: { need: reads }
+  jobReserve: { need: reads },
+  // An interrupted share fetch gives back its records. The client's next fetch gets the error.
+  shareFetch: { need: reads }
 }
 
 /** The long polls that were already ended, so that a burst of ACL changes does not rewrite a response repeatedly. */
@@ -45,9 +48,10 @@ function review (exchange: Exchange, context: RequestContext): void {
   const { work, api, done } = exchange
   if (work?.polled === undefined || done || interrupted.has(exchange)) return
   const { need, fields } = longPolls[api.name]!
-  const { topics, producerGroup } = work.polled()
+  const { topics, producerGroup, groupId } = work.polled()
   const denialOf = (one: NamedTopic): Denial | undefined =>
     need(exchange, one, context) ??
+      (groupId === undefined ? undefined : readsGroup(exchange, { groupId }, context)) ??
       (producerGroup === undefined ? undefined : writesAsGroup(exchange, { transactionalId: producerGroup }, context))
   if (!topics.some(denialOf)) return
   interrupted.add(exchange)

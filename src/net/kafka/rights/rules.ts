@@ -17,6 +17,7 @@ import { recordRules } from './record-rules.ts'
 import { reviewSessions } from './revocation.ts'
 import type { Rule, Rules } from './rule.ts'
 import { scheduleRules } from './schedule-rules.ts'
+import { shareFetchRules } from './share-fetch-rules.ts'
 import { topicRules } from './topic-rules.ts'
 import { transactionRules } from './transaction-rules.ts'
 
@@ -25,6 +26,7 @@ export type GuardedApi = Exclude<ApiName, 'apiVersions' | 'saslHandshake' | 'sas
 
 export const rules: Rules<GuardedApi> = {
   ...recordRules,
+  ...shareFetchRules,
   ...topicRules,
   ...configRules,
   ...groupRules,

@@ -1,0 +1,289 @@
+/**
+ * One ShareFetch, from its acknowledgements to its response.
+ *
+ * ```
+ *  acknowledge, and acquire where records are expected ---> records, an error, or time is up ---> respond
+ *                      ^                    | nothing
+ *                      |                    v
+ *                      +-- one is ready -- watch all partitions
+ * ```
+ * The first acquisitions leave with the acknowledgements, so that a partition saves both at once. While they find
+ * records, the idle partitions of the session get no message, except for a check every {@link recheckMs}.
+ */
+import type { ShareAcquired, ShareReady, ShareUnwatch } from '../../../../actors/share/messages.ts'
+import { metrics } from '../../../../base/metrics/metrics.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf } from '../../../../protocol/api.ts'
+import type { shareFetch } from '../../../../protocol/apis/share-fetch.ts'
+import type { Reply, TimerId } from '../../../../runtime/actor.ts'
+import type { Flushable, TimeWaiter } from '../../../gateway/gateway.ts'
+import type { Requester } from '../../../gateway/requests-in-flight.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange, Polled, Work } from '../../session.ts'
+import { rotate, type SessionPartition, type ShareSession } from '../../share-session.ts'
+import { AcquiredRecords, countOf } from './acquired-records.ts'
+import { divide } from './division.ts'
+import { Acknowledgements } from './share-acknowledge.ts'
+import { locate, type PartitionResult, replyDeadlineMs, respondWith, type ShareRequest } from './share-request.ts'
+
+export type ShareFetchRequest = RequestOf<typeof shareFetch> & ShareRequest
+
+const maxWaitMsMax = 300_000
+/** How long a fetch may assume that a partition is still empty, while others have records. */
+const recheckMs = 50
+/** The wait before an error is reported again. Java's client repeats a failed fetch without a pause. */
+const repeatedErrorMs = 100
+/** How long a fetch that does not wait may go on asking further partitions. */
+const searchMsMax = 500
+/** How much the estimate of a partition's records grows when it had all that were asked for. */
+const estimateGrowth = 4
+
+interface Part {
+  readonly known: SessionPartition
+  readonly result: PartitionResult
+  state: 'idle' | 'watching' | 'acquiring'
+  /** Identifies the watch. */
+  correlation: number
+  /** The limit of the acquisition. */
+  recordsMax: number
+}
+
+const isPromising = ({ known, result }: Part): boolean => known.expected > 0 && result.errorCode === ErrorCode.NONE
+
+export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
+  readonly #exchange: Exchange
+  readonly #request: ShareFetchRequest
+  readonly #session: ShareSession
+  readonly #context: RequestContext
+  readonly #acknowledgements: Acknowledgements
+  readonly #acquired: AcquiredRecords
+  readonly #parts: Part[] = []
+  /** The number of acquisitions in flight, plus 1 while requests are sent, because replies can arrive synchronously. */
+  #busy = 1
+  /** The monotonic time at which the wait ends. */
+  #endsAt: number
+  #timer: TimerId | undefined
+  #mayAcquire = false
+  /** Whether a partition is ready, and the fetch waits for the end of this event loop turn to hear from others. */
+  #isGathering = false
+  /** Whether the client must not get records any more. */
+  #isCancelled = false
+  #hasResponded = false
+
+  constructor (exchange: Exchange, request: ShareFetchRequest, session: ShareSession, context: RequestContext) {
+    this.#exchange = exchange
+    this.#request = request
+    this.#session = session
+    this.#context = context
+    this.#acknowledgements = new Acknowledgements(request, context, () => this.#advance())
+    this.#acquired = new AcquiredRecords(session, request.maxBytes, context)
+    this.#endsAt = context.gateway.now + Math.min(request.maxWaitMs, maxWaitMsMax)
+    exchange.work = this
+  }
+
+  start (): void {
+    if (this.#request.maxRecords > 0) { for (const known of this.#session.partitions.values()) this.#add(known) }
+    this.#acknowledgements.send(this.#exchange, false)
+    // A client over its quota gets no records, but its connection is not paused, or its locks would expire meanwhile.
+    const quotaDelayMs = this.#exchange.session.throttle?.readDelayMs() ?? 0
+    this.#mayAcquire = quotaDelayMs === 0
+    if (this.#parts.length === 0) this.#waitAtMost(0)
+    else if (this.#mayAcquire) this.#acquire()
+    else this.#waitAtMost(quotaDelayMs)
+    this.#busy--
+    this.#advance()
+  }
+
+  #add (known: SessionPartition): void {
+    const result = locate(known.topicId, known.index, this.#request, this.#context)
+    const part: Part = { known, result, state: 'idle', correlation: 0, recordsMax: 0 }
+    this.#parts.push(part)
+    if (result.errorCode !== ErrorCode.NONE) this.#fail(part, result.errorCode)
+    else if (this.#exchange.session.thread?.isHere(result.actor) === false) {
+      this.#fail(part, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    }
+    const isDue = this.#context.gateway.now - known.checkedAt >= recheckMs
+    if (isDue || this.#request.maxWaitMs <= 0 || this.#session.partitions.size === 1) known.expected ||= 1
+  }
+
+  #fail ({ known, result }: Part, errorCode: number): void {
+    result.errorCode = errorCode
+    this.#waitAtMost(errorCode === known.sentErrorCode ? repeatedErrorMs : 0)
+  }
+
+  #waitAtMost (delayMs: number): void {
+    const { gateway } = this.#context
+    this.#endsAt = Math.min(this.#endsAt, gateway.now + delayMs)
+    if (this.#timer !== undefined) gateway.cancelTimer(this.#timer)
+    this.#timer = undefined
+  }
+
+  get #isOver (): boolean {
+    return this.#context.gateway.now >= this.#endsAt
+  }
+
+  /** Whether a fetch that does not wait has found nothing, but its limits have kept it from asking every partition. */
+  get #searches (): boolean {
+    return this.#request.maxWaitMs <= 0 && this.#mayAcquire && this.#acquired.isEmpty &&
+      this.#context.gateway.now - this.#exchange.startedAt < searchMsMax && this.#parts.some(isPromising)
+  }
+
+  /** Takes the next step, unless acquisitions are in flight. */
+  #advance (): void {
+    if (this.#busy > 0 || this.#isGathering || this.#hasResponded) return
+    if (this.#searches) return this.#acquireAtTurnEnd()
+    const { gateway } = this.#context
+    this.#busy++
+    for (let i = 0; i < this.#parts.length && this.#mayAcquire && !this.#isOver; i++) this.#watch(i)
+    const isOver = this.#isOver && !this.#isGathering
+    if (isOver) { for (const part of this.#parts) this.#unwatch(part) }
+    this.#busy--
+    if (!isOver) this.#timer ??= gateway.onTimer(Math.max(0, Math.ceil(this.#endsAt - gateway.now)), this)
+    else if (this.#acknowledgements.isDone) this.#respond()
+  }
+
+  #acquire (): void {
+    const { groupId, memberId, recordBytes } = this.#session
+    const candidates = this.#parts.keys().filter(i => isPromising(this.#parts[i]!)).toArray()
+    const limits = { recordsMax: this.#request.maxRecords, bytesMax: this.#acquired.bytesMax }
+    const expected = candidates.map(i => this.#parts[i]!.known.expected)
+    divide(limits, expected, recordBytes).forEach(({ recordsMax, bytesMax }, n) => {
+      const part = this.#parts[candidates[n]!]!
+      part.state = 'acquiring'
+      part.recordsMax = recordsMax
+      this.#busy++
+      const request = { kind: 'share-acquire', groupId, memberId, recordsMax, bytesMax } as const
+      this.#context.gateway.request(this, candidates[n]!, part.result.actor, request, 0, replyDeadlineMs)
+    })
+  }
+
+  #watch (i: number): void {
+    const part = this.#parts[i]!
+    if (part.state !== 'idle' || part.result.errorCode !== ErrorCode.NONE) return
+    const { gateway } = this.#context
+    const { groupId, memberId } = this.#session
+    part.state = 'watching'
+    part.known.expected = 0
+    const request = { kind: 'share-watch', groupId, memberId, yields: !this.#request.acknowledgesElsewhere } as const
+    const deadlineMs = Math.min(this.#request.maxWaitMs, maxWaitMsMax) + replyDeadlineMs
+    part.correlation = gateway.request(this, i, part.result.actor, request, 0, deadlineMs)
+  }
+
+  #unwatch (part: Part): void {
+    if (part.state !== 'watching') return
+    const { gateway } = this.#context
+    const { correlation, known, result } = part
+    const { groupId } = this.#session
+    part.state = 'idle'
+    known.checkedAt = gateway.now
+    gateway.forget(correlation)
+    gateway.tell<ShareUnwatch>(result.actor, { kind: 'share-unwatch', groupId, replyTo: gateway.self, correlation })
+  }
+
+  handleResponse (i: number, reply: Reply): void {
+    const part = this.#parts[i]!
+    const wasAcquiring = part.state === 'acquiring'
+    part.state = 'idle'
+    part.known.checkedAt = this.#context.gateway.now
+    // Java's client throws on a timeout, but after "not leader" it refreshes its metadata and retries.
+    const errorCode = reply.kind === 'undeliverable'
+      ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+      : (reply as ShareAcquired | ShareReady).errorCode
+    if (errorCode !== ErrorCode.NONE) {
+      part.known.expected = 0
+      rotate(this.#session, part.known)
+      this.#fail(part, errorCode)
+    } else if (wasAcquiring) this.#handleAcquired(part, reply as ShareAcquired)
+    else this.#handleReady(part, reply as ShareReady)
+    if (wasAcquiring) this.#busy--
+    this.#advance()
+  }
+
+  #handleAcquired ({ known, result, recordsMax }: Part, reply: ShareAcquired): void {
+    const count = countOf(reply.ranges)
+    if (reply.lockMs > 0) this.#session.lockMs = reply.lockMs
+    // A partition whose records do not fit keeps its place, and so is first in a later fetch.
+    if (count > 0 && !this.#acquired.add(result, reply)) return
+    known.expected = count < recordsMax ? count : Math.max(known.expected - count, estimateGrowth * count)
+    rotate(this.#session, known)
+    if (count > 0) this.#waitAtMost(0)
+  }
+
+  #handleReady ({ known }: Part, { count }: ShareReady): void {
+    known.expected = count
+    if (count === 0) this.#waitAtMost(0)
+    else if (!this.#isGathering) this.#acquireAtTurnEnd()
+  }
+
+  #acquireAtTurnEnd (): void {
+    this.#isGathering = true
+    this.#context.gateway.flushAtTurnEnd(this)
+  }
+
+  /** Acquires from the partitions that became ready in this event loop turn. */
+  flush (): void {
+    this.#isGathering = false
+    this.#busy++
+    // A partition wakes one fetch at a time, and should not spend that on one that is busy.
+    for (const part of this.#parts) this.#unwatch(part)
+    if (this.#mayAcquire) this.#acquire()
+    this.#busy--
+    this.#advance()
+  }
+
+  timeUp (): void {
+    this.#mayAcquire = false
+    this.#waitAtMost(0)
+    this.#advance()
+  }
+
+  /** A stopping broker reads no more acknowledgements, so records that it delivered now would stay locked. */
+  stopWaiting (): void {
+    this.interrupt()
+  }
+
+  abandoned (): void {
+    this.interrupt()
+  }
+
+  interrupt (): void {
+    this.#isCancelled = true
+    this.timeUp()
+  }
+
+  polled (): Polled {
+    const topics = this.#parts.map(({ known: { topicId } }) => ({ name: '', topicId }))
+    return { topics, groupId: this.#session.groupId }
+  }
+
+  /** Lists the partitions that have records, an error or acknowledgements, and those that are new or have recovered. */
+  #respond (): void {
+    this.#hasResponded = true
+    this.#waitAtMost(0)
+    if (this.#isCancelled) this.#acquired.giveBackAll()
+    const rows = new Map<string, PartitionResult>()
+    for (const { known, result } of this.#parts) {
+      const records = this.#acquired.deliver(result)
+      if (records === undefined && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
+        continue
+      }
+      known.sentErrorCode = result.errorCode
+      rows.set(known.key, Object.assign(result, records))
+    }
+    const { results, lockMs } = this.#acknowledgements
+    for (const [key, result] of results) {
+      const { errorCode: acknowledgeErrorCode, errorMessage: acknowledgeErrorMessage } = result
+      if (acknowledgeErrorCode !== ErrorCode.NONE) this.#context.countError(acknowledgeErrorCode)
+      const row = rows.get(key) ?? { ...result, errorCode: ErrorCode.NONE, errorMessage: null }
+      rows.set(key, Object.assign(row, { acknowledgeErrorCode, acknowledgeErrorMessage }))
+    }
+    this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
+    respondWith(this.#exchange, [...rows.values()], lockMs || this.#session.lockMs, this.#context)
+  }
+
+  /** Called when the response has been sent or never will be. */
+  release (): void {
+    this.#acquired.release()
+    this.#exchange.session.fetchEnded()
+  }
+}

@@ -1,0 +1,56 @@
+/** The rules for the share group APIs that partition leaders serve. */
+import { Operation } from '../../../domain/acl.ts'
+import { ShareSessionEpoch } from '../../../protocol/group-fields.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { ShareRequest } from '../requests/share/share-request.ts'
+import type { Exchange } from '../session.ts'
+import { shareSessionOf } from '../share-session.ts'
+import { countDenial } from './denials.ts'
+import { type Denial, group, named, needs, topic } from './needs.ts'
+import { deniedTopic } from './partition-rows.ts'
+import { chain, each, type Rules, whole } from './rule.ts'
+
+const { Read, Describe } = Operation
+
+const reads = needs(Read, topic)
+const readsGroup = needs(Read, named<ShareRequest>(group, ({ groupId }) => groupId ?? ''))
+
+/**
+ * Checks the topics that a request names, and those of its session if it uses them. Denied topics are marked instead of
+ * removed: the client will not name them again, so they must stay in the session until the right is granted.
+ */
+function markDenied<Request extends ShareRequest> (
+  exchange: Exchange,
+  request: Request,
+  usesSession: boolean,
+  context: RequestContext
+): Request {
+  const topicIds = new Set(request.topics.map(({ topicId }) => topicId))
+  const session = usesSession ? shareSessionOf(exchange.session, request) : undefined
+  for (const { topicId } of session?.partitions.values() ?? []) topicIds.add(topicId)
+  let denied: Map<string, Denial> | undefined
+  for (const topicId of topicIds) {
+    const denial = reads(exchange, { topicId }, context)
+    if (denial === undefined) continue
+    countDenial(exchange, topicId, denial, context)
+    denied ??= new Map()
+    denied.set(topicId, denial)
+    exchange.isDenied = true
+  }
+  return denied === undefined ? request : { ...request, denied }
+}
+
+export const shareFetchRules: Rules<'shareFetch' | 'shareAcknowledge' | 'describeShareKeys'> = {
+  shareFetch: chain(whole(readsGroup, denial => denial), next => (exchange, request, context) => {
+    const usesSession = request.shareSessionEpoch !== ShareSessionEpoch.open
+    return next(exchange, markDenied(exchange, request, usesSession, context), context)
+  }),
+  shareAcknowledge: chain(whole(readsGroup, denial => denial), next => (exchange, request, context) => {
+    const usesSession = request.shareSessionEpoch === ShareSessionEpoch.close
+    return next(exchange, markDenied(exchange, request, usesSession, context), context)
+  }),
+  describeShareKeys: chain(
+    whole(needs(Describe, group), denial => denial),
+    each('topics', 'topics', needs(Describe, topic), deniedTopic)
+  )
+}
