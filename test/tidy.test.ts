@@ -50,7 +50,7 @@ const raftMessageFile = /^src\/raft\/(messages|wire)\.ts$/
  * client.
  */
 const remoteOffsets = {
-  path: 'src/net/http/partition-ranges.ts',
+  path: 'src/net/gateway/partition-ranges.ts',
   imports: ['src/client/cluster/connection.ts', 'src/client/errors/connection-error.ts']
 }
 

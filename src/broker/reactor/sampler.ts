@@ -19,7 +19,7 @@ import { offlinePartitions, replicasBehindByBroker } from '../../net/gateway/clu
 import { settingsInForce } from '../../net/gateway/claims.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { GroupLagReader } from '../../net/http/group-lag.ts'
-import { partitionRanges } from '../../net/http/partition-ranges.ts'
+import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
 import { readTubes } from '../../net/http/tube-counts.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 

@@ -10,7 +10,7 @@ import type { CommittedGroup, CommittedListed } from '../../actors/groups/messag
 import { isInternal } from '../../domain/internal-topics.ts'
 import type { GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
-import { partitionRanges, type PartitionRange, type WantedPartition } from './partition-ranges.ts'
+import { partitionRanges, type PartitionRange, type WantedPartition } from '../gateway/partition-ranges.ts'
 
 /** The longest wait for one coordinator. */
 const coordinatorMsMax = 1000

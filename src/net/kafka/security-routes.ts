@@ -1,5 +1,10 @@
-/** The handlers for users, ACLs, quotas, connections, the audit log, the security status, alerts and backups. */
+/** The handlers that are loaded on first use: those for security, alerts, backups and the offsets of share groups. */
 import { handleBackupRead, handleBackupStep } from './requests/admin/backup.ts'
+import {
+  handleAlterShareGroupOffsets,
+  handleDeleteShareGroupOffsets,
+  handleDescribeShareGroupOffsets
+} from './requests/groups/share-offsets.ts'
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/security/acls.ts'
 import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/security/client-quotas.ts'
 import { handleCloseConnection, handleListAudit, handleListConnections } from './requests/security/clients.ts'
@@ -33,6 +38,9 @@ export const securityRoutes = {
   backupRead: handleBackupRead,
   backupStep: handleBackupStep,
   noteBackup: handleNoteBackup,
+  describeShareGroupOffsets: handleDescribeShareGroupOffsets,
+  alterShareGroupOffsets: handleAlterShareGroupOffsets,
+  deleteShareGroupOffsets: handleDeleteShareGroupOffsets,
   describeAcls: handleDescribeAcls,
   createAcls: handleCreateAcls,
   deleteAcls: handleDeleteAcls,

@@ -1,5 +1,6 @@
 /** The rules for the APIs that describe and change settings. */
 import { Operation } from '../../../domain/acl.ts'
+import { groupSettingProblem } from '../../../domain/group-settings.ts'
 import { topicSettings } from '../../../config/topic-config.ts'
 import { configResource } from '../requests/admin/config-resources.ts'
 import { audited, type Change } from './changes.ts'
@@ -54,13 +55,16 @@ const typeNames = new Map<number, string>([
 const textOf = ({ resourceType, resourceName }: Configured): string =>
   `${typeNames.get(resourceType) ?? resourceType}:${resourceName}`
 
-/** Lists the changes to audit. Values are logged only for topic settings, because other values could be passwords. */
+/** Only the values of topic and group settings are logged, because other values could be passwords. */
+const isLoggable = (name: string, value: string): boolean =>
+  topicSettings.some(setting => setting.name === name) || groupSettingProblem(name, value) === undefined
+
 function changesOf ({ resources }: { readonly resources: readonly Altered[] }): Change[] {
   return resources.map(resource => ({
     name: textOf(resource),
     resource: textOf(resource),
     detail: resource.configs.map(({ name, value }) =>
-      value !== null && topicSettings.some(setting => setting.name === name) ? `${name}=${value}` : name
+      value !== null && isLoggable(name, value) ? `${name}=${value}` : name
     ).join(', ')
   }))
 }

@@ -18,6 +18,7 @@ import { reviewSessions } from './revocation.ts'
 import type { Rule, Rules } from './rule.ts'
 import { scheduleRules } from './schedule-rules.ts'
 import { shareFetchRules } from './share-fetch-rules.ts'
+import { shareOffsetRules } from './share-offset-rules.ts'
 import { topicRules } from './topic-rules.ts'
 import { transactionRules } from './transaction-rules.ts'
 
@@ -29,6 +30,7 @@ export const rules: Rules<GuardedApi> = {
   ...shareFetchRules,
   ...topicRules,
   ...configRules,
+  ...shareOffsetRules,
   ...groupRules,
   ...transactionRules,
   ...clusterRules,

@@ -1,11 +1,12 @@
 /**
  * AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics and the replication rates of
- * brokers. A broker changes its own log level, and its other settings cannot change while it runs.
+ * brokers, and a group's coordinator changes those of the group. A broker changes its own log level, and its other
+ * settings cannot change while it runs.
  */
 import type { ConfigChange, ConfigsAltered } from '../../../../actors/controller/messages.ts'
 import { allBrokers, isRate } from '../../../../config/replication-rates.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
-import { brokerConfigLevel } from '../../../../base/versions.ts'
+import { brokerConfigLevel, groupProtocolsLevel } from '../../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterConfigs } from '../../../../protocol/apis/alter-configs.ts'
 import type { incrementalAlterConfigs } from '../../../../protocol/apis/incremental-alter-configs.ts'
@@ -14,7 +15,9 @@ import type { RequestContext } from '../../request-context.ts'
 import { askController } from '../ask-controller.ts'
 import { alterLoggers } from './broker-loggers.ts'
 import { configResource, done, isThisBroker, type Outcome, rejection } from './config-resources.ts'
+import { GroupConfigs } from './group-configs.ts'
 import { repeated } from '../distinct.ts'
+import { continueLater } from '../respond-later.ts'
 
 const deadlineMs = 30_000
 
@@ -81,12 +84,31 @@ function alter (
   validateOnly: boolean,
   resources: readonly Resource[]
 ): void {
-  type Response = ResponseOf<typeof alterConfigs>
   const keyOf = ({ resourceType, resourceName }: Resource): string => `${resourceType}/${resourceName}`
   const twice = repeated(resources.map(keyOf))
   const outcomes = resources.map(resource =>
     twice.has(keyOf(resource)) ? rejection('the resource is named twice') : decidedHere(resource, validateOnly, context)
   )
+  const finish = (): void => alterAtController(exchange, context, validateOnly, resources, outcomes)
+  if (!resources.some(({ resourceType }) => resourceType === configResource.group)) return finish()
+  const alterGroups = async (groups: GroupConfigs): Promise<void> => {
+    for (const [i, { resourceType, resourceName, changes, replace }] of resources.entries()) {
+      if (resourceType !== configResource.group) continue
+      outcomes[i] ??= await groups.alter(resourceName, changes, replace, validateOnly)
+    }
+  }
+  continueLater(exchange, alterGroups(new GroupConfigs(context.gateway)).then(finish))
+}
+
+/** Lets the controller change the resources that have no outcome yet, and responds. */
+function alterAtController (
+  exchange: Exchange,
+  context: RequestContext,
+  validateOnly: boolean,
+  resources: readonly Resource[],
+  outcomes: ReadonlyArray<Outcome | undefined>
+): void {
+  type Response = ResponseOf<typeof alterConfigs>
   const undecided = (type: number): Resource[] =>
     resources.filter(({ resourceType }, i) => outcomes[i] === undefined && resourceType === type)
   const [topics, brokers] = [undecided(configResource.topic), undecided(configResource.broker)]
@@ -126,7 +148,7 @@ function alter (
   )
 }
 
-/** Returns the result for a resource that needs no controller, or undefined if the controller has to decide. */
+/** Returns the result for a resource, or undefined if the controller or a group's coordinator has to decide. */
 function decidedHere (
   { resourceType, resourceName, replace, changes, unknownOperation }: Resource,
   validateOnly: boolean,
@@ -153,8 +175,10 @@ function decidedHere (
       return resourceName !== allBrokers && isThisBroker(resourceName, options.broker.nodeId)
         ? alterLoggers(changes, validateOnly, options)
         : notHere
-    case configResource.clientMetrics:
     case configResource.group:
+      if (resourceName === '') return rejection('the name of the group is missing')
+      return decidedBelow(groupProtocolsLevel, written, metadata.cluster.featureLevel)
+    case configResource.clientMetrics:
       return written.length === 0
         ? done
         : rejection(`resources of type ${resourceType} have no settings here`, ErrorCode.INVALID_CONFIG)
@@ -169,10 +193,14 @@ function decidedForBroker (written: readonly string[], featureLevel: number): Ou
   if (fixed !== undefined) {
     return rejection(`${fixed} cannot change while the broker runs: its settings are in its configuration`)
   }
-  if (featureLevel >= brokerConfigLevel) return undefined
-  // Below that feature level, answer here: the controller may run an older version that would ignore the request.
+  return decidedBelow(brokerConfigLevel, written, featureLevel)
+}
+
+/** Answers a change while the cluster is below the level it needs, because an older broker would not understand it. */
+function decidedBelow (neededLevel: number, written: readonly string[], featureLevel: number): Outcome | undefined {
+  if (featureLevel >= neededLevel) return undefined
   return written.length === 0 ? done : rejection(
-    `${written[0]} needs feature level ${brokerConfigLevel}, and the cluster is at level ${featureLevel}; ` +
+    `${written[0]} needs feature level ${neededLevel}, and the cluster is at level ${featureLevel}; ` +
       'after all brokers are upgraded, run: ringmq cluster upgrade',
     ErrorCode.INVALID_CONFIG
   )

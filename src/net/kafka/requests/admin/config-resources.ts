@@ -5,7 +5,15 @@ import { brokerIdOf } from '../../../../domain/thread-node.ts'
 export const configResource = { topic: 2, broker: 4, brokerLogger: 8, clientMetrics: 16, group: 32 } as const
 
 /** The protocol's codes for the source of a value. */
-export const configSource = { topic: 1, broker: 2, allBrokers: 3, brokerFile: 4, fallback: 5, logger: 6 } as const
+export const configSource = {
+  topic: 1,
+  broker: 2,
+  allBrokers: 3,
+  brokerFile: 4,
+  fallback: 5,
+  logger: 6,
+  group: 8
+} as const
 
 export interface Outcome {
   readonly errorCode: number

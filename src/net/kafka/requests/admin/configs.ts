@@ -1,4 +1,13 @@
-/** DescribeConfigs and ListConfigResources for topics and brokers, served from this thread's copy of the metadata. */
+/**
+ * DescribeConfigs and ListConfigResources. Topics and brokers are described from this thread's copy of the metadata,
+ * and groups by their coordinators.
+ */
+import { groupProtocolsLevel } from '../../../../base/versions.ts'
+import {
+  groupSettingDefault,
+  groupSettingDefinitions,
+  type GroupSettingValues
+} from '../../../../domain/group-settings.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { allBrokers, type BrokerConfigs, rateSettings } from '../../../../config/replication-rates.ts'
 import type { DescribedSetting } from '../../../../config/setting-value.ts'
@@ -12,8 +21,11 @@ import type { RequestContext } from '../../request-context.ts'
 import { loggers } from './broker-loggers.ts'
 import { liveBrokers } from './cluster.ts'
 import { configResource, configSource, isThisBroker, type Outcome, rejection } from './config-resources.ts'
+import { GroupConfigs, noCoordinator } from './group-configs.ts'
 import { mergedBy } from '../distinct.ts'
+import { respondLater } from '../respond-later.ts'
 
+type Resource = RequestOf<typeof describeConfigs>['resources'][number]
 type Result = ResponseOf<typeof describeConfigs>['results'][number]
 type Entry = Result['configs'][number]
 type Settings = ReadonlyMap<string, DescribedSetting>
@@ -30,6 +42,9 @@ interface Detail {
 const typeCodes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
 /** If a response has more resources than this, the client's next request waits until the response is sent. */
 const largeResponse = 100
+/** Even a group that does not exist has settings, so without a limit a small request could get a huge response. */
+const groupsMax = 2000
+const tooManyGroups = rejection(`one request can describe at most ${groupsMax} groups`)
 
 export function handleDescribeConfigs (
   exchange: Exchange,
@@ -50,16 +65,41 @@ export function handleDescribeConfigs (
   )
   const detail = { synonyms: includeSynonyms, documentation: includeDocumentation }
   const ofTopic = topicDescriber(context.options.brokerSettings, detail)
-  const results = resources.map(({ resourceType, resourceName, configurationKeys }): Result => {
-    const described = describe(resourceType, resourceName, context, ofTopic, detail)
-    if ('errorCode' in described) return { ...described, resourceType, resourceName, configs: [] }
-    const keys = wantsAll(configurationKeys) ? null : new Set(configurationKeys)
-    const configs = keys === null ? described : described.filter(({ name }) => keys.has(name))
-    return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
+  const isGroup = ({ resourceType, resourceName }: Resource): boolean =>
+    resourceType === configResource.group && resourceName !== '' && hasGroupSettings(context)
+  const respond = (groups?: ReadonlyMap<string, GroupSettingValues>): ResponseOf<typeof describeConfigs> => ({
+    results: resources.map(one => {
+      if (isGroup(one)) return resultOf(one, describeGroup(groups?.get(one.resourceName), detail))
+      return resultOf(one, describe(one.resourceType, one.resourceName, context, ofTopic, detail))
+    })
   })
-  if (results.length > largeResponse) exchange.session.holdForLargeResponse()
-  exchange.respond({ results } satisfies ResponseOf<typeof describeConfigs>)
+  const groupIds = resources.filter(isGroup).map(({ resourceName }) => resourceName)
+  if (resources.length > largeResponse) exchange.session.holdForLargeResponse()
+  if (groupIds.length > groupsMax) exchange.respond({ results: resources.map(one => resultOf(one, tooManyGroups)) })
+  else if (groupIds.length === 0) exchange.respond(respond())
+  else respondLater(exchange, new GroupConfigs(context.gateway).describe(groupIds).then(respond))
   return true
+}
+
+function resultOf (
+  { resourceType, resourceName, configurationKeys }: Resource,
+  described: readonly Entry[] | Outcome
+): Result {
+  if ('errorCode' in described) return { ...described, resourceType, resourceName, configs: [] }
+  const keys = wantsAll(configurationKeys) ? null : new Set(configurationKeys)
+  const configs = keys === null ? described : described.filter(({ name }) => keys.has(name))
+  return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
+}
+
+const hasGroupSettings = ({ metadata }: RequestContext): boolean => metadata.cluster.featureLevel >= groupProtocolsLevel
+
+function describeGroup (values: GroupSettingValues | undefined, detail: Detail): readonly Entry[] | Outcome {
+  if (values === undefined) return noCoordinator
+  return Array.from(groupSettingDefinitions, ([name, { type, doc }]) => {
+    const synonyms: Synonym[] = [{ name, value: groupSettingDefault(values, name), source: configSource.fallback }]
+    if (values[name] !== undefined) synonyms.unshift({ name, value: values[name], source: configSource.group })
+    return entryOf({ name, type, doc }, synonyms, synonyms[0]!.value, false, detail)
+  })
 }
 
 const wantsAll = (keys: readonly string[] | null): keys is null => keys === null || keys.length === 0
@@ -198,6 +238,14 @@ export function handleListConfigResources (
   const topics = isRequested(configResource.topic)
     ? [...context.metadata.topics()].map(({ name }) => ({ resourceName: name, resourceType: configResource.topic }))
     : []
-  exchange.respond({ errorCode: ErrorCode.NONE, configResources: [...brokers, ...topics] } satisfies Response)
+  const respond = (groupIds: readonly string[] | undefined): Response => {
+    if (groupIds === undefined) return { errorCode: noCoordinator.errorCode, configResources: [] }
+    const groups = groupIds.map(resourceName => ({ resourceName, resourceType: configResource.group }))
+    return { errorCode: ErrorCode.NONE, configResources: [...groups, ...brokers, ...topics] }
+  }
+  if (isRequested(configResource.group) && hasGroupSettings(context)) {
+    exchange.session.holdForLargeResponse()
+    respondLater(exchange, new GroupConfigs(context.gateway).list().then(respond))
+  } else exchange.respond(respond([]))
   return true
 }

@@ -8,8 +8,8 @@ import type { BrokerImage, PartitionImage, TopicImage } from '../../actors/contr
 import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { securityLevel } from '../../base/versions.ts'
-import type { Gateway } from '../gateway/gateway.ts'
-import { addressTo, leaderOf } from '../gateway/partition-leaders.ts'
+import type { Gateway } from './gateway.ts'
+import { addressTo, leaderOf } from './partition-leaders.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
 import type { Undeliverable } from '../../runtime/actor.ts'
 
@@ -21,6 +21,10 @@ export interface WantedPartition {
   readonly topic: TopicImage
   readonly index: number
 }
+
+/** @param finished  the number of offsets above `committed` that a share group has finished */
+export const lagIn = ({ start, end }: PartitionRange, committed: number, finished: number): number =>
+  Math.max(0, end - Math.max(committed, start) - finished)
 
 const imageOf = ({ topic, index }: WantedPartition): PartitionImage => topic.partitions[index]!
 

@@ -1,0 +1,114 @@
+/**
+ * Reads and changes group settings on behalf of one config request. Kafka keeps these settings in its metadata, so its
+ * clients send such a request to any broker, and do not retry it. This broker therefore forwards it to the groups'
+ * coordinators, and waits while they move.
+ */
+import type { ConfigChange, MetadataRead } from '../../../../actors/controller/messages.ts'
+import type {
+  GroupAltered,
+  GroupSettingsDescribed,
+  GroupSettingsListed
+} from '../../../../actors/groups/share/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { groupPartition } from '../../../../domain/group-partition.ts'
+import type { GroupSettingValues } from '../../../../domain/group-settings.ts'
+import { groupsTopic, isClosed } from '../../../../domain/internal-topics.ts'
+import type { Reply } from '../../../../runtime/actor.ts'
+import type { ActorRequest } from '../../../gateway/actor-request.ts'
+import type { Gateway } from '../../../gateway/gateway.ts'
+import { addressTo, leaderOf } from '../../../gateway/partition-leaders.ts'
+import { type Outcome, rejection } from './config-resources.ts'
+
+/** The time for the whole request: longer than an election, and shorter than the clients' usual timeout of 30 s. */
+const requestMsMax = 15_000
+/** The wait for one reply. A coordinator that has become unreachable has a successor by then. */
+const attemptMs = 5000
+const retryMs = 100
+
+export const noCoordinator = rejection(
+  'the group coordinator did not respond in time; try again',
+  ErrorCode.COORDINATOR_NOT_AVAILABLE
+)
+
+export class GroupConfigs {
+  readonly #gateway: Gateway
+  readonly #endMs: number
+
+  constructor (gateway: Gateway) {
+    this.#gateway = gateway
+    this.#endMs = gateway.now + requestMsMax
+  }
+
+  /** Returns the settings that are set, by group. A group is missing if its coordinator did not respond. */
+  async describe (groupIds: readonly string[]): Promise<ReadonlyMap<string, GroupSettingValues>> {
+    if (await this.#hasNoGroups()) return new Map(groupIds.map(groupId => [groupId, {}]))
+    const described = new Map<string, GroupSettingValues>()
+    await Promise.all(Array.from(Map.groupBy(groupIds, partitionOf), async ([partition, ids]) => {
+      for (const groupId of ids) {
+        const reply = await this.#ask<GroupSettingsDescribed>(partition, { kind: 'describe-group-settings', groupId })
+        if (reply !== undefined) described.set(groupId, reply.values)
+      }
+    }))
+    return described
+  }
+
+  /** Returns the ids of all groups that have settings, or undefined if a coordinator did not respond. */
+  async list (): Promise<string[] | undefined> {
+    if (await this.#hasNoGroups()) return []
+    const replies = await Promise.all(Array.from(
+      { length: groupsTopic.partitions },
+      async (_, partition) => await this.#ask<GroupSettingsListed>(partition, { kind: 'list-group-settings' })
+    ))
+    return replies.every(reply => reply !== undefined) ? replies.flatMap(({ groupIds }) => groupIds) : undefined
+  }
+
+  async alter (
+    groupId: string,
+    changes: readonly ConfigChange[],
+    replaces: boolean,
+    validateOnly: boolean
+  ): Promise<Outcome> {
+    const ofList = changes.find(({ operation }) => operation === 'append' || operation === 'subtract')
+    if (ofList !== undefined) {
+      return rejection(`${ofList.name} is not a list, so it can only be set or deleted`, ErrorCode.INVALID_CONFIG)
+    }
+    return await this.#ask<GroupAltered>(partitionOf(groupId), {
+      kind: 'alter-group-settings',
+      groupId,
+      changes: changes.map(({ name, operation, value }) => ({ name, value: operation === 'delete' ? null : value })),
+      replaces,
+      validateOnly
+    }) ?? noCoordinator
+  }
+
+  /** Whether current metadata confirms that `__consumer_offsets` does not exist. A query then need not create it. */
+  async #hasNoGroups (): Promise<boolean> {
+    const { coordinators, controller } = this.#gateway
+    if (!coordinators.isTopicMissing) return false
+    const reply = await this.#gateway.callAsync(controller, { kind: 'read-metadata', timeoutMs: attemptMs }, attemptMs)
+    return (reply as Partial<MetadataRead>).errorCode === ErrorCode.NONE && coordinators.isTopicMissing
+  }
+
+  /** Repeats a request until the partition's coordinator replies. Returns undefined when the time is up. */
+  async #ask<R extends Reply> (partition: number, body: ActorRequest): Promise<R | undefined> {
+    const gateway = this.#gateway
+    const { metadata, coordinators, controller, links } = gateway
+    const { name } = groupsTopic
+    while (gateway.now < this.#endMs) {
+      if (coordinators.isTopicMissing) {
+        await gateway.callAsync(controller, { kind: 'create-internal-topic', name, timeoutMs: attemptMs }, attemptMs)
+      }
+      const topic = metadata.byName(name)
+      const leader = topic === undefined || isClosed(topic) ? undefined : leaderOf(metadata, topic, partition)
+      if (leader !== undefined) {
+        const { target, request } = addressTo(leader, links, { ...body }, attemptMs)
+        const reply = await gateway.callAsync(target, request, attemptMs)
+        if (reply.kind !== 'undeliverable') return reply as R
+      }
+      await new Promise<void>(resolve => gateway.onTimer(retryMs, { timeUp: resolve }))
+    }
+    return undefined
+  }
+}
+
+const partitionOf = (groupId: string): number => groupPartition(groupId, groupsTopic.partitions)

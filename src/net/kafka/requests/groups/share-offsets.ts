@@ -1,0 +1,146 @@
+/** DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets. */
+import { noActor, type TopicImage } from '../../../../actors/controller/messages.ts'
+import type { GroupAltered, ShareOffsetsDescribed, ShareProgress } from '../../../../actors/groups/share/messages.ts'
+import { groupProtocolsLevel } from '../../../../base/versions.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { groupsTopic, isClosed } from '../../../../domain/internal-topics.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ApiName, Apis } from '../../../../protocol/apis.ts'
+import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
+import type { ActorRequest } from '../../../gateway/actor-request.ts'
+import { lagIn, partitionRanges } from '../../../gateway/partition-ranges.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Handler } from '../../routes.ts'
+import { done, type Outcome, rejection } from '../admin/config-resources.ts'
+import { distinctBy } from '../distinct.ts'
+import { respondLater } from '../respond-later.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+import { coordinatorError, groupDeadlineMs } from './ask-groups.ts'
+
+type RequestedGroup = RequestOf<Apis['describeShareGroupOffsets']>['groups'][number]
+type DescribedGroup = ResponseOf<Apis['describeShareGroupOffsets']>['groups'][number]
+
+interface TopicProgress {
+  readonly name: string
+  readonly topic: TopicImage | undefined
+  readonly offsets: ShareProgress['offsets']
+}
+
+const unknown = rejection('This topic or partition does not exist.', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+
+/** Builds a handler that first refreshes this thread's metadata, because a name may have passed to another topic. */
+function withCurrentTopics<Name extends ApiName> (
+  handle: (request: RequestOf<Apis[Name]>, context: RequestContext) => Promise<ResponseOf<Apis[Name]>>
+): Handler<Name> {
+  return (exchange, request, context) => {
+    const { gateway } = context
+    const read = gateway.callAsync(gateway.controller, { kind: 'read-metadata', timeoutMs: 0 }, groupDeadlineMs)
+    exchange.session.holdForLargeResponse()
+    respondLater(exchange, read.then(async () => await handle(request, context)))
+    return true
+  }
+}
+
+export const handleDescribeShareGroupOffsets = withCurrentTopics<'describeShareGroupOffsets'>(
+  async (request, context) => {
+    const { gateway } = context
+    const endMs = gateway.now + groupDeadlineMs
+    const groups: DescribedGroup[] = []
+    for (const group of distinctBy(request.groups, ({ groupId }) => groupId)) {
+      if (gateway.now < endMs) groups.push(await describe(group, context))
+      else groups.push({ groupId: group.groupId, errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE })
+    }
+    return { groups }
+  }
+)
+
+async function describe ({ groupId, topics }: RequestedGroup, context: RequestContext): Promise<DescribedGroup> {
+  const reply = await ask<ShareOffsetsDescribed>({ kind: 'describe-share-offsets', groupId }, context)
+  if ('errorCode' in reply) return { groupId, ...reply }
+  const selected = select(topics, reply.topics, context)
+  const started = selected.flatMap(({ topic, offsets }) =>
+    offsets.flatMap(([index, start]) => start < 0 || topic?.partitions[index] === undefined ? [] : { topic, index })
+  )
+  const ranges = await partitionRanges(context.gateway, started)
+  return {
+    groupId,
+    topics: selected.map(({ name, topic, offsets }) => ({
+      name,
+      topicId: topic?.id,
+      partitions: offsets.map(([index, startOffset, finished]) => {
+        const image = topic?.partitions[index]
+        const range = image && ranges.get(image)
+        return { index, startOffset, leaderEpoch: -1, lag: range ? lagIn(range, startOffset, finished) : -1 }
+      })
+    }))
+  }
+}
+
+/** Returns the progress in the requested partitions, with a start offset of -1 where there is none. */
+function select (
+  wanted: RequestedGroup['topics'],
+  stored: readonly ShareProgress[],
+  { metadata }: RequestContext
+): TopicProgress[] {
+  if (wanted === null) {
+    return stored.flatMap(({ id, offsets }) => {
+      const topic = metadata.byId(id)
+      return topic === undefined ? [] : { name: topic.name, topic, offsets }
+    })
+  }
+  const rows = new Map(stored.map(({ id, offsets }) => [id, new Map(offsets.map(row => [row[0], row]))]))
+  return wanted.map(({ name, partitions }) => {
+    const topic = metadata.byName(name)
+    const ofTopic = topic && rows.get(topic.id)
+    return { name, topic, offsets: Array.from(new Set(partitions), index => ofTopic?.get(index) ?? [index, -1, 0]) }
+  })
+}
+
+export const handleAlterShareGroupOffsets = withCurrentTopics<'alterShareGroupOffsets'>(async (request, context) => {
+  const rows = request.topics.map(({ name, partitions }) => {
+    const topic = context.metadata.byName(name)
+    const check = (index: number, startOffset: number): Outcome => {
+      if (topic?.partitions[index] === undefined) return unknown
+      return startOffset < 0 ? rejection('The start offset must not be negative.') : done
+    }
+    return {
+      name,
+      topicId: topic?.id,
+      partitions: partitions.map(one => ({ ...one, ...check(one.index, one.startOffset) }))
+    }
+  })
+  const topics = rows.flatMap(({ topicId, partitions }) => {
+    const valid = partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+    const starts = new Map(valid.map(({ index, startOffset }) => [index, startOffset]))
+    return starts.size === 0 ? [] : [[topicId!, [...starts]] as const]
+  })
+  const outcome = await ask<GroupAltered>({ kind: 'reset-share-offsets', groupId: request.groupId, topics }, context)
+  return { ...outcome, topics: outcome.errorCode === ErrorCode.NONE ? rows : [] }
+})
+
+export const handleDeleteShareGroupOffsets = withCurrentTopics<'deleteShareGroupOffsets'>(async (request, context) => {
+  const rows = distinctBy(request.topics, ({ name }) => name).map(({ name }) => {
+    const topicId = context.metadata.byName(name)?.id
+    return { name, topicId, ...topicId === undefined ? unknown : done }
+  })
+  const topicIds = rows.flatMap(({ topicId }) => topicId ?? [])
+  const outcome = await ask<GroupAltered>({ kind: 'delete-share-offsets', groupId: request.groupId, topicIds }, context)
+  return { ...outcome, topics: outcome.errorCode === ErrorCode.NONE ? rows : [] }
+})
+
+/** Returns the reply of the group's coordinator on this broker, or the error for the client if there is none. */
+async function ask<R extends Reply> (
+  body: ActorRequest & { readonly groupId: string },
+  { gateway, metadata }: RequestContext
+): Promise<R | Outcome> {
+  const failure = (errorCode: number): Outcome => ({ errorCode, errorMessage: null })
+  if (metadata.cluster.featureLevel < groupProtocolsLevel) return failure(ErrorCode.UNSUPPORTED_VERSION)
+  const target = gateway.coordinators.actorOf(body.groupId)
+  if (target === noActor) return failure(ErrorCode.NOT_COORDINATOR)
+  // The groups are still moving out of memory, and that move carries only classic groups.
+  if (isClosed(metadata.byName(groupsTopic.name)!)) return failure(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+  const reply = await gateway.callAsync(target, body, groupDeadlineMs)
+  return reply.kind === 'undeliverable'
+    ? failure(coordinatorError(undeliverableCode(reply as Undeliverable)))
+    : reply as R
+}
