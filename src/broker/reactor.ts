@@ -22,6 +22,7 @@ import { readBurstMs, ReadThrottle } from '../log/reading/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/reading/segment-reader.ts'
 import { findTimestamp } from '../log/reading/timestamp-search.ts'
+import { topicCatalog } from './partitions/topic-catalog.ts'
 import { brokerSecurity, ownerRights, tubeRights } from './security/broker-security.ts'
 import { watchLoop } from './reactor/loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
@@ -260,6 +261,7 @@ class Reactor {
       schedules: ports.schedules,
       zones: ports.zones,
       featureLevel,
+      catalog: topicCatalog(() => this.#gateway),
       tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway),
       ownerRights: config.securityMode === 'off' ? undefined : topic => ownerRights(() => this.#gateway, topic)
     })

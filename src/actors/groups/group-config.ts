@@ -29,6 +29,9 @@ export interface GroupConfig {
    * with it yet.
    */
   readonly allMembersMax: number
+  /** The maximum number of different subscribed patterns in one group, and in all groups together. */
+  readonly patternsMax: number
+  readonly allPatternsMax: number
   /** The maximum size of all groups together: names, member metadata, assignments, and offsets with their metadata. */
   readonly bytesMax: number
   /**
@@ -69,6 +72,8 @@ export const groupConfigDefaults: GroupConfig = {
   groupsMax: 10_000,
   membersMax: 1_000,
   allMembersMax: 50_000,
+  patternsMax: 10,
+  allPatternsMax: 250,
   bytesMax: 256 * 1024 * 1024,
   entryBytesMax: 8 * 1024 * 1024,
   offsetMetadataBytesMax: 4096,

@@ -1,7 +1,7 @@
 /**
  * Coordinates the consumer groups of one {@link GroupTable} while its replica leads. It routes each message to its
  * group, enforces the limits over all groups, and serves the requests that concern several groups. The protocol within
- * one group is in {@link Group}.
+ * a classic group is in {@link Group}, and the newer protocols are in {@link AssignedGroups}.
  *
  * ```
  *   request ──▶ Group: one step, at once ──▶ entries? ── no ──▶ send the replies
@@ -21,18 +21,20 @@ import type { Decisions } from '../../replica/state-machine.ts'
 import { type Actor, type Outbox, type Reply, type Request, undeliverable } from '../../runtime/actor.ts'
 import { Deadline, Deadlines } from '../../runtime/deadlines.ts'
 import { type ReplySink, HeldReplies, reject, rejectJoin, rejectSync } from './replies.ts'
+import { AssignedGroups } from './assigned/assigned-groups.ts'
+import { Reconciler } from './assigned/reconciler.ts'
+import { noCatalog, type TopicCatalog } from './assigned/topic-index.ts'
 import { Budget, type Usage } from './budget.ts'
 import { type GroupConfig, groupConfigDefaults } from './group-config.ts'
+import { GroupDescriptions } from './group-descriptions.ts'
 import type { GroupChanged, GroupEntry } from './group-entry.ts'
-import type { GroupTable, TableGroup } from './group-table.ts'
+import type { GroupTable } from './group-table.ts'
 import { Group, type GroupContext } from './group.ts'
-import { joinBytes, noBytes, objectBytes, textBytes } from './member.ts'
+import { joinBytes, objectBytes, textBytes } from './member.ts'
 import type {
   CheckTopics,
   ContinueGroup,
   DeleteGroups,
-  DescribedGroup,
-  DescribeGroups,
   GroupMessage,
   GroupReply,
   GroupRequest,
@@ -40,7 +42,6 @@ import type {
   Heartbeat,
   JoinGroup,
   LeaveGroup,
-  ListGroups,
   NameTopics,
   OffsetCommit,
   OffsetDelete,
@@ -69,6 +70,10 @@ export interface GroupCoordinatorOptions {
   readonly controller: ActorId
   /** The partition that stores the groups. If omitted, the groups cannot take part in transactions. */
   readonly place?: GroupsPlace
+  /** If omitted, members can join only classic groups. */
+  readonly catalog?: TopicCatalog
+  /** Whether the log accepts entries. If omitted, it always does. */
+  readonly canDecide?: () => boolean
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
   readonly wallMs: (now: number) => number
   /**
@@ -80,8 +85,8 @@ export interface GroupCoordinatorOptions {
 }
 
 /**
- * A group that has members, or clients that were told their member id and are about to join. All other groups exist
- * only in the table of committed state.
+ * A classic group that has members, or clients that were told their member id and are about to join. All other classic
+ * groups exist only in the table of committed state.
  */
 interface LiveGroup {
   readonly group: Group
@@ -100,6 +105,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   readonly #fetches: OffsetFetches
   readonly #transactions: TransactionOffsets
   readonly #offsetExpiry: OffsetExpiry
+  readonly #assigned: AssignedGroups
+  readonly #descriptions: GroupDescriptions
   readonly #shareStates: ShareStateRequests
   readonly #admin: GroupAdminRequests
   readonly #deadlines = new Deadlines(groupTimer)
@@ -125,15 +132,20 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#transactions = new TransactionOffsets({ table, decisions, place, wallMs, inheritedAtMs, waitingMax })
     this.#offsetExpiry = new OffsetExpiry(table, groupId => {
       const live = this.#live.get(groupId)
-      return live === undefined || live.group.state === 'Stable'
+      return live === undefined ? this.#assigned.isSettled(groupId) : live.group.state === 'Stable'
     })
     this.#context = { config: this.#config, usage: this.#budget.live, deadlines: this.#deadlines, wallMs }
+    const { random, catalog = noCatalog, canDecide = () => true } = options
+    const shared = { table, busy: this.#busy, budget: this.#budget, wallMs }
+    const hasClassicMembers = (groupId: string): boolean => this.#live.get(groupId)?.group.isUnused === false
+    this.#assigned = new AssignedGroups({ ...shared, random, catalog, canDecide, hasClassicMembers })
+    this.#descriptions = new GroupDescriptions(table, this.#live, this.#assigned)
     const membership: ShareMembership = {
       hasMembers: groupId => this.#live.has(groupId) || table.groups.get(groupId)?.isEmpty === false,
-      firstCount: () => undefined,
-      membersOn: () => 0
+      firstCount: (groupId, topicId) => this.#assigned.firstCount(groupId, topicId),
+      membersOn: (groupId, topicId, partition) => table.groups.get(groupId)?.roster?.membersOn(topicId, partition) ?? 0
     }
-    const ports = { table, decisions, busy: this.#busy, budget: this.#budget, membership, wallMs }
+    const ports = { ...shared, decisions, membership }
     this.#shareStates = new ShareStateRequests(ports)
     this.#admin = new GroupAdminRequests(ports)
   }
@@ -142,7 +154,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return this.#budget.groups
   }
   get memberCount (): number {
-    return this.#live.values().reduce((count, { group }) => count + group.members.size, 0)
+    return this.#live.values().reduce((count, { group }) => count + group.members.size, this.#assigned.memberCount)
   }
   get usage (): Pick<Usage, 'bytes' | 'committedPartitions' | 'members'> {
     const { bytes, committedPartitions, live: { members } } = this.#budget
@@ -151,7 +163,10 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   /** Restores the groups that have members. Called once, when the replica leads and has applied its whole log. */
   led (out: Outbox, now: number): void {
-    for (const [groupId, { isEmpty }] of this.#table.groups) if (!isEmpty) this.#open(groupId, now)
+    for (const [groupId, { isEmpty, type }] of this.#table.groups) {
+      if (!isEmpty && type === 'classic') this.#open(groupId, now)
+    }
+    this.#assigned.led(now)
     this.#checkTopics(out)
     this.settle(out, now)
   }
@@ -162,6 +177,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     for (const request of this.#busy.waiting()) reject(request, out)
     this.#transactions.deposed(out)
     this.#fetches.deposed(out)
+    this.#assigned.deposed(out)
     this.#deadlines.disarm(out)
   }
 
@@ -194,6 +210,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       this.#resume(step.key, now - step.busySince, out, now)
     }
     this.#fetches.settle(out)
+    this.#assigned.settle(out, now)
     const { size } = this.#table.groups
     if (size === 0) this.#deadlines.clear(this.#expiry)
     else if (this.#expiry.dueMs === Infinity) this.#deadlines.set(this.#expiry, now + expiryCheckMs)
@@ -216,8 +233,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       case 'heartbeat':
         this.#heartbeat(message, out, now)
         break
+      case 'member-heartbeat':
+        this.#assigned.heartbeat(message, out, now)
+        break
       case 'leave-group':
-        this.#leave(message, out, now)
+        if (this.#assigned.hasMembers(message.groupId)) this.#assigned.remove(message, out, now)
+        else this.#leave(message, out, now)
         break
       case 'offset-commit':
         this.#offsets.commit(message, this.#checkCommit(message, now), this.#options.wallMs(now), out)
@@ -248,16 +269,20 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         this.#admin.query(message, out)
         break
       case 'forget-topic':
+        this.#assigned.forgetTopic(message.id)
         if (!this.#table.isEmpty) this.#decide([{ kind: 'topic-gone', id: message.id }], () => {}, out)
         break
       case 'topics-named':
         this.#remove(this.#offsetExpiry.expired(new Map(message.names), this.#retainedSince(now)), out)
         break
       case 'describe-groups':
-        this.#describe(message, out)
+        respond(message, this.#descriptions.describe(message, now), out)
+        break
+      case 'describe-members':
+        respond(message, this.#descriptions.describeMembers(message, now), out)
         break
       case 'list-groups':
-        this.#list(message, out)
+        respond(message, this.#descriptions.list(message, now), out)
         break
       case 'delete-groups':
         this.#delete(message, out)
@@ -267,6 +292,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         break
       case 'group-timer':
         this.#passDeadlines(out, now)
+        this.#assigned.passDeadlines(out, now)
         break
       default:
         unreachable(message)
@@ -304,15 +330,18 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 
   #resume (groupId: string, busyMs: number, out: Outbox, now: number): void {
-    const live = this.#live.get(groupId)!
-    if (live.isUnsaved) this.#budget.live.groups--
-    live.isUnsaved = false
-    this.#count(live)
-    live.group.postpone(busyMs)
+    const live = this.#live.get(groupId)
+    if (live?.isUnsaved === true && this.#table.groups.has(groupId)) {
+      this.#budget.live.groups--
+      live.isUnsaved = false
+    }
+    if (live !== undefined) this.#count(live)
+    live?.group.postpone(busyMs)
+    this.#assigned.resume(groupId, busyMs)
     for (let request = this.#busy.take(groupId); request !== undefined; request = this.#busy.take(groupId)) {
       this.#handle(request, out, now)
     }
-    this.#drop(live)
+    if (live !== undefined) this.#drop(live)
   }
 
   #passDeadlines (out: Outbox, now: number): void {
@@ -386,6 +415,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #checkJoin (request: JoinGroup): number {
     const { groupId, memberId, sessionTimeoutMs } = request
     if (groupId === '') return ErrorCode.INVALID_GROUP_ID
+    if (this.#table.groups.get(groupId)?.type === 'share') return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+    // The client retries until the members of the newer protocol have left, as in a deployment that is rolled back.
+    if (this.#assigned.hasMembers(groupId)) {
+      return memberId === '' ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.UNKNOWN_MEMBER_ID
+    }
     const { sessionTimeoutMinMs, sessionTimeoutMaxMs, groupsMax, allMembersMax, entryBytesMax } = this.#config
     if (sessionTimeoutMs < sessionTimeoutMinMs || sessionTimeoutMs > sessionTimeoutMaxMs) {
       return ErrorCode.INVALID_SESSION_TIMEOUT
@@ -458,6 +492,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   /** Returns the error code that rejects this member's offset commit, or 0 if the commit is allowed. */
   #checkCommit (request: OffsetCommit | JoinedCommit, now: number): number {
     const { groupId, generation } = request
+    const roster = this.#table.groups.get(groupId)?.roster
+    if (roster?.type === 'share') return ErrorCode.GROUP_ID_NOT_FOUND
+    if (roster !== undefined && roster.members.size > 0) {
+      return new Reconciler(roster).checkCommit(request, 'transaction' in request)
+    }
     const live = this.#live.get(groupId)
     if (live !== undefined) return live.group.checkCommit(request, now, 'transaction' in request)
     const isKnown = this.#table.groups.has(groupId)
@@ -473,31 +512,16 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const group = this.#live.get(groupId)?.group
     const rejectRequest = (errorCode: number): void =>
       respond(request, { kind: 'offsets-deleted', correlation, errorCode, topics: [] }, out)
-    if (group === undefined && !this.#table.groups.has(groupId)) return rejectRequest(ErrorCode.GROUP_ID_NOT_FOUND)
+    const saved = this.#table.groups.get(groupId)
+    if ((group ?? saved) === undefined || saved?.type === 'share') return rejectRequest(ErrorCode.GROUP_ID_NOT_FOUND)
     if (group !== undefined && group.state !== 'Empty' && group.protocolType !== 'consumer') {
       return rejectRequest(ErrorCode.NON_EMPTY_GROUP)
     }
-    this.#offsets.delete(request, name => group?.isSubscribed(name) ?? false, out)
+    const read = new Set(saved?.roster?.topicsRead())
+    this.#offsets.delete(request, name => read.has(name) || group?.isSubscribed(name) === true, out)
   }
 
   // --- groups
-
-  #describe (request: DescribeGroups, out: Outbox): void {
-    const groups = request.groupIds.map(groupId =>
-      describe(groupId, this.#live.get(groupId)?.group, this.#table.groups.get(groupId))
-    )
-    respond(request, { kind: 'groups-described', correlation: request.correlation, groups }, out)
-  }
-
-  #list (request: ListGroups, out: Outbox): void {
-    const passes = (filter: readonly string[], value: string): boolean =>
-      filter.length === 0 || filter.some(wanted => wanted.toLowerCase() === value.toLowerCase())
-    const groups = [...new Set([...this.#table.groups.keys(), ...this.#live.keys()])]
-      .map(groupId => describeState(this.#live.get(groupId)?.group, this.#table.groups.get(groupId), groupId))
-      .filter(({ state }) => passes(request.states, state) && passes(request.types, 'classic'))
-      .map(group => ({ ...group, type: 'classic' as const }))
-    respond(request, { kind: 'groups-listed', correlation: request.correlation, groups }, out)
-  }
 
   #delete (request: DeleteGroups, out: Outbox): void {
     const entries: GroupEntry[] = []
@@ -506,7 +530,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       if (group === undefined && !this.#table.groups.has(groupId)) {
         return { groupId, errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
       }
-      if ((group !== undefined && group.state !== 'Empty') || this.#table.staged.has(groupId)) {
+      const hasMembers = (group !== undefined && group.state !== 'Empty') || this.#assigned.hasMembers(groupId)
+      if (hasMembers || this.#table.staged.has(groupId)) {
         return { groupId, errorCode: ErrorCode.NON_EMPTY_GROUP }
       }
       entries.push({ kind: 'gone', id: groupId, at: null })
@@ -539,7 +564,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const { offsetsRetentionMs, emptyRetentionMs } = this.#config
     const wallMs = this.#options.wallMs(now)
     const entries: GroupEntry[] = []
-    for (const [id, { at, isEmpty, offsets }] of this.#table.groups) {
+    for (const [id, { at, isEmpty, offsets, type }] of this.#table.groups) {
+      // A share group that was created again would start at the end of the log, and skip its backlog.
+      if (type === 'share' || this.#assigned.hasMembers(id)) continue
       const isOver = wallMs - at >= (offsets.isEmpty ? emptyRetentionMs : offsetsRetentionMs)
       if (
         isOver && isEmpty && !this.#live.has(id) && !this.#table.staged.has(id) &&
@@ -578,7 +605,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
    */
   #checkTopics (out: Outbox): void {
     const ids = this.#table.staged.topics().union(this.#table.shares.topics()).union(
-      new Set(this.#table.groups.values().flatMap(({ offsets }) => offsets.topics))
+      new Set(
+        this.#table.groups.values().flatMap(({ offsets, roster }) => [...offsets.topics, ...roster?.topicIds ?? []])
+      )
     )
     if (ids.size > 0) {
       out.tell<CheckTopics>(this.#options.controller, { kind: 'check-topics', actor: out.self, ids: [...ids] })
@@ -588,35 +617,6 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #decide (entries: readonly GroupEntry[], decided: (committed: boolean, out: Outbox) => void, out: Outbox): void {
     if (entries.length === 0) decided(true, out)
     else this.#options.decisions.decide(entries, decided, out)
-  }
-}
-
-function describeState (
-  group: Group | undefined,
-  saved: TableGroup | undefined,
-  groupId: string
-): Pick<DescribedGroup, 'groupId' | 'state' | 'protocolType'> {
-  const protocolType = (group ?? saved?.changed)?.protocolType ?? ''
-  return { groupId, protocolType, state: group?.state ?? (saved === undefined ? 'Dead' : 'Empty') }
-}
-
-function describe (groupId: string, group: Group | undefined, saved: TableGroup | undefined): DescribedGroup {
-  const isStable = group?.state === 'Stable'
-  return {
-    ...describeState(group, saved, groupId),
-    errorCode: ErrorCode.NONE,
-    protocolName: (isStable ? group.protocolName : null) ?? '',
-    members: Array.from(
-      group?.members ?? [],
-      ({ memberId, instanceId, clientId, clientHost, protocols, assignment }) => ({
-        memberId,
-        instanceId,
-        clientId,
-        clientHost,
-        metadata: (isStable ? protocols.get(group!.protocolName!) : undefined) ?? noBytes,
-        assignment: isStable ? assignment : noBytes
-      })
-    )
   }
 }
 

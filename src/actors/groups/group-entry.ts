@@ -4,6 +4,7 @@
  * and times are milliseconds since 1970.
  */
 import type { TopicId } from '../../base/ids.ts'
+import type { RosterEntry } from './assigned/entries.ts'
 import type { SettingsChanged, ShareEntry } from './share/entries.ts'
 
 /**
@@ -118,6 +119,7 @@ export type GroupEntry =
   OffsetsEnded |
   OffsetsGone |
   OffsetsExpired |
+  RosterEntry |
   SettingsChanged |
   ShareEntry |
   TopicGone |

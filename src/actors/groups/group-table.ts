@@ -4,15 +4,20 @@
  * they are written.
  */
 import { unreachable } from '../../base/assert.ts'
+import type { TopicId } from '../../base/ids.ts'
 import { changedDeliveryRule } from '../../domain/group-settings.ts'
 import type { StateMachine } from '../../replica/log-entries.ts'
+import type { RosterEntry } from './assigned/entries.ts'
+import { Roster, type SavedRoster } from './assigned/roster.ts'
 import { CommittedOffsets, type SavedTopic } from './committed-offsets.ts'
 import type { GroupAssigned, GroupChanged, GroupEntry } from './group-entry.ts'
 import { memberBytes, noBytes, objectBytes, textBytes } from './member.ts'
+import type { GroupType } from './messages.ts'
 import type { SettingsChanged, ShareEntry } from './share/entries.ts'
 import { type SavedShareStates, ShareStates } from './share/share-states.ts'
 import { type SavedSettings, StoredSettings } from './share/stored-settings.ts'
 import { StagedOffsets, type SavedStaged } from './staged-offsets.ts'
+import { topicsRead } from './subscription.ts'
 import { Usage } from './budget.ts'
 
 export class TableGroup {
@@ -21,6 +26,8 @@ export class TableGroup {
    * joined, so that the group has only offsets.
    */
   changed: GroupChanged | undefined
+  /** The members of a consumer group or share group, which has no `changed`. */
+  roster: Roster | undefined
   readonly offsets: CommittedOffsets
   /** The time of the group's last activity: a new generation or an offset commit. */
   at = 0
@@ -32,11 +39,28 @@ export class TableGroup {
   }
 
   get isEmpty (): boolean {
-    return this.changed === undefined || this.changed.members.length === 0
+    return this.memberCount === 0
+  }
+  get memberCount (): number {
+    return this.roster?.members.size ?? this.changed?.members.length ?? 0
+  }
+  get type (): GroupType {
+    return this.roster?.type ?? 'classic'
+  }
+
+  /** Returns the topics that the members read, or null if there are no members or a subscription cannot be parsed. */
+  topicsRead (): string[] | null {
+    return this.isEmpty ? null : this.roster?.topicsRead() ?? topicsRead(this.changed)
   }
 }
 
-type SavedGroup = readonly [id: string, at: number, changed: GroupChanged | null, offsets: readonly SavedTopic[]]
+type SavedGroup = readonly [
+  id: string,
+  at: number,
+  changed: GroupChanged | null,
+  offsets: readonly SavedTopic[],
+  roster?: SavedRoster
+]
 type Snapshot = readonly [
   groups: readonly SavedGroup[],
   staged?: SavedStaged,
@@ -57,7 +81,8 @@ export class GroupTable implements StateMachine<GroupEntry> {
    * oldest format that can hold the state is written, so that older brokers can read it.
    */
   get form (): string {
-    if (!this.#settings.isEmpty || !this.#shares.isUnused) return 'groups-3'
+    const hasRosters = this.#groups.values().some(({ roster }) => roster !== undefined)
+    if (hasRosters || !this.#settings.isEmpty || !this.#shares.isUnused) return 'groups-3'
     return this.#staged.isUnused ? 'groups-1' : 'groups-2'
   }
   get groups (): ReadonlyMap<string, TableGroup> {
@@ -108,6 +133,11 @@ export class GroupTable implements StateMachine<GroupEntry> {
       case 'offsets-expired':
         for (const [topic, committedAt] of entry.topics) this.#groups.get(entry.id)?.offsets.expire(topic, committedAt)
         break
+      case 'group-type':
+      case 'member':
+      case 'member-gone':
+        this.#enrol(entry)
+        break
       case 'settings':
         this.#configure(entry)
         break
@@ -118,7 +148,10 @@ export class GroupTable implements StateMachine<GroupEntry> {
         this.#share(entry)
         break
       case 'topic-gone':
-        for (const { offsets } of this.#groups.values()) offsets.deleteTopic(entry.id)
+        for (const group of this.#groups.values()) {
+          group.offsets.deleteTopic(entry.id)
+          this.#forgetCounts(group, [entry.id])
+        }
         this.#staged.deleteTopic(entry.id)
         this.#shares.deleteTopic(entry.id)
         break
@@ -133,7 +166,8 @@ export class GroupTable implements StateMachine<GroupEntry> {
   snapshot (): Snapshot {
     const groups = Array.from(
       this.#groups,
-      ([id, { at, changed, offsets }]): SavedGroup => [id, at, changed ?? null, offsets.save()]
+      ([id, { at, changed, offsets, roster }]): SavedGroup =>
+        roster === undefined ? [id, at, changed ?? null, offsets.save()] : [id, at, null, offsets.save(), roster.save()]
     )
     if (this.form === 'groups-3') return [groups, this.#staged.save(), this.#settings.save(), this.#shares.save()]
     return this.#staged.isUnused ? [groups] : [groups, this.#staged.save()]
@@ -145,9 +179,10 @@ export class GroupTable implements StateMachine<GroupEntry> {
     this.#staged = new StagedOffsets(this.#usage, staged)
     this.#settings = new StoredSettings(this.#usage, settings)
     this.#shares = new ShareStates(shares)
-    for (const [id, at, changed, offsets] of groups) {
+    for (const [id, at, changed, offsets, roster] of groups) {
       const group = this.#touch({ id, at })
       if (changed !== null) this.#change(group, changed)
+      if (roster !== undefined) this.#change(group, undefined, Roster.restore(roster))
       group.offsets.restore(offsets)
     }
   }
@@ -164,11 +199,28 @@ export class GroupTable implements StateMachine<GroupEntry> {
     return group
   }
 
-  #change (group: TableGroup, changed: GroupChanged | undefined): void {
-    const growth = changedBytes(changed) - changedBytes(group.changed)
+  #change (group: TableGroup, changed: GroupChanged | undefined, roster?: Roster): void {
+    this.#resize(group, () => Object.assign(group, { changed, roster }))
+  }
+
+  /** Changes a group's members, and counts the change of their size. */
+  #resize (group: TableGroup, change: () => void): void {
+    const before = group.roster?.bytes ?? changedBytes(group.changed)
+    change()
+    const growth = (group.roster?.bytes ?? changedBytes(group.changed)) - before
     group.bytes += growth
     this.#usage.bytes += growth
-    group.changed = changed
+  }
+
+  #enrol (entry: RosterEntry): void {
+    const group = this.#touch(entry)
+    if (group.type !== entry.type) this.#change(group, undefined, new Roster(entry.type))
+    this.#resize(group, () => group.roster!.apply(entry))
+    this.#staged.forgetEnded(entry.at)
+  }
+
+  #forgetCounts (group: TableGroup, ids: readonly TopicId[]): void {
+    if (group.type === 'share') this.#resize(group, () => ids.forEach(id => group.roster!.firstCounts.delete(id)))
   }
 
   #assign ({ id, generation, assignments }: GroupAssigned): void {
@@ -189,7 +241,9 @@ export class GroupTable implements StateMachine<GroupEntry> {
 
   #share (entry: ShareEntry): void {
     const group = this.#groups.get(entry.id)
-    if (group !== undefined) this.#shares.apply(entry, group.offsets)
+    if (group === undefined) return
+    this.#shares.apply(entry, group.offsets)
+    if (entry.kind === 'share-gone') this.#forgetCounts(group, entry.topicIds)
   }
 
   #delete (id: string): void {

@@ -10,9 +10,18 @@ import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { CheckTopics, ForgetTopic } from '../../replica/placement-messages.ts'
 import type { Reply, Request, Message } from '../../runtime/actor.ts'
 import type { MarkersWritten, WriteMarkers } from '../transactions/messages.ts'
+import type { AssignedType } from './assigned/entries.ts'
+import type {
+  AssignedState,
+  DescribeMembers,
+  MemberHeartbeat,
+  MemberHeartbeatTaken,
+  MembersDescribed
+} from './assigned/messages.ts'
 import type { GroupChanged } from './group-entry.ts'
 import type { GroupAlteration, GroupQuery, ShareStateRequest } from './share/messages.ts'
 
+export type GroupType = 'classic' | AssignedType
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
 
 /**
@@ -295,7 +304,7 @@ export interface DescribedGroup {
   /** `Dead` for a group that does not exist. */
   readonly state: GroupState
   readonly protocolType: string
-  /** This field and each member's `metadata` and `assignment` are empty unless the group is stable. */
+  /** This field and each member's `metadata` and `assignment` are empty while a classic group rebalances. */
   readonly protocolName: string
   readonly members: readonly {
     readonly memberId: string
@@ -309,7 +318,7 @@ export interface DescribedGroup {
 
 export interface ListGroups extends Request {
   readonly kind: 'list-groups'
-  /** `states` and `types` are case-insensitive filters. An empty one matches all groups. The only type is `classic`. */
+  /** `states` and `types` are case-insensitive filters. An empty one matches all groups. */
   readonly states: readonly string[]
   readonly types: readonly string[]
 }
@@ -319,8 +328,8 @@ export interface GroupsListed extends Reply {
   readonly groups: readonly {
     readonly groupId: string
     readonly protocolType: string
-    readonly state: GroupState
-    readonly type: 'classic'
+    readonly state: GroupState | AssignedState
+    readonly type: GroupType
   }[]
 }
 
@@ -376,6 +385,8 @@ export type GroupRequest =
   SyncGroup |
   Heartbeat |
   LeaveGroup |
+  MemberHeartbeat |
+  DescribeMembers |
   OffsetCommit |
   TransactionOffsetCommit |
   OffsetFetch |
@@ -394,6 +405,8 @@ export type GroupReply =
   Synced |
   HeartbeatTaken |
   Left |
+  MemberHeartbeatTaken |
+  MembersDescribed |
   OffsetsCommitted |
   OffsetsFetched |
   OffsetsDeleted |
@@ -410,6 +423,8 @@ const kinds: { readonly [Kind in GroupMessage['kind']]: true } = {
   'sync-group': true,
   heartbeat: true,
   'leave-group': true,
+  'member-heartbeat': true,
+  'describe-members': true,
   'offset-commit': true,
   'transaction-offset-commit': true,
   'offset-fetch': true,

@@ -6,7 +6,6 @@
 import type { TopicId } from '../../base/ids.ts'
 import type { OffsetsExpired } from './group-entry.ts'
 import type { GroupTable, TableGroup } from './group-table.ts'
-import { topicsRead } from './subscription.ts'
 
 export class OffsetExpiry {
   readonly #table: GroupTable
@@ -32,7 +31,7 @@ export class OffsetExpiry {
     const entries: OffsetsExpired[] = []
     for (const [id, group] of this.#table.groups) {
       const idle = this.#idle(id, group, moment)
-      const read = idle.length === 0 ? null : group.isEmpty ? [] : topicsRead(group.changed)
+      const read = idle.length === 0 ? null : group.isEmpty ? [] : group.topicsRead()
       if (read === null) continue
       const kept = new Set(read)
       const topics = idle.filter(([topic]) => names.has(topic) && !kept.has(names.get(topic)!))
@@ -44,13 +43,15 @@ export class OffsetExpiry {
   /**
    * Returns the topics that have had no offset commit from this group since `moment`. Returns none during a rebalance.
    * Also returns none if the last member left after `moment`, because that member may have been reading any topic.
+   * A share group's offsets never expire, because it would start at the end of the log and skip its backlog.
    */
   #idle (
     groupId: string,
-    { changed, offsets, isEmpty }: TableGroup,
+    { changed, roster, type, offsets, isEmpty }: TableGroup,
     moment: number
   ): ReturnType<TableGroup['offsets']['idleSince']> {
-    return !this.#isSettled(groupId) || (isEmpty && changed !== undefined && changed.at > moment)
+    const changedAt = (roster ?? changed)?.at ?? -Infinity
+    return type === 'share' || !this.#isSettled(groupId) || (isEmpty && changedAt > moment)
       ? []
       : offsets.idleSince(moment)
   }

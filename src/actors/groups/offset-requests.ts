@@ -14,7 +14,6 @@ import type { GroupTable } from './group-table.ts'
 import { type Caller, objectBytes, textBytes } from './member.ts'
 import type { CommittedGroup, GroupReply, ListCommitted, OffsetCommit, OffsetDelete } from './messages.ts'
 import { stagedOffsetBytes } from './staged-offsets.ts'
-import { topicsRead } from './subscription.ts'
 import type { JoinedCommit } from './transaction-offsets.ts'
 
 const nothing = new Usage()
@@ -115,18 +114,18 @@ export class OffsetRequests {
     const groups: CommittedGroup[] = []
     let remaining = partitionsMax
     let omitted = 0
-    for (const [groupId, { changed, offsets, at, type }] of this.#table.groups) {
+    for (const [groupId, group] of this.#table.groups) {
+      const { offsets, at, type, memberCount: members } = group
       if (offsets.isEmpty) continue
       const { partitionCount } = offsets
       if (partitionCount > remaining) omitted++
       else {
         remaining -= partitionCount
-        const members = changed?.members.length ?? 0
         const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
         const progress = type === 'share'
           ? { topics: shares.progress(groupId, offsets), isOrdered: settings.of(groupId).share.isOrdered }
           : { topics: offsets.list() }
-        groups.push({ groupId, members, idleMs, subscribed: topicsRead(changed), ...progress })
+        groups.push({ groupId, members, idleMs, subscribed: group.topicsRead(), ...progress })
       }
     }
     out.tell(replyTo, { kind: 'committed-listed', correlation, groups, omitted } as GroupReply)

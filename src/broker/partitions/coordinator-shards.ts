@@ -1,4 +1,5 @@
 /** Creates the actors that run the group and transaction coordinators, one per partition of their internal topics. */
+import type { TopicCatalog } from '../../actors/groups/assigned/topic-index.ts'
 import { partitionBytesMax } from '../../actors/groups/group-config.ts'
 import { GroupCoordinator } from '../../actors/groups/group-coordinator.ts'
 import type { GroupEntry } from '../../actors/groups/group-entry.ts'
@@ -43,12 +44,13 @@ export interface ShardParts {
   readonly random: RandomSource
   readonly clock: Clock
   readonly network: ActorId
+  readonly catalog: TopicCatalog
 }
 
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { config, random, clock, network }: ShardParts
+  { config, random, clock, network, catalog }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const wallMs = (): number => clock.wallMs()
@@ -63,12 +65,14 @@ export function openShard (
         inheritedAtMs,
         config: { ...groupConfig(config), bytesMax: partitionBytesMax },
         place: { topicId, partition, network },
+        catalog,
+        canDecide: () => host.canDecide,
         table: host.machine,
         decisions: host
       }),
       takes: isGroupMessage,
-      // A heartbeat only keeps its member alive and writes nothing to the log.
-      needsNoLog: ({ kind }) => kind === 'heartbeat'
+      // An ordinary heartbeat only keeps its member alive and writes nothing to the log.
+      needsNoLog: ({ kind }) => kind === 'heartbeat' || kind === 'member-heartbeat'
     })
   }
   return new CoordinatorShard({

@@ -1,5 +1,6 @@
 /** Creates the partitions of a reactor thread: opens and replays each log, and wires it to the thread's services. */
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
+import type { TopicCatalog } from '../../actors/groups/assigned/topic-index.ts'
 import type { TubeRights } from '../../actors/jobs/job-access.ts'
 import { jobLimitsOf } from '../../actors/jobs/job-limits.ts'
 import type { PendingJobs } from '../../actors/jobs/pending-jobs.ts'
@@ -84,6 +85,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly featureLevel: () => number
   /** The ACL checks for tubes, and (below) for the owners of schedules. Both are undefined if security is off. */
   readonly tubeRights: TubeRights | undefined
+  readonly catalog: TopicCatalog
   readonly ownerRights: ((topic: string) => OwnerRights) | undefined
 }
 

@@ -33,6 +33,7 @@ import {
   handleOffsetFetch,
   handleSyncGroup
 } from './requests/groups/groups.ts'
+import { handleDescribeMembers, handleMemberHeartbeat } from './requests/groups/members.ts'
 import { handleHalfCheck } from './requests/pending/half-check.ts'
 import { handleHalfState } from './requests/pending/halves.ts'
 import { jobRoutes } from './requests/jobs/jobs.ts'
@@ -180,6 +181,10 @@ export const routes: Routes = {
   syncGroup: handleSyncGroup,
   heartbeat: handleHeartbeat,
   leaveGroup: handleLeaveGroup,
+  consumerGroupHeartbeat: handleMemberHeartbeat,
+  consumerGroupDescribe: handleDescribeMembers,
+  shareGroupHeartbeat: handleMemberHeartbeat,
+  shareGroupDescribe: handleDescribeMembers,
   offsetCommit: handleOffsetCommit,
   offsetFetch: handleOffsetFetch,
   offsetDelete: handleOffsetDelete,

@@ -5,7 +5,19 @@ import { distinctGroups } from '../requests/groups/groups.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations } from './authorized-operations.ts'
 import { audited, changeOf, nameOrId, routine, topicRows } from './changes.ts'
-import { cluster, type Denial, group, named, type Need, needs, shows, topic, transaction } from './needs.ts'
+import {
+  both,
+  cluster,
+  type Denial,
+  denialOf,
+  group,
+  named,
+  type Need,
+  needs,
+  shows,
+  topic,
+  transaction
+} from './needs.ts'
 import { deniedTopic, deniedTopics, eachTopic, type RequestedTopic } from './partition-rows.ts'
 import {
   amended,
@@ -124,7 +136,45 @@ const auditedRemoval = audited<'leaveGroup'>(({ groupId, members }) =>
     : []
 )
 
+/** The coordinator checks the topics that a pattern matches, and all topics again whenever the ACLs change. */
+const joinsGroup = both(
+  readsGroup,
+  (exchange, { subscribedTopicNames }: Request<'shareGroupHeartbeat'>, context) =>
+    subscribedTopicNames?.values().map(name => describesTopic(exchange, { name }, context)).find(Boolean)
+)
+
+type Assignment = { readonly topicPartitions: ReadonlyArray<{ readonly topicName: string }> }
+interface GroupRow {
+  readonly groupId: string
+  readonly members?:
+    ReadonlyArray<{ readonly assignment: Assignment, readonly targetAssignment?: Assignment }> |
+    undefined
+  readonly authorizedOperations?: number | undefined
+}
+
+const describesNamedGroup = needs(Describe, named(group, itself))
+const deniedGroup = (groupId: string, denial: Denial): Denial & { groupId: string } => ({ groupId, ...denial })
+
+/** As in Kafka, a group is not described at all if it is assigned a topic that the client may not see. */
+function shownGroups<Row extends GroupRow> (
+  { groups }: { readonly groups: readonly Row[] },
+  exchange: Exchange,
+  context: RequestContext
+): { groups: Array<Row | ReturnType<typeof deniedGroup>> } {
+  const isShown = (assignment?: Assignment): boolean =>
+    assignment?.topicPartitions.every(({ topicName: name }) => showsTopic(exchange, { name }, context)) ?? true
+  return {
+    groups: groups.map(row =>
+      row.members?.every(({ assignment, targetAssignment }) => isShown(assignment) && isShown(targetAssignment)) ===
+        false
+        ? deniedGroup(row.groupId, denialOf(Describe, topic))
+        : { ...row, authorizedOperations: allowedOperations(row.authorizedOperations, group, row, exchange, context) }
+    )
+  }
+}
+
 type GroupApi =
+  `${'consumer' | 'share'}Group${'Heartbeat' | 'Describe'}` |
   'findCoordinator' |
   'heartbeat' |
   `${'join' | 'sync' | 'leave'}Group` |
@@ -150,6 +200,16 @@ export const groupRules: Rules<GroupApi> = {
   syncGroup: whole(readsGroup, denial => ({ ...denial, assignment: new Uint8Array(0) })),
   heartbeat: whole(readsGroup, denial => denial),
   leaveGroup: chain(whole(readsGroup, denial => denial), auditedRemoval),
+  consumerGroupHeartbeat: whole(joinsGroup, denial => denial),
+  shareGroupHeartbeat: whole(joinsGroup, denial => denial),
+  consumerGroupDescribe: chain(
+    each('groupIds', 'groups', describesNamedGroup, deniedGroup),
+    amended<'consumerGroupDescribe'>(shownGroups)
+  ),
+  shareGroupDescribe: chain(
+    each('groupIds', 'groups', describesNamedGroup, deniedGroup),
+    amended<'shareGroupDescribe'>(shownGroups)
+  ),
   offsetCommit: chain(
     whole(readsGroup, (denial, request) => deniedTopics(denial, request)),
     eachTopic(readsTopic, {}),
@@ -165,7 +225,7 @@ export const groupRules: Rules<GroupApi> = {
     )
   ),
   describeGroups: chain(
-    each('groups', 'groups', needs(Describe, named(group, itself)), (groupId, denial) => ({
+    each('groups', 'groups', describesNamedGroup, (groupId, denial) => ({
       groupId,
       ...denial,
       groupState: '',
@@ -185,7 +245,7 @@ export const groupRules: Rules<GroupApi> = {
     (exchange, row, context) => showsAllGroups(exchange, row, context) || showsGroup(exchange, row, context)
   ),
   deleteGroups: chain(
-    each('groupNames', 'results', needs(Delete, named(group, itself)), (groupId, denial) => ({ groupId, ...denial })),
+    each('groupNames', 'results', needs(Delete, named(group, itself)), deniedGroup),
     audited(
       ({ groupNames }) => groupNames.map(name => changeOf(group, name)),
       ({ results }) => results.map(({ groupId, errorCode }) => ({ name: groupId, errorCode }))

@@ -28,7 +28,7 @@ import type { offsetDelete } from '../../../../protocol/apis/offset-delete.ts'
 import type { offsetFetch } from '../../../../protocol/apis/offset-fetch.ts'
 import type { syncGroup } from '../../../../protocol/apis/sync-group.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
-import type { Exchange } from '../../session.ts'
+import type { Exchange, Session } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
 import { askSeveral } from '../ask-several.ts'
@@ -44,6 +44,11 @@ const tryAgain = ErrorCode.NOT_COORDINATOR
 
 /** The longest wait for a JoinGroup or SyncGroup, which can take as long as any member's rebalance timeout. */
 const joinDeadlineMsMax = 31 * 60_000
+
+/** Identifies a member's client in the descriptions of its group. */
+export function clientOf ({ clientId, connection }: Session): { clientId: string, clientHost: string } {
+  return { clientId: clientId ?? '', clientHost: `/${connection.remote.replace(/:\d+$/, '')}` }
+}
 
 export function handleJoinGroup (
   exchange: Exchange,
@@ -62,8 +67,7 @@ export function handleJoinGroup (
       groupId,
       memberId,
       instanceId: groupInstanceId,
-      clientId: session.clientId ?? '',
-      clientHost: `/${session.connection.remote.replace(/:\d+$/, '')}`,
+      ...clientOf(session),
       sessionTimeoutMs,
       rebalanceTimeoutMs,
       protocolType,

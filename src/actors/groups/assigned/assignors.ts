@@ -1,0 +1,189 @@
+/**
+ * Computes the partitions that each member should have. An assignor that is given its own result as the current
+ * assignment changes nothing, so a new coordinator leaves a balanced group alone.
+ */
+import type { TopicId } from '../../../base/ids.ts'
+import type { RosterMember } from './entries.ts'
+import { merged, type NamedPartitions } from './partitions.ts'
+
+export type Subscriber = Pick<RosterMember, 'memberId' | 'instanceId' | 'assigned'>
+
+export interface SubscribedTopic {
+  readonly id: TopicId
+  readonly name: string
+  readonly partitionCount: number
+  /** At least one member. All topics list their subscribers in the same order. */
+  readonly subscribers: readonly Subscriber[]
+}
+
+/** A partition and a member that should read it. */
+type Pair = readonly [topic: SubscribedTopic, partition: number, member: Subscriber]
+
+const assignors = { uniform, range, simple }
+export type AssignorName = keyof typeof assignors
+/** The assignors that members of consumer groups may ask for. The first is the default. */
+export const consumerAssignors: readonly AssignorName[] = ['uniform', 'range']
+
+/** Bounds the time that `uniform` spends on balancing. If it stops early, every partition still has an owner. */
+const comparisonsMax = 50_000_000
+
+/** Returns the partitions by member id. Members without partitions are omitted. */
+export function assign (assignor: AssignorName, topics: readonly SubscribedTopic[]): Map<string, NamedPartitions[]> {
+  const byMember = Map.groupBy(assignors[assignor](topics), ([, , { memberId }]) => memberId)
+  return new Map(Array.from(byMember, ([memberId, pairs]) => [
+    memberId,
+    merged(pairs.map(([{ id, name }, partition]) => ({ id, name, partitions: [partition] })))
+  ]))
+}
+
+/** Gives each member consecutive partitions, which are the same in topics of equal size and equal subscribers. */
+function* range (topics: readonly SubscribedTopic[]): Generator<Pair> {
+  const keyOf = ({ instanceId, memberId }: Subscriber): string =>
+    instanceId === null ? `1${memberId}` : `0${instanceId}`
+  for (const topic of topics) {
+    const members = topic.subscribers.toSorted((a, b) => keyOf(a) < keyOf(b) ? -1 : 1)
+    let partition = 0
+    for (const [index, member] of members.entries()) {
+      const end = partition + Math.ceil((topic.partitionCount - partition) / (members.length - index))
+      while (partition < end) yield [topic, partition++, member]
+    }
+  }
+}
+
+/** The subscribers of one or more topics. The partitions of those topics are interchangeable among them. */
+type Pool = readonly Load[]
+type Partition = readonly [topic: SubscribedTopic, partition: number]
+
+/** The partitions that `uniform` has given to a member so far. */
+class Load {
+  readonly id: number
+  readonly byPool = new Map<Pool, Partition[]>()
+  count = 0
+
+  constructor (id: number) {
+    this.id = id
+  }
+
+  push (pool: Pool, partition: Partition): void {
+    if (!this.byPool.has(pool)) this.byPool.set(pool, [])
+    this.byPool.get(pool)!.push(partition)
+    this.count++
+  }
+
+  pop (pool: Pool): Partition {
+    const partitions = this.byPool.get(pool)!
+    if (partitions.length === 1) this.byPool.delete(pool)
+    this.count--
+    return partitions.pop()!
+  }
+}
+
+/** Evens out the members' numbers of partitions, and moves a partition only if that improves the balance. */
+function* uniform (topics: readonly SubscribedTopic[]): Generator<Pair> {
+  const loads = new Map(Array.from(membersOf(topics), (member, id) => [member, new Load(id)]))
+  const pools = new Map<SubscribedTopic, Pool>()
+  for (const same of Map.groupBy(topics, topic => topic.subscribers.map(one => loads.get(one)!.id).join()).values()) {
+    const pool = same[0]!.subscribers.map(member => loads.get(member)!)
+    for (const topic of same) pools.set(topic, pool)
+  }
+  const current = currentPairs(topics)
+  // Members give up their last partitions first. In this order those come from all topics, so a busy one is shared.
+  for (const [topic, partition, member] of [...current.values()].flat().sort((a, b) => a[1] - b[1])) {
+    loads.get(member)!.push(pools.get(topic)!, [topic, partition])
+  }
+  for (const [topic, pool] of [...pools].sort((a, b) => a[1].length - b[1].length)) {
+    const owned = new Set(current.get(topic)!.map(([, partition]) => partition))
+    for (const partition of partitionsOf(topic)) {
+      if (!owned.has(partition)) lightest(pool).push(pool, [topic, partition])
+    }
+  }
+  balance([...loads.values()])
+  for (const [member, { byPool }] of loads) {
+    for (const [topic, partition] of [...byPool.values()].flat()) yield [topic, partition, member]
+  }
+}
+
+/** Moves partitions from the most loaded members to subscribers that have at least two fewer. */
+function balance (loads: readonly Load[]): void {
+  let comparisons = 0
+  for (let hasMoved = true; hasMoved;) {
+    hasMoved = false
+    for (const donors = [...loads]; donors.length > 0 && comparisons < comparisonsMax; comparisons += donors.length) {
+      const donor = donors.reduce((most, load) => load.count > most.count ? load : most)
+      const pool = donor.byPool.keys().find(pool => {
+        comparisons += pool.length
+        return lightest(pool).count < donor.count - 1
+      })
+      if (pool === undefined) donors.splice(donors.indexOf(donor), 1)
+      else lightest(pool).push(pool, donor.pop(pool))
+      hasMoved ||= pool !== undefined
+    }
+  }
+}
+
+function lightest (pool: Pool): Load {
+  return pool.reduce((least, load) => load.count < least.count ? load : least)
+}
+
+/**
+ * The assignor of share groups. It pairs the partitions and subscribers of each topic until all have a partner. Topics
+ * are handled separately, or a member could end up with only an idle topic.
+ */
+function* simple (topics: readonly SubscribedTopic[]): Generator<Pair> {
+  for (const [topic, pairs] of currentPairs(topics)) {
+    const [partitions, members] = [partitionsOf(topic), topic.subscribers]
+    if (partitions.length >= members.length) {
+      const current = pairs.map(([, partition, member]) => [partition, member] as const)
+      for (const [partition, member] of spread(partitions, members, current)) yield [topic, partition, member]
+    } else {
+      const current = pairs.map(([, partition, member]) => [member, partition] as const)
+      for (const [member, partition] of spread(members, partitions, current)) yield [topic, partition, member]
+    }
+  }
+}
+
+/** Spreads items evenly over bins, and leaves an item in its current bin where that is possible. */
+function spread<Item, Bin> (
+  items: readonly Item[],
+  bins: readonly Bin[],
+  current: ReadonlyArray<readonly [Item, Bin]>
+): Map<Item, Bin> {
+  const placed = new Map<Item, Bin>()
+  const counts = new Map<Bin, number>()
+  const share = Math.floor(items.length / bins.length)
+  let extras = items.length % bins.length
+  const place = (item: Item, bin: Bin): boolean => {
+    if (placed.has(item)) return true
+    const count = counts.get(bin) ?? 0
+    if (count > share || (count === share && extras === 0)) return false
+    if (count === share) extras--
+    counts.set(bin, count + 1)
+    placed.set(item, bin)
+    return true
+  }
+  for (const [item, bin] of current) place(item, bin)
+  let next = 0
+  for (const item of items) while (!place(item, bins[next]!)) next++
+  return placed
+}
+
+/** Returns the part of the current assignment that the subscriptions still allow. */
+function currentPairs (topics: readonly SubscribedTopic[]): Map<SubscribedTopic, Pair[]> {
+  const grants = membersOf(topics).values().flatMap(member => member.assigned.map(grant => ({ ...grant, member })))
+  const byTopic = Map.groupBy(grants, ({ id }) => id)
+  return new Map(topics.map(topic => [
+    topic,
+    (byTopic.get(topic.id) ?? [])
+      .filter(({ member }) => topic.subscribers.includes(member))
+      .flatMap(({ member, partitions }) => partitions.map((partition): Pair => [topic, partition, member]))
+      .filter(([, partition]) => partition < topic.partitionCount)
+  ]))
+}
+
+function membersOf (topics: readonly SubscribedTopic[]): Set<Subscriber> {
+  return new Set(topics.values().flatMap(({ subscribers }) => subscribers))
+}
+
+function partitionsOf ({ partitionCount }: SubscribedTopic): number[] {
+  return Array.from({ length: partitionCount }, (_, partition) => partition)
+}

@@ -1,0 +1,19 @@
+/** Lets the group coordinators read their thread's copies of the metadata and the ACLs. */
+import type { TopicCatalog } from '../../actors/groups/assigned/topic-index.ts'
+import { Operation, ResourceType } from '../../domain/acl.ts'
+import { isInternal } from '../../domain/internal-topics.ts'
+import type { Gateway } from '../../net/gateway/gateway.ts'
+
+/** @param current  returns the thread's network actor, which is replaced when it restarts */
+export function topicCatalog (current: () => Gateway | undefined): TopicCatalog {
+  return {
+    revision: () => current()?.metadata.ready === true ? current()!.metadata.revision : undefined,
+    topics: () =>
+      [...current()!.metadata.topics()].filter(topic => !isInternal(topic))
+        .map(({ id, name, partitions }) => ({ id, name, partitionCount: partitions.length })),
+    aclVersion: () => current()?.security?.tables.version ?? 0,
+    canDecide: caller => current()!.rights?.restricts(caller) !== true || current()!.security!.isCurrent,
+    mayDescribe: (caller, topic) =>
+      current()!.rights?.shows(caller, Operation.Describe, ResourceType.Topic, topic) !== false
+  }
+}

@@ -1,0 +1,148 @@
+/** Translates the heartbeats and descriptions of consumer groups and share groups to the coordinator's messages. */
+import type {
+  DescribedMember,
+  MemberHeartbeat,
+  MemberHeartbeatTaken,
+  MembersDescribed,
+  Rejection
+} from '../../../../actors/groups/assigned/messages.ts'
+import type { TopicId } from '../../../../base/ids.ts'
+import { groupProtocolsLevel } from '../../../../base/versions.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { consumerGroupDescribe } from '../../../../protocol/apis/consumer-group-describe.ts'
+import type { consumerGroupHeartbeat } from '../../../../protocol/apis/consumer-group-heartbeat.ts'
+import type { shareGroupHeartbeat } from '../../../../protocol/apis/share-group-heartbeat.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { groupOperations, operationsNotRequested } from '../authorized-operations.ts'
+import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
+import { clientOf } from './groups.ts'
+
+/** The requests and responses of share groups have a subset of the fields of consumer groups. */
+type Heartbeat = RequestOf<typeof shareGroupHeartbeat> & Partial<RequestOf<typeof consumerGroupHeartbeat>>
+type Description = ResponseOf<typeof consumerGroupDescribe>['groups'][number]
+type MemberRow = NonNullable<Description['members']>[number]
+
+const consumerProtocol = 1
+
+export function handleMemberHeartbeat (exchange: Exchange, request: Heartbeat, context: RequestContext): boolean {
+  type Response = ResponseOf<typeof consumerGroupHeartbeat>
+  // Only version 0 lets the coordinator choose the member id.
+  const lacksId = request.memberId === '' && exchange.version > 0
+  const problem = checkLevel(context) ??
+    (lacksId ? { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the member id is empty' } : undefined)
+  if (problem !== undefined) {
+    exchange.respond(problem satisfies Response)
+    return true
+  }
+  askGroup(
+    exchange,
+    context,
+    heartbeatOf(exchange, request, context),
+    groupDeadlineMs,
+    (errorCode): Response => ({ errorCode }),
+    ({ errorCode, errorMessage, memberId, epoch, intervalMs, assignment }: MemberHeartbeatTaken): Response => ({
+      errorCode,
+      errorMessage,
+      memberId,
+      memberEpoch: epoch,
+      heartbeatIntervalMs: intervalMs,
+      assignment: assignment &&
+        { topicPartitions: assignment.map(({ id, partitions }) => ({ topicId: id, partitions })) }
+    })
+  )
+  return true
+}
+
+function heartbeatOf (
+  { api, session }: Exchange,
+  request: Heartbeat,
+  { gateway }: RequestContext
+): Omit<MemberHeartbeat, 'replyTo' | 'correlation'> {
+  const { groupId, memberId, rackId, instanceId = null, rebalanceTimeoutMs = -1 } = request
+  const { principal, host, listener } = session.caller
+  return {
+    kind: 'member-heartbeat',
+    type: api.name === 'shareGroupHeartbeat' ? 'share' : 'consumer',
+    groupId,
+    memberId,
+    epoch: request.memberEpoch,
+    instanceId,
+    rackId,
+    ...clientOf(session),
+    caller: gateway.security === undefined ? null : { principal, host, listener },
+    rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? null : rebalanceTimeoutMs,
+    topics: request.subscribedTopicNames,
+    pattern: request.subscribedTopicRegex ?? null,
+    assignor: request.serverAssignor ?? null,
+    owned: request.topicPartitions?.map(({ topicId, partitions }) => ({ id: topicId as TopicId, partitions })) ?? null
+  }
+}
+
+export function handleDescribeMembers (
+  exchange: Exchange,
+  request: RequestOf<typeof consumerGroupDescribe>,
+  context: RequestContext
+): boolean {
+  const type = exchange.api.name === 'shareGroupDescribe' ? 'share' : 'consumer'
+  const groups = [...new Set(request.groupIds)].map(groupId => ({ groupId }))
+  const authorizedOperations = request.includeAuthorizedOperations ? groupOperations : operationsNotRequested
+  const problem = checkLevel(context)
+  if (problem !== undefined) {
+    exchange.respond({ groups: groups.map((group): Description => ({ ...group, ...problem })) })
+    return true
+  }
+  askGroups(exchange, context, {
+    groups,
+    request: groups => ({ kind: 'describe-members', type, groupIds: groups.map(({ groupId }) => groupId) }),
+    rows: reply => (reply as MembersDescribed).groups,
+    rejected: ({ groupId }, errorCode) => ({ groupId, errorCode, errorMessage: null }),
+    respond: groups => ({
+      groups: groups.map((group): Description =>
+        'errorCode' in group ? group : {
+          groupId: group.groupId,
+          groupState: group.state,
+          groupEpoch: group.epoch,
+          assignmentEpoch: group.epoch,
+          assignorName: group.assignor,
+          members: group.members.map(memberRow),
+          authorizedOperations
+        }
+      )
+    })
+  })
+  return true
+}
+
+function memberRow (member: DescribedMember): MemberRow {
+  const { memberId, instanceId, rackId, clientId, clientHost } = member
+  const rows = (topics: DescribedMember['assigned']): MemberRow['assignment'] => ({
+    topicPartitions: topics.map(({ id, name, partitions }) => ({ topicId: id, topicName: name, partitions }))
+  })
+  return {
+    memberId,
+    instanceId,
+    rackId,
+    memberEpoch: member.epoch,
+    clientId,
+    clientHost,
+    subscribedTopicNames: member.topics,
+    subscribedTopicRegex: member.pattern,
+    assignment: rows(member.assigned),
+    targetAssignment: rows(member.target),
+    memberType: consumerProtocol
+  }
+}
+
+/** UNSUPPORTED_VERSION makes admin clients and franz-go fall back to the classic APIs, and ends other consumers. */
+function checkLevel (
+  { metadata: { cluster: { featureLevel }, hasSeenController } }: RequestContext
+): Rejection | undefined {
+  if (featureLevel >= groupProtocolsLevel) return undefined
+  return {
+    // A broker that has just started may not have learned the cluster's level yet.
+    errorCode: hasSeenController && featureLevel > 0 ? ErrorCode.UNSUPPORTED_VERSION : ErrorCode.NOT_COORDINATOR,
+    errorMessage: `this protocol needs feature level ${groupProtocolsLevel}, and the cluster is at ${featureLevel}`
+  }
+}
