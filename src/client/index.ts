@@ -106,6 +106,14 @@ export type {
 export type { DeadLetter, FailedMessage, FailureInfo, RetriedMessage } from './retries/failed-message.ts'
 export type { RetryingConsumer, RetryingConsumerOptions, RetryingRunOptions } from './retries/retrying-consumer.ts'
 export type { RetryMode, RetryPolicy } from './retries/retry-policy.ts'
+export type {
+  ShareConsumer,
+  ShareConsumerOptions,
+  ShareContext,
+  SharedMessage,
+  ShareHandler,
+  ShareRunOptions
+} from './share/share-consumer.ts'
 export { type CheckedMessage, TransactionState } from './half/transaction-state.ts'
 export type {
   DecidedMessage,

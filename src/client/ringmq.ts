@@ -22,6 +22,7 @@ import { Reader, type ReaderOptions } from './reader/reader.ts'
 import { DeadLetters, type DeadLettersOptions } from './retries/dead-letters.ts'
 import { RetryingConsumer, type RetryingConsumerOptions } from './retries/retrying-consumer.ts'
 import { type TransactionOptions, TransactionProducer } from './half/transaction-producer.ts'
+import { ShareConsumer, type ShareConsumerOptions } from './share/share-consumer.ts'
 import { Table, type TableOptions } from './table/table.ts'
 import { TransactionalConsumer } from './transactions/transactional-consumer.ts'
 
@@ -217,6 +218,18 @@ export class RingMQ {
     options: RetryingConsumerOptions<Key, Value>
   ): RetryingConsumer<Key, Value> {
     return new RetryingConsumer(options, this.#runs, this.#open)
+  }
+
+  /**
+   * Creates a member of a share group. Any number of them can work on one partition, and with `orderBy` each key's
+   * messages are still processed in order.
+   *
+   * @example
+   * const consumer = client.shareConsumer({ group: 'mails', topics: ['orders'], orderBy: 'key' })
+   * await consumer.run(({ value }) => sendMail(value), { concurrency: 20 })
+   */
+  shareConsumer<Key = Buffer, Value = Buffer> (options: ShareConsumerOptions<Key, Value>): ShareConsumer<Key, Value> {
+    return new ShareConsumer(options, this.#runs, this.#open)
   }
 
   /**

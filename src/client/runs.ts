@@ -12,7 +12,7 @@ import { parseDuration } from '../base/text/units.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
 import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
-import { sleep, startTimer, untilAborted } from './timers.ts'
+import { endsWithin, startTimer, untilAborted } from './timers.ts'
 import { warnOnce } from './warnings.ts'
 
 /** Options of `close`. */
@@ -58,7 +58,7 @@ interface Run {
 }
 
 /** After `close` has timed out, a consumer has this long to commit its finished work and leave its group. */
-const lastRequestsMs = 500
+export const lastRequestsMs = 500
 /**
  * The minimum time that closing a client gives a `for await` or `poll` loop to finish its current messages. A client is
  * usually closed from outside the loop, so the loop's body may be sending at that moment.
@@ -192,13 +192,6 @@ export class Runs {
   async #ended (): Promise<void> {
     await Promise.all(Array.from(this.#runs, ({ ended }) => ended))
   }
-}
-
-async function endsWithin (work: Promise<void>, ms: number): Promise<boolean> {
-  const ended = new AbortController()
-  work.then(() => ended.abort())
-  await sleep(ms, ended.signal)
-  return ended.signal.aborted
 }
 
 /** Returns the timeout passed to `close`. `options` can be anything, because `close` may be an event listener. */

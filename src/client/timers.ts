@@ -38,3 +38,11 @@ export async function untilAborted<T> (work: Promise<T>, signal: AbortSignal): P
     signal.removeEventListener('abort', end)
   }
 }
+
+/** Waits at most `ms` for `work`, which must not reject, and returns whether it has ended. */
+export async function endsWithin (work: Promise<unknown>, ms: number): Promise<boolean> {
+  const ended = new AbortController()
+  work.then(() => ended.abort())
+  await sleep(ms, ended.signal)
+  return ended.signal.aborted
+}

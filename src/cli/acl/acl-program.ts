@@ -8,6 +8,7 @@ export const roles: Readonly<Record<Role, string>> = {
   producer: 'sends to a --topic, also in transactions, or puts jobs into a --tube',
   consumer: 'reads a --topic as a member of a --group',
   'retrying-consumer': 'consumes, and also creates and uses retry and dead-letter topics',
+  'share-consumer': 'like retrying-consumer, and also changes the settings of its --group',
   redrive: 'lists, redrives and drops the dead letters of a --topic and --group',
   worker: 'reserves, finishes and puts the jobs of a --tube',
   submitter: 'puts jobs into a --tube, waits for their results, and cancels or deletes them',

@@ -11,6 +11,7 @@ export type Role =
   'producer' |
   'consumer' |
   'retrying-consumer' |
+  'share-consumer' |
   'redrive' |
   'worker' |
   'submitter' |
@@ -45,6 +46,7 @@ const usage: Readonly<Record<Role, { needs: readonly ResourceFlag[][], accepts: 
   producer: { needs: [['topic', 'tube']], accepts: ['transactionalId'] },
   consumer: { needs: [['topic'], ['group']], accepts: ['transactionalId'] },
   'retrying-consumer': { needs: [['topic'], ['group']], accepts: ['transactionalId', 'deadLetterSuffix'] },
+  'share-consumer': { needs: [['topic'], ['group']], accepts: ['transactionalId'] },
   redrive: { needs: [['topic'], ['group']], accepts: ['deadLetterSuffix'] },
   worker: { needs: [['tube']], accepts: [] },
   submitter: { needs: [['tube']], accepts: [] },
@@ -80,13 +82,14 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
     patterns.flatMap(pattern => operations.map(operation => ({ principal, operation, ...pattern })))
   const onTopic = (name: string, ...operations: AclOperation[]): Acl[] => allow([literal('Topic', name)], ...operations)
   const topics = topic.map(name => patternOf('Topic', name))
+  const groups = group.map(name => patternOf('Group', name))
   const tubes = tube.map(name => patternOf('Topic', tubeResource(name)))
   const ownIds = transactionalId.map(name => patternOf('TransactionalId', name))
   const retries = topic.flatMap(topic => group.map(group => retryNames(topic, group, deadLetterSuffix)))
   // A consumer needs DescribeConfigs because the SDK looks up the topic's max.message.bytes.
   const consume = [
     ...allow(topics, 'Read', 'DescribeConfigs'),
-    ...allow(group.map(name => patternOf('Group', name)), 'Read'),
+    ...allow(groups, 'Read'),
     ...allow([...group.filter(isWholeName).map(generatedIds), ...ownIds], 'Write')
   ]
   switch (role) {
@@ -105,6 +108,8 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
         ...onTopic(retries, 'Read', 'Write', 'Create', 'DescribeConfigs', 'AlterConfigs'),
         ...onTopic(deadLetters, 'Write', 'Create', 'DescribeConfigs', 'AlterConfigs')
       ]))
+    case 'share-consumer':
+      return [...aclsOfRole('retrying-consumer', resources), ...allow(groups, 'DescribeConfigs', 'AlterConfigs')]
     case 'redrive':
       return retries.flatMap(names => [
         ...onTopic(names.deadLetters, 'Read', 'Write', 'Delete', 'DescribeConfigs'),
@@ -139,7 +144,8 @@ function checkResources (role: Role, resources: RoleResources): void {
   if (extra !== undefined) reject(`takes no ${resourceFlags[extra]}`)
   const { topic = [], group = [], deadLetterSuffix: topicSuffix } = resources
   checkedPolicy({ topicSuffix })
-  if (accepts.includes('deadLetterSuffix') && ![...topic, ...group].every(isWholeName)) {
+  const hasRetryTopics = role === 'share-consumer' || accepts.includes('deadLetterSuffix')
+  if (hasRetryTopics && ![...topic, ...group].every(isWholeName)) {
     reject('needs whole names without *, because the names of its retry topics are derived from them')
   }
 }
@@ -154,7 +160,7 @@ export function sharedAcls (ofRole: readonly Acl[], left: readonly Acl[]): Acl[]
   const isTopic = ({ resourceType, resourceName }: Acl): boolean =>
     resourceType === 'Topic' && !resourceName.startsWith(tubeResource(''))
   const onTopics = left.filter(acl => isTopic(acl) && (acl.operation === 'Read' || acl.operation === 'Write'))
-  const groups = ofRole.filter(({ resourceType, operation }) => resourceType === 'Group' && operation === 'Read')
+  const groups = ofRole.filter(({ resourceType, operation }) => resourceType === 'Group' && operation !== 'Describe')
   const stillWorks = onTopics.some(({ operation }) => operation === (groups.length > 0 ? 'Read' : 'Write'))
   return ofRole.filter(acl =>
     isTopic(acl)

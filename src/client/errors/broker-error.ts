@@ -1,5 +1,5 @@
 import { clusterResource, tubeResource } from '../../domain/acl.ts'
-import { ErrorCode, errorName, isRetriable } from '../../domain/error-code.ts'
+import { ErrorCode, type ErrorName, errorName, isRetriable } from '../../domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
 /** The error codes that a client keeps getting while a majority of the brokers is down. */
@@ -75,6 +75,13 @@ export function brokerError (errorCode: number, detail: string | null, needs: Ne
 /** Whether a broker denied a request because of its ACLs. */
 export const isDenial = (error: unknown): error is BrokerError =>
   error instanceof BrokerError && error.code.endsWith('_AUTHORIZATION_FAILED')
+
+/** Adds the role to grant to an access error, so that operators need not find its many permissions one by one. */
+export function withRole (error: unknown, role: string): unknown {
+  if (!isDenial(error)) return error
+  const message = `${error.message}. The role ${role} has all rights that this consumer needs`
+  return new BrokerError(ErrorCode[error.code as ErrorName], message)
+}
 
 /**
  * Creates an error about one topic. It adds the topic's name, unless the broker's message already names the topic or a

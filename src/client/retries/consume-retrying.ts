@@ -1,8 +1,7 @@
 /** Wires up the components of a retrying consumer. */
-import { ErrorCode, type ErrorName } from '../../domain/error-code.ts'
 import type { ConsumerLoopOptions } from '../consumer/consumer-loop.ts'
 import type { RunSignals } from '../runs.ts'
-import { BrokerError, isDenial } from '../errors/broker-error.ts'
+import { withRole } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import { outlastOutage } from '../consumer/failure-policy.ts'
@@ -43,7 +42,7 @@ export async function consumeRetrying (
       loop.onError,
       signals.stop
     ).catch(error => {
-      throw withRole(error)
+      throw withRole(error, 'retrying-consumer')
     }),
     signals.stop
   )
@@ -65,13 +64,6 @@ export async function consumeRetrying (
     reading => new RetryingWork(reading, shared),
     signals
   )
-}
-
-/** Adds the role to grant to an access error, so that operators need not find its many permissions one by one. */
-function withRole (error: unknown): unknown {
-  if (!isDenial(error)) return error
-  const message = `${error.message}. The role retrying-consumer has all rights that this consumer needs`
-  return new BrokerError(ErrorCode[error.code as ErrorName], message)
 }
 
 async function writerOf (

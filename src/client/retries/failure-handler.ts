@@ -40,6 +40,11 @@ export class FailureHandler {
     transaction: Transaction | undefined
   ): Promise<{ readonly due: Date | null }> {
     const failed = { message: this.#original(message), names: this.#names, ...described(failure) }
+    return await this.store(failed, transaction)
+  }
+
+  /** Like {@link handle}, for a consumer that has counted the attempts itself. */
+  async store (failed: Failure, transaction?: Transaction): Promise<{ readonly due: Date | null }> {
     const stored = messageOf(failed, this.#policy)
     try {
       await (this.#topics ??= openRetryTopics(this.#client.router, this.#names))

@@ -1,0 +1,149 @@
+/**
+ * Sends acknowledgements and renewals, and repeats them at the next leader. Those of one event loop turn share a request
+ * to each leader. They do not use the connections of the fetches, where they would queue behind a fetch that waits.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { shareAcknowledge } from '../../protocol/apis/share-acknowledge.ts'
+import { AcknowledgeType, ShareSessionEpoch } from '../../protocol/group-fields.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { isRetriable } from '../deadlines.ts'
+import { check, topicError } from '../errors/broker-error.ts'
+import type { MemberName } from './share-member.ts'
+import { byTopicId, noLeader, type SharePartition, type SharePartitions } from './share-partitions.ts'
+
+/** A lock lasts for at least `lockMs` after the request that has acquired or renewed it was sent. */
+export interface Lease {
+  readonly sentAtMs: number
+  readonly lockMs: number
+}
+
+export interface Acknowledgement {
+  readonly partition: SharePartition
+  readonly offset: number
+  readonly type: AcknowledgeType
+  /** Whether an earlier attempt to send it may have taken effect. */
+  isRepeated: boolean
+  /** If set, it is not sent again. */
+  isWithdrawn: boolean
+}
+
+/** The leader's confirmation or refusal. It is undefined after a withdrawal, a topic's deletion or the consumer's end. */
+type Outcome = Lease | Error | undefined
+
+/** Any epoch that neither opens nor closes a share session. RingMQ needs no session for acknowledgements. */
+const anyEpoch = 1
+
+export class Acknowledger {
+  readonly #cluster: Cluster
+  readonly #member: MemberName
+  readonly #partitions: SharePartitions
+  /** At most a renewal and a final acknowledgement for each lock. */
+  readonly #pending = new Map<Acknowledgement, (outcome: Outcome) => void>()
+  readonly #unsent: Acknowledgement[] = []
+
+  constructor (cluster: Cluster, member: MemberName, partitions: SharePartitions) {
+    this.#cluster = cluster
+    this.#member = member
+    this.#partitions = partitions
+  }
+
+  /** Waits out outages of any length. It never rejects. */
+  send (acknowledgement: Acknowledgement): Promise<Outcome> {
+    this.#queue(acknowledgement)
+    return new Promise(resolve => this.#pending.set(acknowledgement, resolve))
+  }
+
+  /** Releases the locks of fetches whose responses were lost. It ends all other locks in those partitions too. */
+  async releaseUnknown (): Promise<void> {
+    const affected = this.#partitions.all.filter(({ unansweredFetches }) => unansweredFetches > 0)
+    await Promise.allSettled(Array.from(Map.groupBy(affected, ({ leader }) => leader), async ([node, led]) => {
+      const request = { ...this.#member, shareSessionEpoch: ShareSessionEpoch.close, topics: byTopicId(led) }
+      await (await this.#cluster.to(node)).request(shareAcknowledge, 2, request)
+    }))
+  }
+
+  #queue (acknowledgement: Acknowledgement): void {
+    if (this.#unsent.push(acknowledgement) === 1) setImmediate(() => this.#flush())
+  }
+
+  #flush (): void {
+    const byLeader = Map.groupBy(
+      this.#unsent.splice(0).sort((a, b) => a.offset - b.offset),
+      ({ partition, isWithdrawn }) =>
+        isWithdrawn || partition.isDeleted || this.#cluster.closed.aborted ? undefined : partition.leader
+    )
+    for (const [node, batch] of byLeader) {
+      if (node === undefined) this.#end(batch, undefined)
+      else if (node === noLeader) this.#repeat(batch)
+      else this.#request(node, batch)
+    }
+  }
+
+  async #request (node: number, batch: readonly Acknowledgement[]): Promise<void> {
+    const byPartition = Map.groupBy(batch, ({ partition }) => partition)
+    const { username: user } = this.#cluster
+    const sentAtMs = systemClock.monotonicMs()
+    try {
+      const response = await (await this.#cluster.to(node)).request(shareAcknowledge, 2, {
+        ...this.#member,
+        shareSessionEpoch: anyEpoch,
+        isRenewAck: batch.some(({ type }) => type === AcknowledgeType.renew),
+        topics: byTopicId(byPartition.keys(), each => ({ acknowledgementBatches: rangesOf(byPartition.get(each)!) }))
+      })
+      check(response.errorCode, response.errorMessage, { group: ['Read', this.#member.groupId], user })
+      for (const [{ topic, topicId, partition }, same] of byPartition) {
+        const results = response.topics.find(each => each.topicId === topicId)?.partitions
+        const { errorCode = ErrorCode.UNKNOWN_SERVER_ERROR } = results?.find(({ index }) => index === partition) ?? {}
+        if (errorCode === ErrorCode.NONE) this.#end(same, { sentAtMs, lockMs: response.acquisitionLockTimeoutMs })
+        else this.#fail(node, same, topicError(topic, errorCode, null, 'Read', user))
+      }
+    } catch (error) {
+      if (this.#cluster.closed.aborted) this.#end(batch, undefined)
+      else this.#fail(node, batch, error as Error)
+    }
+  }
+
+  #fail (node: number, batch: readonly Acknowledgement[], error: Error): void {
+    if (isRetriable(error)) {
+      this.#partitions.suspend(batch.map(({ partition }) => partition), error)
+      this.#repeat(batch)
+    } else if (batch.length === 1) this.#end(batch, error)
+    else {
+      // A leader applies all acknowledgements of a partition or none, so one expired lock has failed the others too.
+      this.#request(node, batch.slice(0, batch.length >> 1))
+      this.#request(node, batch.slice(batch.length >> 1))
+    }
+  }
+
+  async #repeat (batch: readonly Acknowledgement[]): Promise<void> {
+    await this.#partitions.refresh()
+    for (const acknowledgement of batch) {
+      acknowledgement.isRepeated = true
+      this.#queue(acknowledgement)
+    }
+  }
+
+  #end (batch: readonly Acknowledgement[], outcome: Outcome): void {
+    for (const acknowledgement of batch) {
+      this.#pending.get(acknowledgement)!(outcome)
+      this.#pending.delete(acknowledgement)
+    }
+  }
+}
+
+interface Range {
+  readonly firstOffset: number
+  lastOffset: number
+  readonly acknowledgeTypes: readonly AcknowledgeType[]
+}
+
+function rangesOf (ascending: readonly Acknowledgement[]): Range[] {
+  const ranges: Range[] = []
+  for (const { offset, type } of ascending) {
+    const last = ranges.at(-1)
+    if (last?.lastOffset === offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset = offset
+    else ranges.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [type] })
+  }
+  return ranges
+}

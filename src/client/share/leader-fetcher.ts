@@ -1,0 +1,154 @@
+/**
+ * Acquires messages from one leader for the consumer's free slots.
+ *
+ * A fetch that waits must not keep slots, or an idle leader would starve the busy ones. So there are two kinds:
+ *
+ * - After a response with messages, the next fetch keeps its slots, and the leader responds at once.
+ * - After an empty response, the next fetch waits at the leader and keeps no slots. Its messages may then find all
+ *   slots taken, in which case the consumer gives them back (see `share-work.ts`).
+ */
+import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
+import { shareFetch } from '../../protocol/apis/share-fetch.ts'
+import { ShareSessionEpoch } from '../../protocol/group-fields.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { defaultRetries } from '../consumer/consumer-options.ts'
+import { FailurePolicy } from '../consumer/failure-policy.ts'
+import { isRetriable } from '../deadlines.ts'
+import { check, topicError } from '../errors/broker-error.ts'
+import { sleep, startTimer, untilAborted } from '../timers.ts'
+import type { Lease } from './acknowledger.ts'
+import type { MemberName } from './share-member.ts'
+import { byTopicId, type SharePartition, type SharePartitions } from './share-partitions.ts'
+import type { Slots } from './slots.ts'
+
+type Response = ResponseToRead<typeof shareFetch>
+export type Acquired = Response['topics'][number]['partitions'][number]
+
+export interface FetcherOptions {
+  readonly cluster: Cluster
+  readonly member: MemberName
+  readonly partitions: SharePartitions
+  readonly slots: Slots
+  readonly stop: AbortSignal
+  readonly onAcquired: (partition: SharePartition, acquired: Acquired, lease: Lease) => void
+  readonly onError: (error: unknown) => void
+}
+
+/**
+ * How long a fetch waits for messages. A stopping consumer awaits the response, to give back what it has acquired, and
+ * has only half a second for that if `close` times out.
+ */
+const waitMs = 400
+/** A leader that responds to waiting fetches at once, and without messages, is asked at most this often. */
+const emptyMsMin = 20
+/** A leader that has not responded after this time may be frozen, so other leaders get its slots. */
+const reservedMsMax = 1000
+const recordsMax = 10_000
+const epochMax = 2 ** 31 - 1
+
+export class LeaderFetcher {
+  readonly #node: number
+  readonly #options: FetcherOptions
+  #connection: Connection | undefined
+  /** The partitions in the connection's share session. */
+  #session: readonly SharePartition[] = []
+  #epoch = 0
+  #isIdle = false
+
+  constructor (node: number, options: FetcherOptions) {
+    this.#node = node
+    this.#options = options
+  }
+
+  /** Fetches until the consumer stops, or the broker leads none of its partitions. */
+  async run (): Promise<void> {
+    const { partitions, stop, onError } = this.#options
+    const failures = new FailurePolicy({ retries: defaultRetries, onError })
+    while (!stop.aborted && this.#led().length > 0) {
+      try {
+        await this.#takeTurn()
+        failures.succeeded()
+      } catch (error) {
+        this.#connection?.close()
+        if (isRetriable(error)) partitions.suspend(this.#led(), error)
+        else if (!stop.aborted) await failures.after(error, stop)
+      }
+    }
+    this.#connection?.close()
+  }
+
+  #led (): SharePartition[] {
+    return this.#options.partitions.assigned.filter(({ leader }) => leader === this.#node)
+  }
+
+  async #takeTurn (): Promise<void> {
+    const { cluster, slots, stop } = this.#options
+    if (this.#connection?.isOpen !== true) {
+      this.#session = []
+      this.#connection = await untilAborted(cluster.openTo(this.#node, cluster.responseTimeoutMs + waitMs), stop)
+    }
+    const count = await untilAborted(slots.reserve(), stop)
+    if (count === undefined) return
+    let reserved = count
+    const release = (): void => {
+      slots.release(reserved)
+      reserved = 0
+    }
+    if (this.#isIdle) release()
+    const cancel = startTimer(reservedMsMax, release)
+    const pauseMs = await this.#fetch(Math.min(count, recordsMax)).finally(() => {
+      cancel()
+      release()
+    })
+    if (pauseMs > 0) await sleep(pauseMs, stop)
+  }
+
+  /** @returns how long to pause. A throttled fetch would otherwise wait in the connection, and keep its slots. */
+  async #fetch (maxRecords: number): Promise<number> {
+    const led = this.#led()
+    if (led.length === 0) return 0
+    const isOpen = led.length === this.#session.length && led.every((each, i) => each === this.#session[i])
+    this.#session = led
+    this.#epoch = isOpen ? this.#epoch % epochMax + 1 : ShareSessionEpoch.open
+    const [waits, sentAtMs] = [this.#isIdle, systemClock.monotonicMs()]
+    for (const partition of led) partition.unansweredFetches++
+    const response = await this.#connection!.request(shareFetch, 2, {
+      ...this.#options.member,
+      shareSessionEpoch: this.#epoch,
+      maxWaitMs: waits ? waitMs : 0,
+      maxRecords,
+      acknowledgesElsewhere: true,
+      topics: isOpen ? [] : byTopicId(led)
+    })
+    for (const partition of led) partition.unansweredFetches--
+    this.#receive(response, { sentAtMs, lockMs: response.acquisitionLockTimeoutMs })
+    for (const partition of led) if (partition.leader === this.#node) partition.failingSinceMs = Infinity
+    const restMs = waits && this.#isIdle ? sentAtMs + emptyMsMin - systemClock.monotonicMs() : 0
+    return Math.max(response.throttleTimeMs, restMs)
+  }
+
+  #receive (response: Response, lease: Lease): void {
+    const { cluster: { username: user }, member, partitions, onAcquired } = this.#options
+    check(response.errorCode, response.errorMessage, { group: ['Read', member.groupId], user })
+    let refusal: Error | undefined
+    this.#isIdle = true
+    for (const topic of response.topics) {
+      for (const result of topic.partitions) {
+        const partition = partitions.get(topic.topicId, result.index)
+        if (partition === undefined) continue
+        if (result.errorCode !== ErrorCode.NONE) {
+          const error = topicError(partition.topic, result.errorCode, result.errorMessage, 'Read', user)
+          if (error.canRetry) partitions.suspend([partition], error)
+          else refusal = error
+        } else if (result.acquiredRecords.length > 0) {
+          this.#isIdle = false
+          onAcquired(partition, result, lease)
+        }
+      }
+    }
+    if (refusal !== undefined) throw refusal
+  }
+}

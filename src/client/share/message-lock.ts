@@ -1,0 +1,132 @@
+/** A consumer's lock on one message. It renews itself until it is settled, and aborts its signals if it may have ended. */
+import { systemClock } from '../../base/clock.ts'
+import { AcknowledgeType } from '../../protocol/group-fields.ts'
+import { RingMQError } from '../errors/error.ts'
+import type { Acknowledgement, Acknowledger, Lease } from './acknowledger.ts'
+import type { ShareContext } from './share-consumer.ts'
+import type { SharePartition } from './share-partitions.ts'
+
+/** A lock is renewed after this fraction of its time, which leaves the rest for finding a new leader. */
+const renewalFraction = 1 / 3
+
+export interface LockOwner {
+  readonly acknowledger: Acknowledger
+  readonly onError: (error: unknown) => void
+}
+
+export class MessageLock {
+  readonly #partition: SharePartition
+  readonly #offset: number
+  readonly #owner: LockOwner
+  readonly #settled = Promise.withResolvers<void>()
+  #state: 'held' | 'lost' | 'settling' = 'held'
+  /** Undefined until a handler starts. */
+  #controllers: Record<keyof ShareContext, AbortController> | undefined
+  #endMs = 0
+  #timer: NodeJS.Timeout | undefined
+  #renewal: Acknowledgement | undefined
+
+  constructor (partition: SharePartition, offset: number, lease: Lease, owner: LockOwner) {
+    this.#partition = partition
+    this.#offset = offset
+    this.#owner = owner
+    this.#extend(lease)
+  }
+
+  /** It reads the clock, because a blocked event loop delays the timer. */
+  get isHeld (): boolean {
+    return this.#state === 'held' && systemClock.monotonicMs() < this.#endMs
+  }
+
+  /** Resolves when the leader has responded to {@link settle}. */
+  get settled (): Promise<void> {
+    return this.#settled.promise
+  }
+
+  /** Returns the handler's context. Signals are costly, and Node.js creates them only when they are read. */
+  begin (): ShareContext {
+    const controllers = this.#controllers = { signal: new AbortController(), abandoned: new AbortController() }
+    return {
+      get signal () {
+        return controllers.signal.signal
+      },
+      get abandoned () {
+        return controllers.abandoned.signal
+      }
+    }
+  }
+
+  /** Asks a running handler to finish soon. */
+  interrupt (): void {
+    if (this.#state !== 'settling') this.#controllers?.signal.abort()
+  }
+
+  /** Tells a running handler that other consumers may get its message. */
+  abandon (): void {
+    if (this.#state !== 'held') return
+    this.#state = 'lost'
+    this.#stopRenewing()
+    this.interrupt()
+    this.#controllers?.abandoned.abort()
+  }
+
+  /** Abandons the message because the lock may have ended, and reports that if a handler has started. */
+  lose (cause?: Error): void {
+    if (this.#state === 'held' && this.#controllers !== undefined) this.#report(cause)
+    this.abandon()
+  }
+
+  async renew (): Promise<void> {
+    if (!this.isHeld) return this.lose()
+    this.#stopRenewing()
+    this.#at(this.#endMs, () => this.lose())
+    const renewal = this.#renewal = this.#acknowledgement(AcknowledgeType.renew)
+    const outcome = await this.#owner.acknowledger.send(renewal)
+    if (renewal.isWithdrawn) return
+    if (outcome === undefined || outcome instanceof Error) this.lose(outcome)
+    else this.#extend(outcome)
+  }
+
+  /** Ends the lock; only the first call counts. It also tries after the lock's time, as a new leader extends locks. */
+  async settle (type: AcknowledgeType): Promise<void> {
+    if (this.#state === 'settling') return await this.settled
+    const isReported = this.#state === 'lost'
+    this.#state = 'settling'
+    this.#stopRenewing()
+    const acknowledgement = this.#acknowledgement(type)
+    const outcome = await this.#owner.acknowledger.send(acknowledgement)
+    const nowMs = systemClock.monotonicMs()
+    if (acknowledgement.isRepeated || isReported || nowMs >= this.#endMs) this.#partition.lateAcknowledgementMs = nowMs
+    const finishes = type === AcknowledgeType.accept || type === AcknowledgeType.reject
+    if (outcome instanceof Error && finishes && !isReported) this.#report(outcome)
+    this.#settled.resolve()
+  }
+
+  #acknowledgement (type: AcknowledgeType): Acknowledgement {
+    return { partition: this.#partition, offset: this.#offset, type, isRepeated: false, isWithdrawn: false }
+  }
+
+  #extend ({ sentAtMs, lockMs }: Lease): void {
+    this.#endMs = sentAtMs + lockMs
+    this.#at(sentAtMs + lockMs * renewalFraction, () => this.renew())
+  }
+
+  #at (atMs: number, fire: () => void): void {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(fire, Math.max(0, atMs - systemClock.monotonicMs()))
+  }
+
+  #stopRenewing (): void {
+    clearTimeout(this.#timer)
+    if (this.#renewal !== undefined) this.#renewal.isWithdrawn = true
+  }
+
+  #report (cause: Error | undefined): void {
+    const { topic, partition } = this.#partition
+    const reason = cause?.message ??
+      "the event loop was blocked, or the brokers were unreachable, for the group's share.record.lock.duration.ms"
+    const message = `the consumer has lost its lock on offset ${this.#offset} in partition ${partition} of ${topic}, ` +
+      `so that message may be delivered again: ${reason}`
+    this.#owner.onError(new RingMQError('INVALID_RECORD_STATE', message, { canRetry: true, cause }))
+  }
+}

@@ -1,0 +1,175 @@
+/** The public API of the consumer for share groups. The first call loads the implementation. */
+import {
+  allowedDuration,
+  type CallOptions,
+  type Duration,
+  durationMs,
+  optionsProblem,
+  requireObject
+} from '../arguments.ts'
+import type { Isolation } from '../cluster/isolation.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import { checkCall, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
+import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
+import { invalidArgument } from '../errors/error.ts'
+import type { OpenClient } from '../open-client.ts'
+import { checkedPolicy } from '../retries/retry-policy.ts'
+import { type CloseOptions, Runs } from '../runs.ts'
+import { traced } from '../tracing/tracing.ts'
+import type { ShareOptions } from './share-setup.ts'
+
+/**
+ * Options of `client.shareConsumer()`. The options `orderBy`, `retryDelay`, `start` and `isolation` are stored as
+ * settings of the group, so all its consumers should pass the same values.
+ */
+export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
+  /** The name of the share group. It cannot also be the name of a consumer group. */
+  readonly group: string
+  /** The topics to read. */
+  readonly topics: readonly string[]
+  /**
+   * With `key`, a message waits until the earlier messages with its key in its partition are finished. By default the
+   * group keeps its setting, which is `none` for a new group. It can change only while the group has no members.
+   */
+  readonly orderBy?: 'key' | 'none' | undefined
+  /**
+   * How often a failed message is retried before it becomes a dead letter: 0 to 1,000, or `Infinity`. The default is 3.
+   * In a group that is ordered by key it is `Infinity`, because later messages overtake a dead letter.
+   */
+  readonly maxRetries?: number | undefined
+  /**
+   * The wait before the first retry, which doubles with each failure up to 30 s. By default the group keeps its
+   * setting, which is 1 s for a new group.
+   */
+  readonly retryDelay?: Duration | undefined
+  /** Where a new group starts: at the first message (`earliest`, the default), or with new messages (`latest`). */
+  readonly start?: 'earliest' | 'latest' | undefined
+  /**
+   * Which transactional messages the group sees. With `read-committed`, the default, it sees only committed ones. It
+   * can change only while the group has no members.
+   */
+  readonly isolation?: Isolation | undefined
+  /**
+   * Called with each error that the consumer recovers from, including those of the handler. By default the error is
+   * emitted as a process warning.
+   */
+  readonly onError?: ((error: unknown) => void) | undefined
+}
+
+/** Options of `shareConsumer.run`. */
+export interface ShareRunOptions extends CallOptions {
+  /** The maximum number of messages that are processed concurrently; 1 by default. */
+  readonly concurrency?: number | undefined
+}
+
+/** A message for a share consumer. A redriven dead letter has its original topic, partition, offset and timestamp. */
+export interface SharedMessage<Key = Buffer, Value = Buffer> extends ConsumedMessage<Key, Value> {
+  /** The number of this attempt, starting at 1. */
+  readonly attempt: number
+}
+
+/** The context of a share consumer's handler. A handler that stops early must throw, or its message is finished. */
+export interface ShareContext {
+  /**
+   * Aborted when the handler should finish soon, because the consumer is stopping or `abandoned` is aborted. An error
+   * thrown from then on uses up no retry, and the message is delivered again.
+   */
+  readonly signal: AbortSignal
+  /** Aborted when another consumer may get the message, because its lock could not be renewed or `close` timed out. */
+  readonly abandoned: AbortSignal
+}
+
+/** Processes one message of a share group. */
+export type ShareHandler<Key = Buffer, Value = Buffer> = (
+  message: SharedMessage<Key, Value>,
+  context: ShareContext
+) => unknown
+
+const optionNames = [
+  'group',
+  'topics',
+  'orderBy',
+  'maxRetries',
+  'retryDelay',
+  'start',
+  'isolation',
+  'onError',
+  'deserializers'
+] as const satisfies ReadonlyArray<keyof ShareConsumerOptions>
+const advice = new Map([
+  ['retries', 'a share consumer has maxRetries'],
+  ['retry', 'a share consumer has maxRetries and retryDelay'],
+  ['concurrency', 'pass it to run']
+])
+const retryDelayMsMax = 30_000
+
+/**
+ * Reads topics as a member of a share group, in which any number of consumers take single messages from the same
+ * partitions.
+ *
+ * Every failure of the consumer itself is a `RingMQError`. An error that the handler throws fails only that message.
+ */
+export class ShareConsumer<Key = Buffer, Value = Buffer> {
+  readonly #options: ShareOptions
+  readonly #deserializer: Deserializer<Key, Value>
+  readonly #runs: Runs
+  readonly #load: () => Promise<OpenClient>
+
+  /** Get an instance from `client.shareConsumer()`. @internal */
+  constructor (options: ShareConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
+    this.#options = checkedOptions(options)
+    this.#deserializer = new Deserializer(options.deserializers)
+    this.#runs = new Runs('consumer', clientRuns)
+    this.#load = load
+  }
+
+  /**
+   * Calls the handler for each message until the signal is aborted, or the client or this consumer is closed. Running
+   * handlers are allowed to finish.
+   *
+   * A message is finished when the handler returns. If the handler throws, the message is retried later by any consumer
+   * of the group. After a crash, the messages in flight are delivered again, so the handler must tolerate duplicates.
+   *
+   * @throws RingMQError  UNSUPPORTED_VERSION if the brokers are not RingMQ or too old, or INVALID_CONFIG if the group
+   *   has members that use another `orderBy` or `isolation`
+   * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
+   */
+  async run (work: ShareHandler<Key, Value>, options: ShareRunOptions = {}): Promise<void> {
+    checkCall(work, options, ['concurrency'])
+    const { signal, concurrency = 1 } = options
+    requireWhole('concurrency', concurrency, 1)
+    const typed: ShareHandler = (message, context) => work(this.#deserializer.one(message), context)
+    await this.#runs.run(async signals => {
+      const [client, { consumeShared }] = await Promise.all([this.#load(), import('./consume-shared.ts')])
+      const handler = traced(this.#options.group, typed, client.router.cluster)
+      await consumeShared(client, { ...this.#options, handler, concurrency }, signals)
+    }, { signal })
+  }
+
+  /**
+   * Stops taking messages. It resolves when the running handlers have finished, their messages are acknowledged and the
+   * consumer has left its group. It is safe to call it more than once, or from within a handler.
+   */
+  async close (options?: CloseOptions): Promise<void> {
+    await this.#runs.close(options)
+  }
+
+  async [Symbol.asyncDispose] (): Promise<void> {
+    await this.close()
+  }
+}
+
+function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): ShareOptions {
+  requireObject('options', options, "{ group: 'billing', topics: ['orders'], orderBy: 'key' }")
+  const problem = optionsProblem(options, optionNames, advice)
+  if (problem !== undefined) throw problem
+  const { group, topics, start, isolation, onError } = loopOptions(options, optionNames, options.isolation)
+  const { orderBy, maxRetries, retryDelay } = options
+  if (![undefined, 'key', 'none'].includes(orderBy)) throw invalidArgument('orderBy', orderBy, 'key or none')
+  if (maxRetries !== Infinity) checkedPolicy({ maxRetries })
+  const retryDelayMs = retryDelay === undefined ? undefined : durationMs(retryDelay) ?? Infinity
+  if (retryDelayMs !== undefined && retryDelayMs > retryDelayMsMax) {
+    throw invalidArgument('retryDelay', retryDelay, `${allowedDuration}; at most 30s`)
+  }
+  return { group, topics, start, isolation, onError, orderBy, maxRetries, retryDelayMs }
+}

@@ -1,0 +1,82 @@
+/** Prepares a share group for a consumer: checks the brokers, stores the group's settings, and creates its topics. */
+import { formatAddress } from '../../base/address.ts'
+import { groupProtocolsLevel, levelFeature } from '../../base/versions.ts'
+import type { GroupSettingName } from '../../domain/group-settings.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
+import { alterGroupSettings, groupSettings } from '../admin/group-settings.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { Isolation } from '../cluster/isolation.ts'
+import type { TopicRouter } from '../cluster/topic-router.ts'
+import { retrying } from '../deadlines.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+import { RingMQError, shown } from '../errors/error.ts'
+import { retryNames } from '../retries/retry-names.ts'
+import { type CheckedPolicy, checkedPolicy } from '../retries/retry-policy.ts'
+import { openRetryTopics } from '../retries/retry-topics.ts'
+
+/** The validated options of a share consumer. Those that are undefined follow the group's settings. */
+export interface ShareOptions {
+  readonly group: string
+  readonly topics: readonly string[]
+  readonly orderBy: 'key' | 'none' | undefined
+  readonly maxRetries: number | undefined
+  readonly retryDelayMs: number | undefined
+  readonly start: 'earliest' | 'latest'
+  readonly isolation: Isolation
+  /** It never throws. */
+  readonly onError: (error: unknown) => void
+}
+
+const defaultRetryDelayMs = 1000
+
+/** Returns the retry policy that results from the options and the group's settings. It is safe to repeat. */
+export async function prepareGroup (router: TopicRouter, options: ShareOptions): Promise<CheckedPolicy> {
+  const { cluster } = router
+  const { group, topics } = options
+  await retrying(cluster.timeoutMs, async inTime => await inTime(requireSupport(cluster)))
+  const found = new Map((await groupSettings(cluster, group)).map(setting => [setting.name, setting]))
+  const backOff = found.get('ringmq.share.backoff.ms')!
+  const {
+    orderBy = found.get('ringmq.share.order')!.value,
+    retryDelayMs = backOff.isDefault ? defaultRetryDelayMs : Number(backOff.value)
+  } = options
+  const wanted = {
+    'ringmq.share.order': orderBy,
+    'ringmq.share.backoff.ms': String(retryDelayMs),
+    'ringmq.share.inherit.locks': 'true',
+    'share.auto.offset.reset': options.start,
+    'share.isolation.level': options.isolation.replace('-', '_'),
+    'share.renew.acknowledge.enable': 'true',
+    // With a limit, the broker would skip a message before the consumer has written its dead letter.
+    'share.delivery.count.limit': '0'
+  } satisfies Partial<Record<GroupSettingName, string>>
+  const differences = Object.entries(wanted).filter(([name, value]) => found.get(name)?.value !== value)
+  // All values are stored, because the defaults of some depend on the order.
+  if (differences.length > 0) {
+    await alterGroupSettings(cluster, group, wanted).catch(error => {
+      if (!(error instanceof BrokerError) || error.canRetry || error.isDenied) throw error
+      const list = differences.map(([name, value]) => `${name}=${value}`).join(', ')
+      const message = `this consumer needs ${list} in group ${shown(group)}, and cannot set that: ${error.message}`
+      throw new RingMQError('INVALID_CONFIG', message, { cause: error })
+    })
+  }
+  for (const topic of topics) await openRetryTopics(router, retryNames(topic, group))
+  const policy = checkedPolicy({ initialDelay: retryDelayMs })
+  return { ...policy, maxRetries: options.maxRetries ?? (orderBy === 'key' ? Infinity : policy.maxRetries) }
+}
+
+/** Apache Kafka has share groups too, but lacks the additions with which this consumer counts and delays attempts. */
+async function requireSupport (cluster: Cluster): Promise<void> {
+  const connection = await cluster.any()
+  const { supportedFeatures, finalizedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
+  const level = finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel ?? 0
+  if (level >= groupProtocolsLevel) return
+  const reason = supportedFeatures.some(({ name }) => name === levelFeature)
+    ? `belongs to a cluster at level ${level}: upgrade all brokers, and see \`ringmq cluster status\``
+    : 'is not a RingMQ broker: with Apache Kafka, use client.consumer()'
+  throw new RingMQError(
+    'UNSUPPORTED_VERSION',
+    `a share consumer needs RingMQ with feature level ${groupProtocolsLevel}, ` +
+      `but ${formatAddress(connection.address)} ${reason}`
+  )
+}
