@@ -480,13 +480,14 @@ t.test('its produce requests', t => {
 
 /**
  * Where it differs from Kafka: two fields are swapped; fields are read that came with version 3; a field of version 1
- * is not read; an error message is read that the response does not have.
+ * is not read; an error message is read that the response does not have; a list of topics is read as a string.
  */
 const wrong = new Set([
   'offsetForLeaderEpoch 4',
   'describeConfigs 2',
   'alterPartitionReassignments 1',
-  'listTransactions 2'
+  'listTransactions 2',
+  'consumerGroupDescribe 0'
 ])
 
 /**

@@ -22,11 +22,14 @@ export interface Probe {
   /** Inclusive; all that both offer by default. */
   readonly versions: readonly [number, number]
   readonly keep: ((response: any, facts: Facts) => void) | undefined
+  /** The request is repeated until this holds, because Kafka completes some changes in the background. */
+  readonly until: ((response: any) => boolean) | undefined
 }
 
 interface Options<Name extends ApiName> {
   readonly versions?: readonly [number, number]
   readonly keep?: (response: ResponseToRead<Apis[Name]>, facts: Facts) => void
+  readonly until?: (response: ResponseToRead<Apis[Name]>) => boolean
 }
 
 export type Requested<Name extends ApiName> = Readonly<
@@ -41,7 +44,14 @@ export function of<Name extends ApiName> (api: Name, requested: Requested<Name>)
     const [request, options]: [(facts: Facts) => unknown, Options<Name>] = typeof entry === 'function'
       ? [entry, {}]
       : entry
-    return { api, title, request, versions: options.versions ?? [0, Infinity], keep: options.keep }
+    return {
+      api,
+      title,
+      request,
+      versions: options.versions ?? [0, Infinity],
+      keep: options.keep,
+      until: options.until
+    }
   })
 }
 

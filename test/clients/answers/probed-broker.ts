@@ -25,6 +25,9 @@ async function untilReady (ask: () => Promise<{ readonly errorCode: number }>): 
   throw new Error('a broker does not become ready')
 }
 
+/** Clients too repeat a request while the last transaction has not ended everywhere. */
+const hasNoTransactionEnding = (response: any): boolean => response.errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS
+
 export class ProbedBroker {
   readonly #address: string
   readonly #topic: string
@@ -80,7 +83,10 @@ export class ProbedBroker {
   }
 
   /** Returns the answer's values by their paths. A connection that ends in place of an answer is one of them. */
-  async ask ({ api, request, keep }: Probe, version: number): Promise<Map<string, string>> {
+  async ask (
+    { api, request, keep, until = hasNoTransactionEnding }: Probe,
+    version: number
+  ): Promise<Map<string, string>> {
     const facts = {
       version,
       topic: this.#topic,
@@ -91,12 +97,7 @@ export class ProbedBroker {
     }
     try {
       let response = await this.#client.call(apis[api], version, request(facts), responseTimeoutMsMax)
-      // The last transaction has not ended everywhere: clients ask again, too.
-      for (
-        let tries = 0;
-        tries < 100 && (response as { errorCode?: number }).errorCode === ErrorCode.CONCURRENT_TRANSACTIONS;
-        tries++
-      ) {
+      for (let tries = 0; tries < 200 && !until(response); tries++) {
         await pause(50)
         response = await this.#client.call(apis[api], version, request(facts), responseTimeoutMsMax)
       }

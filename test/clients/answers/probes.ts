@@ -6,7 +6,9 @@
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import type { Apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
+import { memberProbes } from './member-probes.ts'
 import { type Requested, bytes, type Facts, forever, nowhere, of, type Probe, timeoutMs, unknownId } from './probe.ts'
+import { shareProbes } from './share-probes.ts'
 import { transactionProbes } from './transaction-probes.ts'
 
 const group = ({ topic, version }: Facts): string => `${topic}-group-${version}`
@@ -1044,5 +1046,7 @@ export const probes: readonly Probe[] = [
   ...recordProbes,
   ...groupProbes,
   ...transactionProbes,
-  ...adminProbes
+  ...adminProbes,
+  ...memberProbes,
+  ...shareProbes
 ]

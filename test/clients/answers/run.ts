@@ -13,7 +13,6 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
 import { initSecurity } from '../../../src/cli/security/security-folder.ts'
 import { startBroker } from '../../../src/index.ts'
 import { type KafkaNode, startKafka } from '../../../bench/peers/kafka.ts'
@@ -40,6 +39,11 @@ const { values } = parseArgs({
 })
 const isChosen = ({ api }: { readonly api: string }): boolean => values.api?.split(',').includes(api) ?? true
 const prefix = `answers-${randomUUID().slice(0, 8)}`
+const kafkaOptions = {
+  heapMegabytes: 512,
+  settings: ['replication.factor', 'min.isr', 'num.partitions'].map(name => `share.coordinator.state.topic.${name}=1`),
+  javaFlags: ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC']
+}
 const stops: Array<() => unknown> = []
 
 /** The differences that one comparison has found, set against those that the page names. */
@@ -128,7 +132,7 @@ async function compareWithRights (directory: string): Promise<void> {
     stops.push(() => scene.close())
     return scene
   }
-  const kafka = await open(addressOf(await startSecuredKafka(join(directory, 'kafka'), folder, { heapMegabytes: 512 })))
+  const kafka = await open(addressOf(await startSecuredKafka(join(directory, 'kafka'), folder, kafkaOptions)))
   const folders = { dataDir: join(directory, 'data'), logDir: join(directory, 'log') }
   const broker = await startBroker({ ...folder.brokerOptions(), ...folders, port: 0 })
   stops.push(async () => await broker.close())
@@ -150,8 +154,7 @@ function last ({ api, versions }: Probe, ...brokers: readonly ProbedBroker[]): n
 }
 
 async function kafkaAddress (directory: string): Promise<string> {
-  const settings = [`offsets.topic.num.partitions=${groupsTopic.partitions}`]
-  return values.kafka ?? addressOf(await startKafka(join(directory, 'kafka'), { heapMegabytes: 512, settings }))
+  return values.kafka ?? addressOf(await startKafka(join(directory, 'kafka'), kafkaOptions))
 }
 
 /** Also notes that the node must be stopped. */

@@ -3,13 +3,14 @@
  * all trials.
  */
 import { Operation, PatternType, Permission, ResourceType } from '../../../src/domain/acl.ts'
+import { apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { nowhere, timeoutMs, unknownId } from '../../clients/answers/probe.ts'
 import { type Case, casesOf, type Facts } from './case.ts'
 import type { Scene, Target } from './scene.ts'
 
 /** Returns the listed topics with these partitions. */
-export const topicsWith = <Partition>({ listed }: Facts, ...partitions: Partition[]): Array<
+export const topicsWith = <Partition>({ listed }: Pick<Facts, 'listed'>, ...partitions: Partition[]): Array<
   Target & { partitions: Partition[], partitionIndexes: number[] }
 > => listed.map(topic => ({ ...topic, partitions, partitionIndexes: [0] }))
 
@@ -267,6 +268,84 @@ const impostor = ({ name, producer }: Facts): Facts['producer'] & { transactiona
   producerEpoch: 0
 })
 
+const memberCases = [
+  ...(['consumerGroupHeartbeat', 'shareGroupHeartbeat'] as const).flatMap(api =>
+    casesOf(api, {
+      'an unknown group': {
+        needs: ['Group Read', 'Topic Describe'],
+        request: ({ name }) => ({
+          groupId: `${name}-unknown`,
+          memberId: 'm',
+          memberEpoch: 1,
+          subscribedTopicNames: [name]
+        })
+      }
+    })
+  ),
+  ...(['consumerGroupDescribe', 'shareGroupDescribe'] as const).flatMap(api =>
+    casesOf(api, {
+      groups: { needs: ['Group Describe'], each: 'Group', request: facts => ({ groupIds: names(facts) }) }
+    })
+  )
+]
+
+/** The request names a partition that does not exist, so it needs no member and no records. */
+const shareRequest = (facts: Facts, shareSessionEpoch: number, acknowledges = false) => ({
+  groupId: facts.name,
+  memberId: 'm',
+  shareSessionEpoch,
+  maxWaitMs: 0,
+  maxRecords: 1,
+  topics: topicsWith(facts, {
+    index: 9,
+    acknowledgementBatches: acknowledges ? [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }] : []
+  })
+})
+
+/** Kafka takes acknowledgements only in a share session, but on any connection. */
+async function withShareSession ({ admin, inside }: Scene): Promise<Target> {
+  const request = { groupId: inside.name, memberId: 'm', shareSessionEpoch: 0, maxWaitMs: 0, maxRecords: 1, topics: [] }
+  await admin.call(apis.shareFetch, 2, request)
+  return inside
+}
+
+const shareOffsets = (facts: Pick<Facts, 'name' | 'listed'>) => ({
+  groupId: `${facts.name}-shared`,
+  topics: topicsWith(facts, { index: 0, startOffset: 0 })
+})
+
+async function withShareOffsets ({ admin, inside, outside }: Scene): Promise<Target> {
+  await admin.call(apis.alterShareGroupOffsets, 0, shareOffsets({ ...inside, listed: [inside, outside] }))
+  return inside
+}
+
+const consumes = { needs: ['Group Read', 'Topic Read'], each: 'Topic' } as const
+
+const shareCases = [
+  ...casesOf('shareFetch', { 'a new session': { ...consumes, request: facts => shareRequest(facts, 0) } }),
+  ...casesOf('shareAcknowledge', {
+    'a record': { ...consumes, prepare: withShareSession, request: facts => shareRequest(facts, 1, true) }
+  }),
+  ...casesOf('alterShareGroupOffsets', { 'a reset': { ...consumes, request: shareOffsets } }),
+  ...casesOf('describeShareGroupOffsets', {
+    'by name': {
+      needs: ['Group Describe', 'Topic Describe'],
+      each: 'Topic',
+      request: facts => ({ groups: [{ groupId: `${facts.name}-shared`, topics: topicsWith(facts, 0) }] })
+    },
+    'all topics': {
+      needs: ['Group Describe', 'Topic Describe'],
+      lists: 'Topic',
+      prepare: withShareOffsets,
+      request: ({ name }) => ({ groups: [{ groupId: `${name}-shared` }] }),
+      shows: ({ groups }, name) => isNamed(groups[0]!.topics, name)
+    }
+  }),
+  ...casesOf('deleteShareGroupOffsets', {
+    topics: { needs: ['Group Delete', 'Topic Read'], each: 'Topic', prepare: withShareOffsets, request: shareOffsets }
+  })
+]
+
 const transactionCases = [
   ...casesOf('initProducerId', {
     idempotent: {
@@ -509,6 +588,8 @@ export const kafkaCases: readonly Case[] = [
   ...metadataCases,
   ...recordCases,
   ...groupCases,
+  ...memberCases,
+  ...shareCases,
   ...transactionCases,
   ...configCases,
   ...clusterCases,

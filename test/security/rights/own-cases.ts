@@ -54,6 +54,13 @@ const pendingCases = [
 ]
 
 const orderedCases = [
+  ...casesOf('describeShareKeys', {
+    'a partition': {
+      needs: ['Group Describe', 'Topic Describe'],
+      each: 'Topic',
+      request: facts => ({ groupId: facts.name, topics: topicsWith(facts, 0) })
+    }
+  }),
   ...casesOf('orderedSlots', {
     'some slots': { needs: ['Topic Write'], request: ({ topicId }) => ({ topicId, slots: [1] }) },
     'the whole table': { needs: ['Topic Describe'], request: ({ name }) => ({ name, slots: [] }) }

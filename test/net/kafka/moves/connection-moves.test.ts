@@ -4,6 +4,7 @@ import t, { type Test } from 'tap'
 import { Operation } from '../../../../src/domain/acl.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { apiIndex, metrics } from '../../../../src/base/metrics/metrics.ts'
+import { groupProtocolsLevel } from '../../../../src/base/versions.ts'
 import { nodeSockets } from '../../../../src/net/client-socket.ts'
 import { ffiProblem } from '../../../../src/linux/ffi.ts'
 import { nameSocket } from '../../../../src/linux/socket-copy.ts'
@@ -14,7 +15,7 @@ import { append, fetchFrom } from '../../../broker/requests.ts'
 import { aclOf } from '../../../security/acls.ts'
 import { logIn } from '../../../security/raw-login.ts'
 import { until } from '../../../until.ts'
-import { topic } from '../../network-kit.ts'
+import { topic, topicId } from '../../network-kit.ts'
 import { TwoThreads, type TwoThreadsOptions } from './two-threads.ts'
 
 const mechanism = 'SCRAM-SHA-256'
@@ -80,6 +81,19 @@ test('a busy connection moves by itself, and keeps its identity', async t => {
   t.equal(after!.connection.remote, before!.connection.remote)
   t.equal(pair.source.kafka.connections.count, 0)
   t.equal(pair.target.metrics.at(metrics.connectionsOpened), 0)
+})
+
+test('a share session moves with its connection', async t => {
+  const [pair, client] = await open(t)
+  for (const { kafka: { metadata } } of [pair.source, pair.target]) {
+    metadata.replace([...metadata.topics()], { ...metadata.cluster, featureLevel: groupProtocolsLevel })
+  }
+  const request = { groupId: 'workers', memberId: 'first', maxWaitMs: 0, maxRecords: 1 }
+  const topics = [{ topicId, partitions: [{ index: 99 }] }]
+  const before = await client.call(apis.shareFetch, 2, { ...request, shareSessionEpoch: 0, topics })
+  t.has(before, { errorCode: ErrorCode.NONE, topics })
+  await moveNow(pair)
+  t.same(await client.call(apis.shareFetch, 2, { ...request, shareSessionEpoch: 1, topics: [] }), before)
 })
 
 test('requests that set a client up or keep it alive neither move it nor hold it back', async t => {

@@ -1,0 +1,181 @@
+/** ShareFetch and ShareAcknowledge, between a client's socket and the partitions. */
+import t from 'tap'
+import { metrics } from '../../../../src/base/metrics/metrics.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { shareAcknowledge } from '../../../../src/protocol/apis/share-acknowledge.ts'
+import { AcknowledgeType } from '../../../../src/protocol/group-fields.ts'
+import { until } from '../../../until.ts'
+import { brokerImage, clusterImage, partitionId, partitionImage, topicId } from '../../network-kit.ts'
+import { acknowledging, countsOf, member, rowsOf, ShareKit } from './share-kit.ts'
+
+const { accept, release, renew, giveBack } = AcknowledgeType
+const { NONE, INVALID_REQUEST, NOT_LEADER_OR_FOLLOWER, SHARE_SESSION_NOT_FOUND } = ErrorCode
+
+t.test('a fetch waits until a partition really has records, and leaves no watch behind', async t => {
+  const kit = await ShareKit.open(t)
+  const response = kit.fetch()
+  await until(() => kit.watches.size === 3)
+  kit.wake(0, { count: 5 })
+  await until(() => kit.watches.size === 3, 'another member was faster, so the fetch watches again')
+  kit.available[1] = 4
+  kit.wake(1, { count: 4 })
+  t.same(countsOf(await response), { 1: 4 })
+  t.equal((await response).acquisitionLockTimeoutMs, 7000)
+  t.equal(kit.network.metrics.at(metrics.fetchedMemoryBytes), 40)
+  t.same((await kit.fetch({ maxWaitMs: 5 })).topics, [])
+  t.same([kit.watches.size, kit.network.system.stats().openAsks], [0, 0])
+})
+
+t.test('a partition can end the wait, so that the client can acknowledge', async t => {
+  const kit = await ShareKit.open(t)
+  for (const acknowledgesElsewhere of [false, true]) {
+    const response = kit.fetch({ acknowledgesElsewhere })
+    await until(() => kit.watches.size === 3)
+    t.equal(kit.watches.get(0)!.yields, !acknowledgesElsewhere)
+    kit.wake(0, { count: 0 })
+    t.same(countsOf(await response), {})
+  }
+})
+
+t.test('MaxRecords is exact, and partitions take turns', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available = [3, 100, 100]
+  t.same(countsOf(await kit.fetch()), { 0: 3, 1: 7 })
+  t.same(countsOf(await kit.fetch()), { 2: 10 })
+})
+
+t.test('a busy partition spares the others their watches, but does not starve them', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available[0] = 1e9
+  for (let i = 0; i < 20; i++) await kit.fetch()
+  t.equal(kit.received('share-watch').length, 3)
+  kit.available[2] = 1
+  await until(async () => countsOf(await kit.fetch({ maxRecords: 1 }))[2] === 1)
+})
+
+t.test('a fetch that does not wait finds a record in any partition', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available[2] = 1
+  await until(async () => countsOf(await kit.fetch({ maxWaitMs: 0, maxRecords: 1 }))[2] === 1)
+  t.same(kit.received('share-watch'), [])
+})
+
+t.test('acknowledgements and an acquisition wait for the same save', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available[0] = 15
+  await kit.fetch()
+  kit.unsaved = []
+  const response = kit.fetch({ topics: acknowledging(0, [0, 3, accept], [4, 6, accept, release, release]) })
+  await until(() => kit.unsaved!.length === 2)
+  t.same(kit.received('share-acknowledge')[0]!.ranges, [0, 4, accept, 5, 6, release])
+  t.equal(kit.client.inFlight, 1)
+  kit.save()
+  t.same(countsOf(await response), { 0: 5 })
+})
+
+t.test('records beyond MaxBytes are given back, and later fetches ask for fewer', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available = [1, 1, 1]
+  kit.recordBytes = 600_000
+  for (const index of [0, 1, 2]) {
+    t.same(countsOf(await kit.fetch({ maxBytes: 1_000_000 })), { [index]: 1 })
+    kit.available = [1, 1, 1]
+  }
+  t.same(kit.received('share-acknowledge').map(({ ranges }) => ranges), [[0, 0, giveBack], [0, 0, giveBack]])
+})
+
+t.test('without read memory, a client advances by small responses', async t => {
+  const kit = await ShareKit.open(t, { reader: { copy: () => undefined } })
+  kit.available[0] = 100
+  kit.recordBytes = 100_000
+  t.same(countsOf(await kit.fetch()), { 0: 1 })
+  t.has(kit.received('share-acknowledge'), [{ ranges: [0, 9, giveBack] }])
+})
+
+for (const cause of ['the client disconnects', 'the broker stops']) {
+  t.test(`records and their memory are given back if ${cause} during the save`, async t => {
+    let released = 0
+    const kit = await ShareKit.open(t, { reader: { copy: bytes => ({ bytes, release: () => released++ }) } })
+    kit.available[0] = 2
+    kit.unsaved = []
+    const counts = kit.fetch().then(countsOf, () => ({}))
+    await until(() => kit.unsaved!.length === 1)
+    if (cause === 'the broker stops') kit.network.kafka.quiesce()
+    else {
+      kit.client.close()
+      await until(() => kit.network.kafka.connections.count === 0)
+    }
+    kit.save()
+    t.same(await counts, {})
+    t.has(kit.received('share-acknowledge'), [{ ranges: [0, 1, giveBack], closes: false }])
+    t.equal(released, 1)
+  })
+}
+
+t.test('closing a session ends its waiting fetch, and releases the locks in all its partitions', async t => {
+  const kit = await ShareKit.open(t)
+  const waiting = kit.fetch()
+  const topics = acknowledging(1, [0, 0, accept])
+  const closed = await kit.client.call(shareAcknowledge, 2, { ...member, shareSessionEpoch: -1, topics })
+  t.same(closed.topics[0]!.partitions.map(({ index, errorCode }) => [index, errorCode]), [[1, NONE]])
+  t.same(countsOf(await waiting), {})
+  t.has(kit.received('share-acknowledge'), [1, 0, 2].map(index => ({ index, closes: true })))
+  t.equal((await kit.fetch()).errorCode, SHARE_SESSION_NOT_FOUND)
+})
+
+t.test('a forgotten partition is acknowledged, but not fetched', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available[0] = 100
+  await kit.fetch()
+  const forgottenTopics = [{ topicId, partitions: [0] }]
+  const response = await kit.fetch({ maxWaitMs: 0, topics: acknowledging(0, [0, 9, accept]), forgottenTopics })
+  t.has(rowsOf(response), [{ index: 0, acknowledgeErrorCode: NONE }])
+  t.same(countsOf(response), {})
+})
+
+t.test('both responses name the leader of a partition that is elsewhere', async t => {
+  const images = [partitionImage({ leader: 2, term: 5 }), partitionImage({ actor: partitionId + 1 })]
+  const kit = await ShareKit.open(t, { images })
+  const moved = { errorCode: NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2, leaderEpoch: 5 } }
+  const nodeEndpoints = [{ nodeId: 2, host: 'host-2', port: 9002 }]
+  const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, currentLeader: { leaderId: -1 } }
+  t.has(await kit.fetch(), { nodeEndpoints, topics: [{ partitions: [moved, { errorCode: NONE }, unknown] }] })
+  t.has(rowsOf(await kit.fetch()), [moved, unknown], 'errors are repeated')
+  const request = { ...member, shareSessionEpoch: 1, topics: acknowledging(0, [0, 0, accept]) }
+  t.has(await kit.client.call(shareAcknowledge, 1, request), { nodeEndpoints, topics: [{ partitions: [moved] }] })
+})
+
+t.test('a waiting fetch ends when a partition loses its leader', async t => {
+  const kit = await ShareKit.open(t)
+  const response = kit.fetch()
+  await until(() => kit.watches.size === 3)
+  kit.wake(1, { errorCode: NOT_LEADER_OR_FOLLOWER })
+  t.same(rowsOf(await response).map(({ errorCode }) => errorCode), [NONE, NOT_LEADER_OR_FOLLOWER, NONE])
+})
+
+t.test('invalid requests reach no partition', async t => {
+  const kit = await ShareKit.open(t)
+  await kit.fetch({ maxRecords: 0 })
+  const overlapping = [[0, 1, accept], [1, 2, accept]]
+  for (
+    const batches of [overlapping, [[-1, 0, 1]], [[1, 0, 1]], [[0, 0]], [[0, 2, 1, 1]], [[0, 0, 5]], [[0, 0, renew]]]
+  ) {
+    const response = await kit.fetch({ maxRecords: 0, topics: acknowledging(0, ...batches) })
+    t.has(rowsOf(response), [{ errorCode: NONE, acknowledgeErrorCode: INVALID_REQUEST }], String(batches))
+  }
+  t.equal((await kit.fetch({ memberId: 'other' })).errorCode, SHARE_SESSION_NOT_FOUND)
+  const invalid = [
+    { groupId: null },
+    { memberId: 'm'.repeat(37) },
+    { isRenewAck: true },
+    { shareSessionEpoch: 0, topics: acknowledging(0, [0, 0, accept]) },
+    { topics: [{ topicId, partitions: Array.from({ length: 10_000 }, (_, i) => ({ index: i + 1 })) }] }
+  ]
+  for (const fields of invalid) t.equal((await kit.fetch(fields)).errorCode, INVALID_REQUEST)
+  t.same([...kit.received('share-acknowledge'), ...kit.received('share-acquire')], [])
+})
+
+t.test('share groups need their feature level', async t => {
+  const kit = await ShareKit.open(t, { cluster: clusterImage([brokerImage(1)]) })
+  t.equal((await kit.fetch()).errorCode, ErrorCode.UNSUPPORTED_VERSION)
+})
