@@ -9,6 +9,7 @@ import { type Setting, withoutEffect } from '../src/config/setting.ts'
 import { settingGroups } from '../src/config/setting-groups.ts'
 import { allowedValues } from '../src/config/setting-value.ts'
 import { topicSettings } from '../src/config/topic-config.ts'
+import { groupSettingDefault, groupSettingDefinitions } from '../src/domain/group-settings.ts'
 import { type Tables, withTables } from './marked-tables.ts'
 
 const page = 'docs/reference/configuration.md'
@@ -42,7 +43,20 @@ export function topicSettingsTable (): string {
   return ['| setting | default | meaning | allowed |', '|---|---|---|---|', ...rows].join('\n')
 }
 
-const tables: Tables = { settings: settingsTable, 'topic settings': topicSettingsTable }
+function groupSettingsTable (): string {
+  const rows = Array.from(groupSettingDefinitions, ([name, { fallback, doc, expected }]) => {
+    const ordered = groupSettingDefault({ 'ringmq.share.order': 'key' }, name)
+    const value = `\`${fallback}\`${ordered === fallback ? '' : `; \`${ordered}\` if ordered`}`
+    return `| \`${name}\` | ${value} | ${doc} | ${expected} |`
+  })
+  return ['| setting | default | meaning | allowed |', '|---|---|---|---|', ...rows].join('\n')
+}
+
+const tables: Tables = {
+  settings: settingsTable,
+  'topic settings': topicSettingsTable,
+  'group settings': groupSettingsTable
+}
 
 /** Returns the page's text with the present tables in it. */
 export const pageWithTable = (text: string): string => withTables(page, 'npm run docs configuration', tables, text)
