@@ -89,6 +89,8 @@ export interface ShareAcquired extends Reply {
   readonly lockMs: number
   /** Exactly the offsets in `records`. The value of a range is its delivery count. */
   readonly ranges: OffsetRanges
+  /** For each range, how many locks of its records ended by expiry or with a session, up to 2. */
+  readonly lapses: readonly number[]
   /** Whole record batches. The bytes are borrowed, and valid only inside `receive`. */
   readonly records: Uint8Array
 }
@@ -120,22 +122,11 @@ export interface ShareKeysDescribed extends Reply {
   /** The number of unfinished records that the leader tracks, and the limit on it. */
   readonly windowCount: number
   readonly windowMax: number
-  readonly lockCount: number
-  /** Keys whose head has failed come first, and then those with the most waiting records. */
-  readonly keys: readonly BlockedKey[]
-}
-
-/** A partition in which an ordered group has a failing head or a full window. Alerts are built from these. */
-export interface BlockedShare {
-  readonly groupId: string
-  readonly topic: string
-  readonly partition: number
-  /** Whether records behind failing heads fill the window, so that the leader cannot reach those of other keys. */
+  /** Whether failing or stuck keys fill the window. A backlog of a few healthy keys fills it too, but does not count. */
   readonly isWindowFull: boolean
-  /** The head with the most waiting records if the window is full, and otherwise the one that has failed longest. */
-  readonly offset: number
-  /** The age of the oldest failure among the heads. */
-  readonly failingMs: number
+  readonly lockCount: number
+  /** Failing keys come first, and among equals those with the most waiting records. The oldest failure is included. */
+  readonly keys: readonly BlockedKey[]
 }
 
 export type ShareRequest = ShareAcknowledge | ShareWatch | ShareAcquire | DescribeShareKeys
@@ -144,6 +135,13 @@ export type ShareRequest = ShareAcknowledge | ShareWatch | ShareAcquire | Descri
 export const emptyShareReplies = {
   'share-acknowledge': { kind: 'share-acknowledged', lockMs: 0 },
   'share-watch': { kind: 'share-ready', count: 0 },
-  'share-acquire': { kind: 'share-acquired', lockMs: 0, ranges: [], records: new Uint8Array(0) },
-  'share-describe-keys': { kind: 'share-keys-described', windowCount: 0, windowMax: 0, lockCount: 0, keys: [] }
+  'share-acquire': { kind: 'share-acquired', lockMs: 0, ranges: [], lapses: [], records: new Uint8Array(0) },
+  'share-describe-keys': {
+    kind: 'share-keys-described',
+    windowCount: 0,
+    windowMax: 0,
+    isWindowFull: false,
+    lockCount: 0,
+    keys: []
+  }
 } as const
