@@ -126,6 +126,7 @@ export type {
 export type { RingMQErrorCode } from './errors/error.ts'
 export type { ErrorName } from '../domain/error-code.ts'
 export type { BrokerInfo } from './cluster/cluster.ts'
+export type { BlockedKey } from './admin/blocked-keys.ts'
 export type { GroupMember, GroupOffset, GroupSummary } from './admin/group-admin.ts'
 export type { Isolation } from './cluster/isolation.ts'
 export type { SerializerOptions, Serializers } from './producer/serializers.ts'

@@ -9,6 +9,7 @@ import { ConnectionError } from '../errors/connection-error.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
+import type { BlockedKey } from './blocked-keys.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
 import type { AlertList, MonitorAdmin, NewSilence } from './monitor-admin.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -222,7 +223,7 @@ export class Admin {
     })
   }
 
-  /** Returns all consumer groups of the cluster, sorted by name. */
+  /** Returns all consumer groups and share groups of the cluster, sorted by name. */
   async listGroups (): Promise<GroupSummary[]> {
     return await this.#read(async ({ router }) =>
       await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list()
@@ -238,7 +239,7 @@ export class Admin {
     return await this.#read(async ({ router }) => {
       const admin = new (await import('./group-admin.ts')).GroupAdmin(router.cluster)
       const found = await admin.find(group)
-      return found === undefined ? undefined : { ...found, offsets: await admin.offsets(group) }
+      return found === undefined ? undefined : { ...found, offsets: await admin.offsets(group, found.type) }
     })
   }
 
@@ -264,8 +265,24 @@ export class Admin {
   async alterGroup (group: string, config: Readonly<Record<string, string | null>>): Promise<void> {
     requireGroup(group)
     requireObject('config', config, "{ 'ringmq.share.order': 'key' }")
+    const changes = Object.fromEntries(
+      Object.entries(config).map(([name, value]) => [name, value === null ? null : setting(name, value).value])
+    )
     await this.#admit(async ({ router }) =>
-      await (await import('./group-settings.ts')).alterGroupSettings(router.cluster, group, config)
+      await (await import('./group-settings.ts')).alterGroupSettings(router.cluster, group, changes)
+    )
+  }
+
+  /**
+   * Returns the keys that hold up messages in a share group, at most ten for each partition. Failing keys come first,
+   * and then those with the most waiting messages. Only partitions from which members are fetching have any.
+   *
+   * @example const [worst] = await admin.listBlockedKeys('mails')
+   */
+  async listBlockedKeys (group: string): Promise<BlockedKey[]> {
+    requireGroup(group)
+    return await this.#read(async ({ router }) =>
+      await (await import('./blocked-keys.ts')).blockedKeys(router.cluster, group)
     )
   }
 

@@ -3,6 +3,7 @@
  * time, and different groups may have different coordinators.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
+import { consumerGroupDescribe } from '../../protocol/apis/consumer-group-describe.ts'
 import { deleteGroups } from '../../protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../protocol/apis/describe-groups.ts'
 import { listGroups } from '../../protocol/apis/list-groups.ts'
@@ -17,18 +18,20 @@ import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { coordinatorOf } from '../cluster/coordinator.ts'
 import { byTopic } from '../cluster/by-topic.ts'
+import { newestVersion } from '../cluster/api-version.ts'
+import { deleteShareOffsets, readShareOffsets, setShareOffsets } from './share-offsets.ts'
 
-/** A consumer group in the result of `admin.listGroups`. */
+/** A consumer group or share group in the result of `admin.listGroups`. */
 export interface GroupSummary {
   /** The name of the group. */
   readonly id: string
   /** `Empty` if the group has no members, `Stable` if all members have their partitions, or a rebalance state. */
   readonly state: string
-  /** The group protocol: `classic`, or Apache Kafka's newer `consumer`. */
+  /** `share` for a share group. For a consumer group, its protocol: `classic`, or the newer `consumer`. */
   readonly type: string
   /** The broker that manages the group's members and offsets. */
   readonly coordinator: BrokerInfo
-  /** The number of members. It is undefined for a non-empty group of type `consumer`. */
+  /** The number of members. With Apache Kafka, it is undefined unless the group is empty or `classic`. */
   readonly memberCount: number | undefined
 }
 
@@ -48,7 +51,7 @@ export interface GroupMember {
 export interface Group extends Omit<GroupSummary, 'memberCount'> {
   /** The assignment strategy, or an empty string until the members have agreed on one. */
   readonly assignor: string
-  /** The members, or undefined for a group of type `consumer`. */
+  /** The members. With Apache Kafka, they are undefined unless the group is `classic`. */
   readonly members: readonly GroupMember[] | undefined
 }
 
@@ -56,7 +59,10 @@ export interface Group extends Omit<GroupSummary, 'memberCount'> {
 export interface GroupOffset {
   readonly topic: string
   readonly partition: number
+  /** For a share group, the first offset that is not finished. */
   readonly offset: number
+  /** Only for a share group: how many offsets from `offset` on are not finished, or null if that is unknown. */
+  readonly unfinished?: number | null
 }
 
 /** The maximum number of groups in one DescribeGroups request. */
@@ -78,13 +84,11 @@ export class GroupAdmin {
       const found = new Map<string, GroupSummary>()
       for (const coordinator of brokers) {
         const connection = await this.#cluster.to(coordinator.id)
-        const { errorCode, groups } = await connection.request(listGroups, 5, { typesFilter: ['classic', 'consumer'] })
+        const { errorCode, groups } = await connection.request(listGroups, 5, {})
         check(errorCode)
         const counts = await countMembers(
           connection,
-          groups.filter(({ groupType, groupState }) => isClassic(groupType) && groupState !== 'Empty').map((
-            { groupId }
-          ) => groupId)
+          groups.filter(({ groupState }) => groupState !== 'Empty').map(({ groupId }) => groupId)
         )
         for (const { groupId, groupState, groupType } of groups) {
           found.set(groupId, {
@@ -103,14 +107,14 @@ export class GroupAdmin {
   /** Returns undefined if there is no such group. */
   async find (id: string): Promise<Group | undefined> {
     const found = await this.#requestCoordinator(id, 'Describe', async (connection, coordinator) => {
-      const { errorCode, groupState, protocolData, members } = only(
+      const { errorCode, groupState, protocolType, protocolData, members } = only(
         (await connection.request(describeGroups, 5, { groups: [id] })).groups
       )
       check(errorCode, null, { group: ['Describe', id] })
       return {
         id,
         state: groupState,
-        type: 'classic',
+        type: groupState === 'Dead' ? '' : await typeOf(connection, id, protocolType),
         coordinator,
         assignor: protocolData,
         members: members.map(({ memberId, groupInstanceId, clientId, clientHost, memberAssignment }) => ({
@@ -124,14 +128,15 @@ export class GroupAdmin {
       }
     })
     if (found.state !== 'Dead') return found
-    // DescribeGroups also reports Dead for live groups that use a newer group protocol, so look in the list of groups.
-    const other = (await this.list()).find(group => group.id === id && !isClassic(group.type))
+    // Apache Kafka also reports Dead for live groups that use a newer group protocol, so look in the list of groups.
+    const other = (await this.list()).find(group => group.id === id && group.type !== 'classic')
     return other === undefined ? undefined : { ...other, assignor: '', members: undefined }
   }
 
   /** Returns all committed offsets of a group, sorted by topic and partition. */
-  async offsets (id: string): Promise<GroupOffset[]> {
+  async offsets (id: string, type = 'classic'): Promise<GroupOffset[]> {
     return await this.#requestCoordinator(id, 'Describe', async connection => {
+      if (type === 'share') return (await readShareOffsets(connection, id)).sort(byPartition)
       const { errorCode, topics } = await connection.request(offsetFetch, 7, { groupId: id, topics: null })
       check(errorCode, null, { group: ['Describe', id] })
       return topics.flatMap(({ name, partitions }) =>
@@ -146,16 +151,17 @@ export class GroupAdmin {
   }
 
   /**
-   * Commits offsets on behalf of a group.
+   * Commits offsets on behalf of a group. A share group forgets which later messages it has finished.
    * @throws BrokerError  UNKNOWN_MEMBER_ID or a similar error if the group has members
    */
-  async commit (id: string, offsets: readonly GroupOffset[]): Promise<void> {
+  async commit (id: string, offsets: readonly GroupOffset[], type = 'classic'): Promise<void> {
     const topics = byTopic(offsets, ({ partition, offset }) => ({
       index: partition,
       committedOffset: offset,
       committedMetadata: ''
     }))
     await this.#requestCoordinator(id, 'Read', async connection => {
+      if (type === 'share') return await setShareOffsets(connection, id, offsets)
       reject(
         id,
         (await connection.request(offsetCommit, 8, {
@@ -168,10 +174,14 @@ export class GroupAdmin {
     })
   }
 
-  /** @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics */
-  async deleteOffsets (id: string, offsets: readonly GroupOffset[]): Promise<void> {
+  /**
+   * Deletes committed offsets. A share group must be empty, and loses its offsets in all partitions of the topics.
+   * @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics
+   */
+  async deleteOffsets (id: string, offsets: readonly GroupOffset[], type = 'classic'): Promise<void> {
     const topics = byTopic(offsets, ({ partition }) => ({ index: partition }))
     await this.#requestCoordinator(id, 'Delete', async connection => {
+      if (type === 'share') return await deleteShareOffsets(connection, id, offsets)
       const response = await connection.request(offsetDelete, 0, { groupId: id, topics })
       check(response.errorCode, null, { group: ['Delete', id] })
       reject(id, response.topics)
@@ -220,7 +230,18 @@ export class GroupAdmin {
   }
 }
 
-const isClassic = (type: string): boolean => type.toLowerCase() === 'classic'
+/** Finds the type of an existing group. DescribeGroups does not tell the two protocols of consumer groups apart. */
+async function typeOf (coordinator: Connection, id: string, protocolType: string): Promise<string> {
+  if (protocolType === 'share') return 'share'
+  if (protocolType !== 'consumer' || await newestVersion(coordinator, consumerGroupDescribe) === undefined) {
+    return 'classic'
+  }
+  const { errorCode } = only((await coordinator.request(consumerGroupDescribe, 0, { groupIds: [id] })).groups)
+  if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND || errorCode === ErrorCode.UNSUPPORTED_VERSION) return 'classic'
+  // The broker checks the rights on the members' topics only after it has found the group.
+  if (errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) check(errorCode, null, { group: ['Describe', id] })
+  return 'consumer'
+}
 
 export const byPartition = (a: Omit<GroupOffset, 'offset'>, b: Omit<GroupOffset, 'offset'>): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
@@ -229,13 +250,13 @@ async function countMembers (connection: Connection, ids: readonly string[]): Pr
   const counts = new Map<string, number>()
   for (let at = 0; at < ids.length; at += groupsAtOnce) {
     for (
-      const { errorCode, groupId, members }
+      const { errorCode, groupId, groupState, members }
         of (await connection.request(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups
     ) {
       // A client with Describe on the cluster can list all groups, but may lack the right to see their members.
       if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) continue
       check(errorCode)
-      counts.set(groupId, members.length)
+      if (groupState !== 'Dead') counts.set(groupId, members.length)
     }
   }
   return counts

@@ -12,6 +12,8 @@ export interface Position {
   readonly partition: number
   /** The group's committed offset, or null if it has none. */
   readonly committed: number | null
+  /** See {@link GroupOffset}. */
+  readonly unfinished?: number | null | undefined
 }
 
 export interface PartitionLag extends Position {
@@ -75,7 +77,7 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
           const age = next === null
             ? null
             : await ageOfNext(cluster, topic, position.partition, next, range!.end, nowMs)
-          const lag = next === null ? null : age === undefined ? 0 : range!.end - next
+          const lag = next === null ? null : age === undefined ? 0 : unfinishedOf(position, range!.end - next)
           return {
             ...position,
             start: range?.start ?? null,
@@ -93,6 +95,12 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
     return { partitions: partitions.sort(byPartition), gone: gone.sort(), omitted }
   }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
 }
+
+/** Returns the lag, given the number of offsets from the position to the end. A share group may have finished some. */
+export const unfinishedOf = ({ unfinished = Infinity }: Pick<Position, 'unfinished'>, offsets: number): number | null =>
+  unfinished === null ? (offsets === 0 ? 0 : null) : Math.min(unfinished, offsets)
+
+export const positionOf = ({ offset, ...rest }: GroupOffset): Position => ({ ...rest, committed: offset })
 
 /** Small fetch limits suffice, because the broker always returns the first batch whatever its size. */
 const limits = { maxWaitMs: 0, maxBytes: 4096, partitionMaxBytes: 4096 }
@@ -138,8 +146,6 @@ export function positionsOf ({ members = [] }: Pick<Group, 'members'>, offsets: 
   for (const { topic, partitions } of members.flatMap(({ assignment = [] }) => assignment)) {
     for (const partition of partitions) positions.set(`${topic}/${partition}`, { topic, partition, committed: null })
   }
-  for (const { topic, partition, offset } of offsets) {
-    positions.set(`${topic}/${partition}`, { topic, partition, committed: offset })
-  }
+  for (const offset of offsets) positions.set(`${offset.topic}/${offset.partition}`, positionOf(offset))
   return [...positions.values()]
 }

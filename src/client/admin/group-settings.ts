@@ -34,7 +34,7 @@ export async function alterGroupSettings (
   changes: Readonly<Record<string, string | null>>
 ): Promise<void> {
   const configs = Object.entries(changes).map(([name, value]) =>
-    value === null ? { name, configOperation: remove, value } : { name, configOperation: set, value: String(value) }
+    value === null ? { name, configOperation: remove, value } : { name, configOperation: set, value }
   )
   await request(cluster, group, 'AlterConfigs', async connection => {
     const resources = [{ resourceType: groupResource, resourceName: group, configs }]

@@ -52,6 +52,7 @@ const coordinatedBy = (nodeId: (group: string) => number): Response => (_node, {
 
 t.test('the groups of all brokers, each asked of its own coordinator', async t => {
   const admin = await open(t, {
+    apiVersions: () => ({ errorCode: ErrorCode.NONE, apiKeys: [] }),
     listGroups: node => ({
       errorCode: ErrorCode.NONE,
       groups: node === 1

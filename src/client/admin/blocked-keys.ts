@@ -1,0 +1,103 @@
+/**
+ * Finds the keys that hold up messages in a share group. A leader identifies a key only by the offset of its first
+ * unfinished message, so that the key itself stays hidden from clients that may not read the topic.
+ */
+import { spanAsText } from '../../base/text/span.ts'
+import { groupProtocolsLevel } from '../../base/versions.ts'
+import { describeShareKeys } from '../../protocol/apis/describe-share-keys.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
+import { topicsOf } from '../cluster/topic-ids.ts'
+import { fetchBatches } from '../cluster/wire.ts'
+import { check, checkTopic } from '../errors/broker-error.ts'
+import { messagesIn } from '../reader/topic-reader.ts'
+import { GroupAdmin } from './group-admin.ts'
+
+/** A key whose first unfinished message has failed, or has others waiting for it. See `admin.listBlockedKeys`. */
+export interface BlockedKey {
+  readonly topic: string
+  readonly partition: number
+  /** The offset of the key's first unfinished message. Read that message to learn the key. */
+  readonly offset: number
+  /** The number of later messages that wait for it, as far as the leader has looked ahead. */
+  readonly waiting: number
+  /** How often the message has been delivered. */
+  readonly attempts: number
+  /** The id of the member that is working on the message, if any. */
+  readonly member: string | null
+  /** How long ago the partition's current leader first saw the message fail, or null if it has not. */
+  readonly failingMs: number | null
+  /** Whether the leader tracks as many unfinished messages as it can, so that newer ones of all keys wait. */
+  readonly isWindowFull: boolean
+  /** Why the message is not finished, in words. */
+  readonly reason: string
+}
+
+const feature = { name: 'order by key', level: groupProtocolsLevel }
+const keysPerPartition = 10
+
+export const worstFirst = (a: BlockedKey, b: BlockedKey): number =>
+  Number(a.failingMs === null) - Number(b.failingMs === null) || b.waiting - a.waiting || a.offset - b.offset
+
+/** Returns the blocked keys of all the group's topics. After a leader change it retries until the timeout. */
+export async function blockedKeys (cluster: Cluster, group: string): Promise<BlockedKey[]> {
+  const lists: BlockedKey[][] = []
+  for (const { name } of await cluster.existingTopics(topicsOf(await new GroupAdmin(cluster).offsets(group)))) {
+    const ask = async (topic: TopicInfo): Promise<BlockedKey[][]> =>
+      await Promise.all(leadersOf(topic).map(async leader => await blockedKeysAt(cluster, group, topic, leader)))
+    lists.push(...await cluster.askLeaders(name, ask))
+  }
+  return lists.flat().sort(worstFirst)
+}
+
+export const leadersOf = ({ partitions }: TopicInfo): number[] => [...new Set(partitions.map(({ leader }) => leader))]
+
+/** Asks one leader about its partitions of a topic, without retries. */
+export async function blockedKeysAt (
+  cluster: Cluster,
+  groupId: string,
+  { name, partitions }: TopicInfo,
+  leader: number
+): Promise<BlockedKey[]> {
+  const led = partitions.filter(one => one.leader === leader).map(({ index }) => index)
+  const request = { groupId, topics: [{ name, partitions: led }], chainsMax: keysPerPartition }
+  const response = await requestExtension(await cluster.to(leader), describeShareKeys, request, feature)
+  check(response.errorCode, response.errorMessage, { group: ['Describe', groupId] })
+  return response.topics.flatMap(({ partitions }) => partitions).flatMap(one => {
+    checkTopic(name, one.errorCode, one.errorMessage, 'Describe')
+    return one.chains.filter(key => key.failingMs >= 0 || key.length > 1).map(key => ({
+      topic: name,
+      partition: one.index,
+      offset: key.headOffset,
+      waiting: key.length - 1,
+      attempts: key.attempts,
+      member: key.holder,
+      failingMs: key.failingMs < 0 ? null : key.failingMs,
+      isWindowFull: one.windowRecords >= one.windowRecordsMax,
+      reason: reasonOf(key)
+    }))
+  })
+}
+
+function reasonOf (key: Readonly<{ holder: string | null, failingMs: number, remainingMs: number }>): string {
+  const failing = key.failingMs < 0 ? '' : `failing for ${spanAsText(key.failingMs)}; `
+  if (key.holder !== null) return `${failing}a member is working on it`
+  return failing + (key.remainingMs > 0 ? `next attempt in ${spanAsText(key.remainingMs)}` : 'waiting for a member')
+}
+
+/** The broker returns the first batch whatever its size. */
+const oneBatch = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
+
+/** Reads the key with the client's own rights. Returns undefined if the message is denied, deleted or unreadable. */
+export async function readKey (
+  cluster: Cluster,
+  topic: TopicInfo,
+  { partition, offset }: BlockedKey
+): Promise<Uint8Array | null | undefined> {
+  const leader = await cluster.to(topic.partitions[partition]!.leader)
+  const { partitions: [fetched] } = await fetchBatches(leader, topic.name, [{ partition, offset }], oneBatch)
+  if (fetched?.errorCode !== 0) return undefined
+  const [message] = messagesIn({ partition, offset, end: offset + 1, bytes: fetched.records }, () => {})
+  // The copy lets the rest of the batch be collected.
+  return message?.key && Uint8Array.from(message.key)
+}
