@@ -78,6 +78,9 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
       await run(`group reset-offsets --group ${group} --topic orders --to-earliest --execute`)
     }
   }],
+  [/^group keys /, async () => {
+    await run('group reset-offsets mailers --share --topic orders --to-earliest --execute')
+  }],
   [/^ordered release /, async () => {
     await sdk.orderedProducer().sendMessageGroupBatch('events', 'anna', [{ value: 'hello' }])
     await run('group reset-offsets --group audit --topic events --to-latest --execute')

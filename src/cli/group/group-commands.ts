@@ -19,6 +19,7 @@ export interface GroupFlags extends Omit<ClientFlags, 'topic'>, TargetFlags {
   readonly topic?: readonly string[]
   readonly allTopics?: boolean
   readonly state?: readonly string[]
+  readonly share?: boolean
   readonly dryRun?: boolean
   readonly execute?: boolean
 }
@@ -55,11 +56,16 @@ export async function describeGroups (session: Session, { group: names = [], jso
   const shown = []
   for (const name of new Set(names)) {
     const group = await findGroup(session, admin, name)
-    const lag = await readLag(session.cluster, positionsOf(group, await admin.offsets(name)), systemClock.wallMs())
+    const positions = positionsOf(group, await admin.offsets(name, group.type))
+    const lag = await readLag(session.cluster, positions, systemClock.wallMs())
     shown.push({ group, lag })
   }
   if (json === true) return printJson(shown.map(({ group, lag }) => groupAsJson(group, lag)))
   console.log(shown.map(({ group, lag }) => groupAsText(group, lag)).join('\n\n'))
+  for (const { group: { id, type, members = [] }, lag } of shown) {
+    if (type !== 'share' || members.length === 0 || !lag.partitions.some(({ lag }) => (lag ?? 0) > 0)) continue
+    printNote(`see which keys hold up messages: ${commandLine(`group keys ${shellWord(id)}`, session.config)}`)
+  }
 }
 
 export async function resetOffsets (session: Session, flags: GroupFlags): Promise<void> {
@@ -77,7 +83,9 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   const group = await admin.find(name)
   if (group === undefined && choices === undefined) await findGroup(session, admin, name)
   if (group !== undefined) requireNoMembers(session, group, 'set offsets')
-  const committed = await admin.offsets(name)
+  const type = group?.type ?? (flags.share === true ? 'share' : 'classic')
+  if (flags.share === true && type !== 'share') throw notShared(name)
+  const committed = await admin.offsets(name, group?.type)
   const partitions = await retrying(
     cluster.timeoutMs,
     () => partitionsToReset(session, choices ?? topicsOf(committed), committed, target, choices === undefined),
@@ -92,13 +100,14 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   )
 
   if (execute && offsets.length > 0) {
-    await withoutMembers(session, name, 'set offsets', () => admin.commit(name, offsets))
+    await withoutMembers(session, name, 'set offsets', () => admin.commit(name, offsets, type))
   }
   if (flags.json === true) printJson({ group: name, executed: execute, changes })
   else console.log(changesAsText(changes))
   if (group === undefined && offsets.length > 0) {
     printNote(`note: there ${execute ? 'was' : 'is'} no group ${name} yet; it begins with these offsets`)
   }
+  if (group?.type === 'share') printNote('note: the group gets all messages from these offsets on, even finished ones')
   printResult(
     flags,
     execute
@@ -153,7 +162,7 @@ export async function deleteGroup (session: Session, flags: GroupFlags): Promise
   const choices = flags.topic?.map(parseTopic)
   const admin = new GroupAdmin(session.cluster)
   const group = await findGroup(session, admin, name)
-  if (choices !== undefined) return printResult(flags, await deleteOffsets(session, admin, name, choices))
+  if (choices !== undefined) return printResult(flags, await deleteOffsets(session, admin, group, choices))
   requireNoMembers(session, group, 'delete it')
   await withoutMembers(session, name, 'delete it', () => admin.delete(name))
   printResult(flags, `deleted group ${name}`)
@@ -163,10 +172,17 @@ export async function deleteGroup (session: Session, flags: GroupFlags): Promise
 async function deleteOffsets (
   session: Session,
   admin: GroupAdmin,
-  name: string,
+  group: Group,
   choices: readonly TopicChoice[]
 ): Promise<string> {
-  const offsets = (await admin.offsets(name)).filter(({ topic, partition }) =>
+  const { id: name, type } = group
+  if (type === 'share') {
+    if (choices.some(({ partitions }) => partitions !== undefined)) {
+      throw new CliError("a share group's offsets can be deleted only for a whole topic", exitCode.usage)
+    }
+    requireNoMembers(session, group, 'delete offsets')
+  }
+  const offsets = (await admin.offsets(name, type)).filter(({ topic, partition }) =>
     choices.some(choice => choice.topic === topic && choice.partitions?.includes(partition) !== false)
   )
   const topics = choices.map(({ topic }) => topic).join(', ')
@@ -179,7 +195,7 @@ async function deleteOffsets (
     )
   }
   try {
-    await admin.deleteOffsets(name, offsets)
+    await admin.deleteOffsets(name, offsets, type)
   } catch (error) {
     const code = error instanceof BrokerError ? error.code : ''
     if (code === 'GROUP_SUBSCRIBED_TO_TOPIC') {
@@ -199,7 +215,10 @@ async function deleteOffsets (
   return `deleted ${plural(offsets.length, 'committed offset')} of group ${name}`
 }
 
-function oneGroup ({ group = [] }: GroupFlags): string {
+export const notShared = (name: string): CliError =>
+  new CliError(`group ${name} is a consumer group, not a share group`, exitCode.rejected)
+
+export function oneGroup ({ group = [] }: GroupFlags): string {
   if (group.length !== 1 || group[0] === '') {
     throw new CliError(
       `${group.length > 1 ? 'more than one group' : 'no group'} named; write one name after the command`,
@@ -209,7 +228,7 @@ function oneGroup ({ group = [] }: GroupFlags): string {
   return group[0]!
 }
 
-async function findGroup ({ config }: Session, admin: GroupAdmin, name: string): Promise<Group> {
+export async function findGroup ({ config }: Session, admin: GroupAdmin, name: string): Promise<Group> {
   const group = await admin.find(name)
   if (group !== undefined) return group
   const others = (await admin.list()).map(({ id }) => id)

@@ -7,8 +7,12 @@ export function addGroupCommands (program: Command): void {
   const add = addClientGroup(
     program,
     'group',
-    'show consumer groups and their lag, and reset their offsets',
-    () => import('./group-commands.ts')
+    'show groups and their lag, and change their offsets and settings',
+    async () => ({
+      ...await import('./group-commands.ts'),
+      ...await import('./group-keys.ts'),
+      ...await import('./group-settings.ts')
+    })
   )
 
   add('list', 'list all groups', ['list', 'list --state empty'], commands => commands.listGroups)
@@ -19,13 +23,29 @@ export function addGroupCommands (program: Command): void {
   ], commands => commands.describeGroups)
     .addHelpText(
       'after',
-      '\nLag counts the offsets from the committed one to the end of the partition. ' +
-        'Lag in seconds is the age of the first unread message.\nA dash means unknown.'
+      '\nLag counts the offsets from the committed one to the end of the partition, without those that a share ' +
+        'group has finished. Lag in seconds is the age of the first unread message.\nA dash means unknown.'
     )
+  add('keys [group]', 'show which keys hold up messages in a share group, and why', [
+    'keys mailers',
+    'keys mailers --json'
+  ], commands => commands.listKeys)
+    .addHelpText(
+      'after',
+      "\nThe offset is that of the key's first unfinished message. Failing keys come first; the others are normal " +
+        'in a backlog.\nA dash means that you may not read the topic, or that the message is gone.'
+    )
+  add('settings [group]', 'show the settings of a group', ['settings mailers'], commands => commands.showSettings)
+  add('alter [group]', 'change settings of a group, even before it exists', [
+    'alter mailers --set ringmq.share.order=key --set share.record.lock.duration.ms=1m',
+    'alter mailers --set share.delivery.count.limit='
+  ], commands => commands.alterGroup)
+    .option('--set <name=value>', 'a new value, or NAME= for the default; repeat it for more', collect)
   add('reset-offsets [group]', 'reset the offsets of a group without members; a dry run unless --execute is given', [
     'reset-offsets billing --topic orders --to-earliest',
     'reset-offsets billing --topic orders:0,2 --by-duration 1h --execute',
-    'reset-offsets billing --all-topics --to-datetime 2026-12-31T18:00:00Z --execute'
+    'reset-offsets billing --all-topics --to-datetime 2026-12-31T18:00:00Z --execute',
+    'reset-offsets mailers --share --topic orders --to-earliest --execute'
   ], commands => commands.resetOffsets)
     .option('--topic <topic>', 'topic, or TOPIC:0,1,2 for some of its partitions; repeat it for more', collect)
     .option('--all-topics', 'all partitions for which the group has committed offsets')
@@ -39,6 +59,7 @@ export function addGroupCommands (program: Command): void {
     .option('--by-duration <duration>', 'to the first message of the last 30m, 1h or PT1H')
     .option('--shift-by <n>', 'forwards by this many offsets, or backwards if negative')
     .option('--to-current', 'to the committed offset, or to the end where there is none')
+    .option('--share', 'if the group does not exist yet, create it as a share group')
     .option('--dry-run', 'only show the plan: this is the default')
     .option('--execute', 'set the offsets')
   add('delete [group]', 'delete a group without members, or its offsets of a topic', [

@@ -33,7 +33,7 @@ export function groupAsText (
   { id, state, type, assignor, coordinator, members }: Group,
   { partitions, gone, omitted }: GroupLag
 ): string {
-  const owners = ownersOf(members ?? [])
+  const owners = ownersOf(type, members)
   const count = members === undefined ? 'members unknown' : plural(members.length, 'member')
   const lines = [
     printable(
@@ -59,7 +59,7 @@ export function groupAsText (
     const table = new Table([
       'topic',
       'partition',
-      'committed',
+      type === 'share' ? 'first unfinished' : 'committed',
       'end offset',
       'lag',
       'lag in seconds',
@@ -114,7 +114,7 @@ function sumOf (
 }
 
 export function groupAsJson ({ id, members, ...group }: Group, { partitions, gone, omitted }: GroupLag): object {
-  const owners = ownersOf(members ?? [])
+  const owners = ownersOf(group.type, members)
   return {
     group: id,
     ...group,
@@ -143,8 +143,9 @@ export function changesAsText (changes: readonly Change[]): string {
   return table.toString()
 }
 
-/** Returns the member that each `TOPIC/PARTITION` is assigned to. */
-function ownersOf (members: readonly GroupMember[]): Map<string, string> {
+/** Returns the member that each `TOPIC/PARTITION` is assigned to. In a share group, no member owns a partition. */
+function ownersOf (type: string, members: readonly GroupMember[] = []): Map<string, string> {
+  if (type === 'share') return new Map()
   return new Map(
     members.flatMap(({ id, assignment = [] }) =>
       assignment.flatMap(({ topic, partitions }) => partitions.map(partition => [`${topic}/${partition}`, id] as const))

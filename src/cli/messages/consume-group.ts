@@ -21,7 +21,11 @@ export function checkGroupFlags (flags: ConsumeFlags): void {
 export async function resumeGroup ({ config, cluster }: Session, group: string, positions: readonly ReadPosition[]) {
   const { topic } = config
   const admin = new GroupAdmin(cluster)
-  if (((await admin.find(group))?.state ?? 'Empty') !== 'Empty') {
+  const { state = 'Empty', type } = await admin.find(group) ?? {}
+  if (type === 'share') {
+    throw new CliError(`${group} is a share group; --group needs a consumer group`, exitCode.rejected)
+  }
+  if (state !== 'Empty') {
     throw new CliError(`group ${group} has members; add --follow to join them`, exitCode.rejected)
   }
   const committed = (await admin.offsets(group)).filter(one => one.topic === topic)

@@ -1,16 +1,16 @@
 /** Implements `topic create`, `alter`, `list`, `describe` and `delete`. */
-import { ErrorCode } from '../../domain/error-code.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
-import { suggestion } from '../../base/text/nearest.ts'
-import { hasCleanupPolicy, topicSettings, withoutUnit } from '../../config/topic-config.ts'
+import { hasCleanupPolicy, topicSettings } from '../../config/topic-config.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import type { TopicFlags } from './topic-changes.ts'
 import { byDefault, planTopic } from './topic-plan.ts'
+import { changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
+
+const settingNames = topicSettings.map(({ name }) => name)
 
 export async function createTopic (session: Session, flags: TopicFlags): Promise<void> {
   try {
@@ -33,7 +33,7 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags): 
   })
   // Without --partitions, create one partition whatever the broker's default is, because scripts may rely on all
   // messages being in order. The broker's default is only mentioned in a note below.
-  await suggesting(settings, () => cluster.createTopic(topic, config.partitions, replicas, settings))
+  await suggesting(settings, settingNames, () => cluster.createTopic(topic, config.partitions, replicas, settings))
   const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
   const shape = `${plural(config.partitions, 'partition')}, ${copies}`
   printResult(flags, `created topic ${topic}: ${shape}`, { topic, created: true })
@@ -50,17 +50,12 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags): 
 
 export async function alterTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
   const topic = requireTopic(config)
-  const settings = settingsOf(flags)
-  if (settings.length === 0) {
-    throw new CliError('no setting named; use --set NAME=VALUE, and repeat it for more', exitCode.usage)
-  }
-  const policy = settings.findLast(({ name }) => name === 'cleanup.policy')
+  const changes = changesOf(flags)
+  const policy = changes.findLast(({ name }) => name === 'cleanup.policy')
   const before = policy && await cluster.topicSettings(topic)
-  const changes = settings.map(({ name, value }) => ({ name, value: value === '' ? null : value }))
-  await suggesting(settings, () => cluster.alterTopicSettings(topic, changes))
-  const texts = changes.map(({ name, value }) => `${name} ${value === null ? 'has its default again' : `= ${value}`}`)
-  printResult(flags, `changed topic ${topic}: ${texts.join(', ')}`, { topic, changes })
-  if (policy && before && exposesKeys(before, policy.value === '' ? [] : [policy])) {
+  await suggesting(changes, settingNames, () => cluster.alterTopicSettings(topic, changes))
+  printResult(flags, `changed topic ${topic}: ${changesAsText(changes)}`, { topic, changes })
+  if (policy && before && exposesKeys(before, policy.value === null ? [] : [{ ...policy, value: policy.value }])) {
     printNote(
       `note: retention now deletes old keys of ${topic}, even their newest values, by retention.ms and ` +
         'retention.bytes; to keep them, set cleanup.policy=compact at once'
@@ -76,34 +71,6 @@ function exposesKeys (before: readonly Setting[], after: readonly Setting[]): bo
 
 const hasPolicy = (settings: readonly Setting[], policy: 'compact' | 'delete'): boolean =>
   hasCleanupPolicy(Object.fromEntries(settings.map(({ name, value }) => [name, value])), policy)
-
-interface Setting {
-  readonly name: string
-  readonly value: string
-}
-
-function settingsOf ({ set = [] }: ClientFlags): Setting[] {
-  return set.map(word => {
-    const [name = '', ...value] = word.split('=')
-    return { name, value: withoutUnit(name, value.join('='), warning => printNote(`ringmq: ${warning}`)) }
-  })
-}
-
-/** Runs the change. If the broker does not know a setting, the error also suggests the most similar one. */
-async function suggesting (settings: readonly Setting[], change: () => Promise<void>): Promise<void> {
-  try {
-    await change()
-  } catch (error) {
-    if (!(error instanceof BrokerError) || error.code !== 'INVALID_CONFIG') throw error
-    const { message } = error
-    const unknown = /^unknown/i.test(message) ? settings.find(({ name }) => message.endsWith(name)) : undefined
-    if (unknown === undefined) throw error
-    throw new BrokerError(
-      ErrorCode.INVALID_CONFIG,
-      message + suggestion(unknown.name, topicSettings.map(({ name }) => name))
-    )
-  }
-}
 
 export async function listTopics ({ config, cluster }: Session, { json, internal }: ClientFlags): Promise<void> {
   const all = (await cluster.topics(null)).sort((a, b) => a.name < b.name ? -1 : 1)

@@ -1,0 +1,25 @@
+/** Implements `group settings` and `group alter`. */
+import { alterGroupSettings, groupSettings } from '../../client/admin/group-settings.ts'
+import { groupSettingDefinitions } from '../../domain/group-settings.ts'
+import type { Session } from '../client-session.ts'
+import { changesAsText, changesOf, suggesting } from '../setting-flags.ts'
+import { printJson, printResult } from '../terminal/output.ts'
+import { Table } from '../terminal/table.ts'
+import { type GroupFlags, oneGroup } from './group-commands.ts'
+
+export async function showSettings ({ cluster }: Session, flags: GroupFlags): Promise<void> {
+  const group = oneGroup(flags)
+  const settings = await groupSettings(cluster, group)
+  if (flags.json === true) return printJson({ group, settings })
+  const table = new Table(['setting', 'value', 'source'])
+  for (const { name, value, isDefault } of settings) table.push([name, value, isDefault ? 'default' : 'group'])
+  console.log(table.toString())
+}
+
+export async function alterGroup ({ cluster }: Session, flags: GroupFlags): Promise<void> {
+  const group = oneGroup(flags)
+  const changes = changesOf(flags)
+  const values = Object.fromEntries(changes.map(({ name, value }) => [name, value]))
+  await suggesting(changes, [...groupSettingDefinitions.keys()], () => alterGroupSettings(cluster, group, values))
+  printResult(flags, `changed group ${group}: ${changesAsText(changes)}`, { group, changes })
+}

@@ -1,0 +1,52 @@
+/** The flag `--set NAME=VALUE` of the commands for topics and groups. */
+import { suggestion } from '../base/text/nearest.ts'
+import { BrokerError } from '../client/errors/broker-error.ts'
+import { withoutUnit } from '../config/topic-config.ts'
+import { ErrorCode } from '../domain/error-code.ts'
+import type { ClientFlags } from './client-session.ts'
+import { CliError, exitCode } from './failure.ts'
+import { printNote } from './terminal/output.ts'
+
+export interface Setting {
+  readonly name: string
+  readonly value: string
+}
+
+interface Change {
+  readonly name: string
+  /** Null restores the default. */
+  readonly value: string | null
+}
+
+export function settingsOf ({ set = [] }: Pick<ClientFlags, 'set'>): Setting[] {
+  return set.map(word => {
+    const [name = '', ...value] = word.split('=')
+    return { name, value: withoutUnit(name, value.join('='), warning => printNote(`ringmq: ${warning}`)) }
+  })
+}
+
+export function changesOf (flags: Pick<ClientFlags, 'set'>): Change[] {
+  const changes = settingsOf(flags).map(({ name, value }) => ({ name, value: value === '' ? null : value }))
+  if (changes.length > 0) return changes
+  throw new CliError('no setting named; use --set NAME=VALUE, and repeat it for more', exitCode.usage)
+}
+
+export const changesAsText = (changes: readonly Change[]): string =>
+  changes.map(({ name, value }) => `${name} ${value === null ? 'has its default again' : `= ${value}`}`).join(', ')
+
+/** Runs the change. If the broker does not know a setting, the error also suggests the most similar one. */
+export async function suggesting (
+  settings: readonly Change[],
+  knownNames: readonly string[],
+  change: () => Promise<void>
+): Promise<void> {
+  try {
+    await change()
+  } catch (error) {
+    if (!(error instanceof BrokerError) || error.code !== 'INVALID_CONFIG') throw error
+    const { message } = error
+    const unknown = /^unknown/i.test(message) ? settings.find(({ name }) => message.endsWith(name)) : undefined
+    if (unknown === undefined) throw error
+    throw new BrokerError(ErrorCode.INVALID_CONFIG, message + suggestion(unknown.name, knownNames))
+  }
+}
