@@ -1,8 +1,9 @@
-/** The table of a broker's or a topic's settings, with the source of each value. */
+/** The table of the settings of a broker, topic or group, with the source of each value. */
 import type { ComponentChildren, VNode } from 'preact'
 import type { Setting } from '../../console/api/schemas/common.ts'
 import { bytes, duration, unknown } from '../text/format.ts'
 import { Badge, Card, Empty } from './basics.tsx'
+import { Input } from './fields.tsx'
 import { actionsColumn, Filter, Table } from './table.tsx'
 
 export function Settings (
@@ -40,6 +41,19 @@ export function Settings (
         action !== undefined && actionsColumn(84, action)
       ]} />
   </Card>
+}
+
+/** The form of a dialog that changes a setting. */
+export function SettingField ({ setting }: { setting: Setting }): VNode {
+  return <>
+    <p>{setting.description}</p>
+    <Input
+      name='value'
+      label='Value'
+      initial={setting.value ?? ''}
+      placeholder={setting.default ?? ''}
+      hint='An empty value restores the default.' />
+  </>
 }
 
 function readable ({ name, value }: Setting): string {

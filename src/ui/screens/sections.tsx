@@ -43,7 +43,7 @@ export const sections: readonly Section[] = [
     path: 'groups',
     title: 'Consumer groups',
     icon: 'groups',
-    screen: name => name === undefined ? <GroupList /> : <Group key={name} name={name} />
+    screen: (name, tab) => name === undefined ? <GroupList /> : <Group key={name} name={name} tab={tab} />
   },
   { path: 'transactions', title: 'Transactions', icon: 'transactions', screen: () => <Transactions /> },
   { heading: 'Queues', path: 'delayed', title: 'Delayed', icon: 'clock', screen: () => <DelayedTopics /> },

@@ -1,4 +1,4 @@
-/** The routes for consumer groups, their lag and their offsets. */
+/** The routes for consumer groups and share groups: their lag, offsets and settings. */
 import { systemClock } from '../../../base/clock.ts'
 import { byPartition, GroupAdmin, type GroupOffset, memberErrors } from '../../../client/admin/group-admin.ts'
 import { positionsOf } from '../../../client/admin/group-lag.ts'
@@ -15,12 +15,14 @@ import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/groups.ts'
 import { showMessage } from '../search/matches.ts'
 import { searchOrWait } from '../search/search.ts'
-import { allGroups, committedOffsets, type ListedGroup, memberCounts } from '../survey/groups.ts'
+import { blockedKeysOf } from '../survey/blocked-keys.ts'
+import { allGroups, groupPositions, type ListedGroup, memberCounts } from '../survey/groups.ts'
 import { isBehind, isHeld, lagFindings } from '../survey/lag-findings.ts'
 import { ageLimits, type Lag, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
 import { logEnd, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
+import { asTexts, settingsOfGroup } from '../survey/settings.ts'
 import { requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
 import { transactionsIn } from '../survey/transactions.ts'
 
@@ -30,14 +32,11 @@ export const groupRoutes = [
   route(schemas.listGroups, async (door, { query }) => {
     const survey = new Survey(door)
     const page = pageOf(await allGroups(survey), ({ name }) => name, query)
-    const [committed, counts, sample] = await Promise.all([
-      committedOffsets(survey, page.items),
+    const [positions, counts, sample] = await Promise.all([
+      groupPositions(survey, page.items),
       memberCounts(survey, page.items.filter(({ state }) => state !== 'Empty')),
       currentSamples(survey, sampled)
     ])
-    const positions = [...committed].flatMap(([group, offsets]) =>
-      offsets.map(({ topic, partition, offset }) => ({ group, topic, partition, committed: offset }))
-    )
     const logs = await logsOf(survey, await door.cluster.existingTopics(topicsOf(positions)))
     const lags = Map.groupBy(await lagsOf(survey, logs, positions, ageLimits.list), ({ group }) => group)
     const items = page.items.map(group => ({
@@ -55,11 +54,21 @@ export const groupRoutes = [
     await withoutMembers(group, new GroupAdmin(door.cluster).delete(group))
   }),
 
+  route(schemas.getGroupSettings, async ({ cluster }, { params }) => {
+    return { settings: await settingsOfGroup(cluster, params.group) }
+  }),
+
+  route(schemas.alterGroup, async ({ client }, { params, body }) => {
+    await client.admin().alterGroup(params.group, asTexts(body))
+  }),
+
   route(schemas.readAsGroup, async (door, { params: { group }, body }) => {
     const { topic, isolation } = body
     const admin = new GroupAdmin(door.cluster)
     await explainDenial(door, 'Read', 'group', group)
-    if (((await admin.find(group))?.state ?? 'Empty') !== 'Empty') throw hasMembers(group)
+    const { state = 'Empty', type } = await admin.find(group) ?? {}
+    if (type === 'share') throw wrongType(group, 'share')
+    if (state !== 'Empty') throw hasMembers(group)
     const committed = (await admin.offsets(group)).filter(offset => offset.topic === topic)
     const cursor = new Map(committed.map(({ partition, offset }) => [partition, offset]))
     const { page, positions } = await searchOrWait(door, topic, { isolation, cursor }, body)
@@ -71,19 +80,26 @@ export const groupRoutes = [
     return { items: page.items.map(found => showMessage(found, body)), offsets, incomplete: page.incomplete }
   }),
 
-  route(schemas.commitOffsets, async (door, { params, body }) => await commit(door, params.group, body.offsets)),
+  route(schemas.commitOffsets, async (door, { params: { group }, body }) => {
+    await commit(door, group, body.offsets).catch((error: unknown) => {
+      // A commit creates a missing group, so this error means that the name belongs to a share group.
+      throw error instanceof BrokerError && error.code === 'GROUP_ID_NOT_FOUND' ? wrongType(group, 'share') : error
+    })
+  }),
 
   route(schemas.deleteOffsets, async ({ cluster }, { params: { group, topic } }) => {
     const admin = new GroupAdmin(cluster)
     const offsets = (await admin.offsets(group)).filter(offset => offset.topic === topic)
     if (offsets.length === 0) throw notFound(`group ${shown(group)} has no committed offsets of topic ${topic}`)
-    await admin.deleteOffsets(group, offsets)
+    await withoutMembers(group, admin.deleteOffsets(group, offsets, (await admin.find(group))?.type))
   }),
 
   route(schemas.resetOffsets, async (door, { params: { group }, body }) => {
     const { cluster } = door
     const admin = new GroupAdmin(cluster)
     const [found, committed] = await Promise.all([admin.find(group), admin.offsets(group)])
+    const type = found?.type ?? (body.share ? 'share' : 'classic')
+    if (body.share && type !== 'share') throw wrongType(group, 'consumer')
     if (body.topic === undefined && body.partitions !== undefined) throw invalid('body.partitions needs body.topic')
     const topics = body.topic === undefined
       ? await cluster.existingTopics(topicsOf(committed))
@@ -99,7 +115,7 @@ export const groupRoutes = [
     const offsets = changes.flatMap(({ topic, partition, after }) =>
       after === null ? [] : [{ topic, partition, offset: after }]
     )
-    if (!body.dryRun) await commit(door, group, offsets)
+    if (!body.dryRun) await commit(door, group, offsets, type)
     return { executed: !body.dryRun, members: found?.members?.length ?? 0, changes }
   })
 ]
@@ -141,7 +157,7 @@ async function describe (door: Door, name: string): Promise<schemas.GroupDetails
   const admin = new GroupAdmin(door.cluster)
   const [found, offsets, sample] = await Promise.all([
     admin.find(name),
-    admin.offsets(name),
+    admin.offsets(name, listed.type),
     currentSamples(survey, sampled)
   ])
   const members = (found?.members ?? []).map(member => ({ ...member, assignment: member.assignment ?? [] }))
@@ -161,16 +177,18 @@ async function describe (door: Door, name: string): Promise<schemas.GroupDetails
     const member = readers.get(`${lag.topic}/${lag.partition}`) ?? null
     return { ...lag, member, leader: leader < 0 ? null : leader, stableEnd: stableEnds.get(lag.topic, lag.partition) }
   })
+  const isShared = listed.type === 'share'
   const keepsUp = rows.filter(row => row.member !== null && row.end !== 0 && row.lagSeconds !== null && !isBehind(row))
   const partitions = rows.map(row => ({
     ...row,
-    isStuck: row.member !== null && isBehind(row) && !isHeld(row) && keepsUp.length > 0
+    isStuck: !isShared && row.member !== null && isBehind(row) && !isHeld(row) && keepsUp.length > 0
   }))
   const group = {
     ...summaryOf({ ...listed, state: found?.state ?? listed.state }, lags, logs, sample),
     assignor: found?.assignor ?? '',
     members,
-    partitions
+    partitions,
+    blockedKeys: isShared && members.length > 0 ? await blockedKeysOf(survey, name, topics) : []
   }
   const open = partitions.some(isHeld) ? await transactionsIn(survey, openStates) : []
   return { ...group, findings: lagFindings(group, open, systemClock.wallMs()), incomplete: survey.gaps }
@@ -183,9 +201,17 @@ function targetOf (to: InputOf<typeof schemas.resetOffsets>['body']['to']): Targ
   return { kind: 'time', ms: 'time' in to ? to.time : Math.max(0, systemClock.wallMs() - to.ago) }
 }
 
-async function commit ({ cluster }: Door, group: string, offsets: readonly GroupOffset[]): Promise<void> {
-  if (offsets.length > 0) await withoutMembers(group, new GroupAdmin(cluster).commit(group, offsets))
+async function commit (
+  { cluster }: Door,
+  group: string,
+  offsets: readonly GroupOffset[],
+  type?: string
+): Promise<void> {
+  if (offsets.length > 0) await withoutMembers(group, new GroupAdmin(cluster).commit(group, offsets, type))
 }
+
+const wrongType = (group: string, kind: string): Refusal =>
+  conflict('INCONSISTENT_GROUP_PROTOCOL', `this request does not apply to ${shown(group)}, which is a ${kind} group`)
 
 const hasMembers = (group: string): Refusal =>
   conflict(

@@ -5,11 +5,11 @@ import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts
 import { pageOf } from '../paging.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
-import { allGroups, committedOffsets } from '../survey/groups.ts'
+import { allGroups, groupPositions } from '../survey/groups.ts'
 import { ageLimits, lagsOf, lagTotals, logsOf } from '../survey/lags.ts'
 import { logEnd, offsetsAt, sizesOf } from '../survey/partitions.ts'
 import { currentSamples } from '../survey/samples.ts'
-import { kindsOf, settingsOf } from '../survey/settings.ts'
+import { asTexts, kindsOf, settingsOf } from '../survey/settings.ts'
 import { largest, requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
 
 export const topicRoutes = [
@@ -87,11 +87,8 @@ export const topicRoutes = [
 
 async function describe (survey: Survey, topics: readonly TopicInfo[], limits: Parameters<typeof lagsOf>[3]) {
   const readLags = async () => {
-    const committed = await committedOffsets(survey, await allGroups(survey))
+    const positions = await groupPositions(survey, await allGroups(survey))
     const logs = await logsOf(survey, topics)
-    const positions = [...committed].flatMap(([group, offsets]) =>
-      offsets.map(({ topic, partition, offset }) => ({ group, topic, partition, committed: offset }))
-    )
     return { logs, lags: Map.groupBy(await lagsOf(survey, logs, positions, limits), ({ topic }) => topic) }
   }
   const [{ logs, lags }, sizes, kinds, sample] = await Promise.all([
@@ -138,9 +135,4 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
 function skewOf (counts: readonly number[]): number | null {
   const most = largest(counts) ?? 0
   return counts.length < 2 || most === 0 ? null : most / Math.max(1, (total(counts)! - most) / (counts.length - 1))
-}
-
-function asTexts<Value> (settings: Readonly<Record<string, Value>>): Record<string, string | Extract<Value, null>> {
-  const entries = Object.entries(settings).map(([name, value]) => [name, value === null ? null : String(value)])
-  return Object.fromEntries(entries)
 }

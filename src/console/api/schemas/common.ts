@@ -136,7 +136,10 @@ export const page = <Item extends v.GenericSchema, More extends Fields>(item: It
 export const setting = v.object({
   name: v.string(),
   value: v.nullable(v.string()),
-  source: doc(v.string(), 'Where the value comes from: `topic`, `broker`, `default`, or a flag, variable or file.'),
+  source: doc(
+    v.string(),
+    'Where the value comes from: `topic`, `group`, `broker`, `default`, or a flag, variable or file.'
+  ),
   default: v.nullable(v.string()),
   description: v.string()
 })

@@ -1,6 +1,7 @@
-/** The endpoints for consumer groups, their lag and their offsets. */
+/** The endpoints for consumer groups and share groups: their lag, offsets and settings. */
 import * as v from 'valibot'
 import {
+  bytes,
   doc,
   dryRun,
   duration,
@@ -13,6 +14,7 @@ import {
   page,
   paging,
   search,
+  setting,
   showing,
   text,
   topicName,
@@ -20,12 +22,13 @@ import {
 } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { isolation, message } from './messages.ts'
-import { lagFields, lagTotals, rate } from './topics.ts'
+import { lagFields, lagTotals, rate, settingValue } from './topics.ts'
 
 const ofGroup = { group: text() }
 
 const group = {
   name: v.string(),
+  type: doc(v.string(), '`share`, or the protocol of a consumer group: `classic` or `consumer`.'),
   state: doc(v.string(), '`Empty` without members, `Stable`, or a step of a rebalance.'),
   coordinator: v.number(),
   ...lagTotals,
@@ -36,6 +39,19 @@ const group = {
 
 export const groupSummary = v.object({ ...group, members: known })
 export type GroupSummary = Shape<typeof groupSummary>
+
+const blockedKey = v.object({
+  topic: v.string(),
+  partition: v.number(),
+  offset: doc(v.number(), "The offset of the key's first unfinished message."),
+  key: v.optional(doc(v.nullable(bytes), 'Absent without Read on the topic, or if the message is gone.')),
+  waiting: doc(v.number(), 'The later messages of the key, as far as the leader has looked ahead.'),
+  attempts: v.number(),
+  member: doc(v.nullable(v.string()), 'The id of the member that is working on the message.'),
+  failingMs: doc(known, 'How long ago the leader first saw the message fail; null if it has not.'),
+  isWindowFull: doc(v.boolean(), 'Whether newer messages of all keys wait in this partition.'),
+  reason: doc(v.string(), 'Why the message is not finished, in words.')
+})
 
 export const groupDetails = v.object({
   ...group,
@@ -50,15 +66,19 @@ export const groupDetails = v.object({
   partitions: v.array(v.object({
     topic: v.string(),
     partition: v.number(),
-    member: doc(v.nullable(v.string()), 'The id of the member that reads the partition.'),
+    member: doc(
+      v.nullable(v.string()),
+      'The id of the member that reads the partition; in a share group, one of them.'
+    ),
     leader: known,
-    committed: known,
+    committed: doc(known, 'In a share group, the first offset that is not finished.'),
     start: known,
     end: known,
     stableEnd: doc(known, 'Where read-committed consumers stop. An open transaction keeps it below `end`.'),
     ...lagFields,
     isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
+  blockedKeys: doc(v.array(blockedKey), 'Up to 20 keys that hold up messages in a share group, failing ones first.'),
   findings: doc(v.array(finding), 'Why the group lags, the most likely cause first.'),
   incomplete
 })
@@ -69,7 +89,7 @@ const offsets = v.array(v.strictObject({ topic: topicName, partition: int32(), o
 export const listGroups = endpoint({
   method: 'GET',
   path: '/groups',
-  summary: 'List consumer groups with their lag',
+  summary: 'List consumer groups and share groups with their lag',
   right: 'Describe on the group and its topics',
   query: { search, ...paging() },
   response: page(groupSummary, { total: v.number() })
@@ -90,6 +110,25 @@ export const deleteGroup = endpoint({
   summary: 'Delete a group that has no members',
   right: 'Delete on the group',
   params: ofGroup
+})
+
+export const getGroupSettings = endpoint({
+  method: 'GET',
+  path: '/groups/:group/settings',
+  summary: 'List the settings of a group',
+  right: 'DescribeConfigs on the group',
+  params: ofGroup,
+  response: v.object({ settings: v.array(setting) })
+})
+
+export const alterGroup = endpoint({
+  method: 'PATCH',
+  path: '/groups/:group/settings',
+  summary: 'Change settings of a group; null restores a default',
+  description: 'The group need not exist yet, and its settings outlive it.',
+  right: 'AlterConfigs on the group',
+  params: ofGroup,
+  body: v.record(text(), v.nullable(settingValue))
 })
 
 export const readAsGroup = endpoint({
@@ -133,7 +172,8 @@ export const resetOffsets = endpoint({
   method: 'POST',
   path: '/groups/:group/reset',
   summary: 'Reset the offsets of a group, or preview that',
-  description: 'Only the preview works while the group has members.',
+  description: 'Only the preview works while the group has members. A share group gets all messages from the new ' +
+    'offsets on, even those that it had finished.',
   right: 'Read on the group and the topics',
   params: ofGroup,
   body: v.strictObject({
@@ -146,6 +186,7 @@ export const resetOffsets = endpoint({
     ], 'expected "earliest", "latest", {"offset": 17}, {"time": "2026-12-31T18:00Z"}, {"ago": "1h"} or {"shift": -10}'),
     topic: v.optional(doc(topicName, 'By default, all topics in which the group has offsets.')),
     partitions: v.optional(v.array(int32())),
+    share: flag('Creates a share group, if the group does not exist yet.'),
     dryRun
   }),
   response: v.object({

@@ -75,7 +75,7 @@ export const topicDetails = v.object({
 export type TopicDetails = Shape<typeof topicDetails>
 
 /** The length limit keeps a value within Kafka's 32,767 bytes per string, at up to three bytes per character. */
-const settingValue = v.union([text(0, 10_000), v.number(), v.boolean()])
+export const settingValue = v.union([text(0, 10_000), v.number(), v.boolean()])
 
 export const listTopics = endpoint({
   method: 'GET',

@@ -2,8 +2,11 @@
 import { errorName } from '../../../domain/error-code.ts'
 import { groupsTopic } from '../../../domain/internal-topics.ts'
 import type { GroupOffset } from '../../../client/admin/group-admin.ts'
+import { type Position, positionOf } from '../../../client/admin/group-lag.ts'
+import { shareOffsetsIn } from '../../../client/admin/share-offsets.ts'
 import { check } from '../../../client/errors/broker-error.ts'
 import { describeGroups } from '../../../protocol/apis/describe-groups.ts'
+import { describeShareGroupOffsets } from '../../../protocol/apis/describe-share-group-offsets.ts'
 import { listGroups } from '../../../protocol/apis/list-groups.ts'
 import { offsetFetch } from '../../../protocol/apis/offset-fetch.ts'
 import { chunksOf } from '../paging.ts'
@@ -11,6 +14,7 @@ import type { Survey } from './survey.ts'
 
 export interface ListedGroup {
   readonly name: string
+  readonly type: string
   readonly state: string
   readonly coordinator: number
 }
@@ -22,7 +26,9 @@ export async function allGroups (survey: Survey): Promise<ListedGroup[]> {
   const groups = await survey.fromBrokers('the groups', async ({ id }) => {
     const { errorCode, groups } = await survey.door.request(listGroups, 5, {}, id)
     if (errorCode !== 0) survey.note(errorName(errorCode), `broker ${id} did not report all its groups`)
-    return groups.map(({ groupId, groupState }) => ({ name: groupId, state: groupState, coordinator: id }))
+    return groups.map(({ groupId, groupType, groupState }) => (
+      { name: groupId, type: groupType.toLowerCase(), state: groupState, coordinator: id }
+    ))
   })
   // Remove duplicates, because two brokers may both report a group whose coordinator is changing.
   return [...new Map(groups.map(group => [group.name, group])).values()]
@@ -48,7 +54,26 @@ async function fromCoordinators<T> (
   return results
 }
 
-export const committedOffsets = async (
+/** Returns the position of each group in each partition in which it has one. */
+export async function groupPositions (
+  survey: Survey,
+  groups: readonly ListedGroup[]
+): Promise<Array<Position & { readonly group: string }>> {
+  const [committed, shared] = await Promise.all([
+    committedOffsets(survey, groups.filter(({ type }) => type !== 'share')),
+    shareOffsets(survey, groups.filter(({ type }) => type === 'share'))
+  ])
+  return [...committed, ...shared].flatMap(([group, offsets]) => offsets.map(one => ({ ...positionOf(one), group })))
+}
+
+const shareOffsets = async (survey: Survey, groups: readonly ListedGroup[]): Promise<Map<string, GroupOffset[]>> =>
+  await fromCoordinators(survey, 'the offsets of share groups', groups, async (names, coordinator) => {
+    const request = { groups: names.map(groupId => ({ groupId, topics: null })) }
+    const { groups } = await survey.door.request(describeShareGroupOffsets, 1, request, coordinator)
+    return groups.map(group => ({ ...group, result: shareOffsetsIn(group) }))
+  })
+
+const committedOffsets = async (
   survey: Survey,
   groups: readonly ListedGroup[]
 ): Promise<Map<string, GroupOffset[]>> =>

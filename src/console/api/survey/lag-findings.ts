@@ -54,6 +54,8 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
       `consumers in ${named(some, ({ stableEnd }) => ` at offset ${stableEnd}`)}. They go on when it ends; abort it ` +
       'if its producer is gone.'
   })
+  const failing = group.blockedKeys.filter(({ failingMs }) => failingMs !== null)
+  if (failing.length > 0) add('key-failing', failingFinding(failing[0]!))
   if (state === 'Empty') {
     if (lagging.length > 0) {
       add('no-members', 'The group has no members, so nothing reads its messages. Start a consumer.')
@@ -87,7 +89,7 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
         'message yet, or reads only new messages.'
     )
     const behind = lagging.filter(one => one.member !== null && isBehind(one) && !isHeld(one) && !one.isStuck)
-    if (behind.length > 0) add(...speedFinding(inRate ?? 0, outRate, group))
+    if (behind.length > 0 && failing.length === 0) add(...speedFinding(inRate ?? 0, outRate, group))
   }
   about(
     'messages-lost',
@@ -99,9 +101,18 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
   return findings
 }
 
+function failingFinding ({ topic, partition, offset, waiting, isWindowFull }: Group['blockedKeys'][number]): string {
+  const others = isWindowFull ? ' The window is full, so newer messages of all keys wait too.' : ''
+  const effect = waiting === 0 ? '.' : `, and holds up ${waiting} more of its key.${others}`
+  return `The message at offset ${offset} of ${topic}/${partition} has failed${effect} If it keeps failing, fix the ` +
+    'handler, or skip the message with the setting share.delivery.count.limit.'
+}
+
 function speedFinding (inRate: number, outRate: number | null, group: Group): [code: string, detail: string] {
   const perSecond = (rate: number): string => `${Number(rate.toPrecision(3))} messages a second`
-  const remedy = group.members.length < group.partitions.length
+  const remedy = group.type === 'share'
+    ? 'Add members, or make the handler faster.'
+    : group.members.length < group.partitions.length
     ? `Add members, up to ${group.partitions.length}, or make the handler faster.`
     : 'Each partition has its own member already, so make the handler faster, or add partitions.'
   if (outRate === null) return ['behind', `The members are connected, but have not caught up. ${remedy}`]

@@ -1,6 +1,6 @@
 /** Computes the lag of many groups at once, in offsets and in seconds. */
 import { systemClock } from '../../../base/clock.ts'
-import { ageOfNext, type PartitionLag, type Position } from '../../../client/admin/group-lag.ts'
+import { ageOfNext, type PartitionLag, type Position, unfinishedOf } from '../../../client/admin/group-lag.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { chunksOf } from '../paging.ts'
 import { logEnd, logStart, offsetsAt, type PartitionValues } from './partitions.ts'
@@ -32,11 +32,11 @@ export async function lagsOf (
   limits: { readonly reads: number, readonly ms: number }
 ): Promise<Lag[]> {
   const lags = positions.filter(({ topic, partition }) => topics.get(topic)?.partitions[partition] !== undefined)
-    .map(({ group, topic, partition, committed }): Lag => {
+    .map(({ group, topic, partition, committed, unfinished }): Lag => {
       const [start, end] = [starts.get(topic, partition), ends.get(topic, partition)]
       // Without a committed offset the lag is unknown, because the consumer's own settings decide where it starts.
       const isKnown = start !== null && end !== null && (committed !== null || start === end)
-      const lag = isKnown ? Math.max(0, end - Math.max(committed ?? 0, start)) : null
+      const lag = isKnown ? unfinishedOf({ unfinished }, Math.max(0, end - Math.max(committed ?? 0, start))) : null
       return { group, topic, partition, committed, start, end, lag, lagSeconds: lag === 0 ? 0 : null }
     })
   const deadlineMs = systemClock.monotonicMs() + limits.ms
@@ -58,9 +58,10 @@ function worstFirst (lags: readonly Lag[]): Lag[] {
 }
 
 async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<void> {
-  const { partition, end } = lag
+  const { partition, committed, start, end } = lag
+  const next = Math.max(committed!, start!)
   const found = await survey.attempt('the ages of messages', async () => ({
-    age: await ageOfNext(survey.door.cluster, topic, partition, end! - lag.lag!, end!, systemClock.wallMs())
+    age: await ageOfNext(survey.door.cluster, topic, partition, next, end!, systemClock.wallMs())
   }), topic.partitions[partition]!.leader)
   if (found === undefined) return
   // The remaining offsets may hold only commit or abort records, or messages not due yet. That counts as no lag.

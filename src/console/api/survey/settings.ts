@@ -1,6 +1,8 @@
-/** Reads the settings of topics. */
-import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+/** Reads the settings of topics and groups. */
+import { groupSettings } from '../../../client/admin/group-settings.ts'
+import type { Cluster, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { checkTopic } from '../../../client/errors/broker-error.ts'
+import { groupSettingDefault, groupSettingDefinitions } from '../../../domain/group-settings.ts'
 import { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import { chunksOf } from '../paging.ts'
 import type { Setting } from '../schemas/common.ts'
@@ -50,4 +52,21 @@ export async function settingsOf (survey: Survey, topic: string): Promise<Settin
       : value,
     description: documentation ?? ''
   }))
+}
+
+export async function settingsOfGroup (cluster: Cluster, group: string): Promise<Setting[]> {
+  const own = (await groupSettings(cluster, group)).filter(({ isDefault }) => !isDefault)
+  const values = Object.fromEntries(own.map(({ name, value }) => [name, value]))
+  return Array.from(groupSettingDefinitions, ([name, { doc }]) => {
+    const fallback = groupSettingDefault(values, name)
+    const source = name in values ? 'group' : 'default'
+    return { name, value: values[name] ?? fallback, source, default: fallback, description: doc }
+  })
+}
+
+export function asTexts<Value> (
+  settings: Readonly<Record<string, Value>>
+): Record<string, string | Extract<Value, null>> {
+  const entries = Object.entries(settings).map(([name, value]) => [name, value === null ? null : String(value)])
+  return Object.fromEntries(entries)
 }

@@ -1,9 +1,11 @@
-/** The dialogs that reset and delete a group. */
+/** The dialogs that reset and delete a group, and change its settings. */
 import type { VNode } from 'preact'
+import type { Setting } from '../../../console/api/schemas/common.ts'
 import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
 import { Action, onGroup } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
+import { SettingField } from '../../components/settings.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
 import { api, type Body, link, type Result } from '../../state/api.ts'
 import { count, plural, sum } from '../../text/format.ts'
@@ -19,7 +21,7 @@ const targets = [
   ['shift', 'A shift from the current offset']
 ] as const
 
-export function ResetOffsets ({ group: { name, topics } }: { group: GroupDetails }): VNode {
+export function ResetOffsets ({ group: { name, type, topics } }: { group: GroupDetails }): VNode {
   const call = (values: Values, dryRun?: true) =>
     api('POST /groups/:group/reset', {
       group: name,
@@ -37,7 +39,7 @@ export function ResetOffsets ({ group: { name, topics } }: { group: GroupDetails
     needs={onGroup('Read', name)}
     call={call}
     preview={values => call(values, true)}
-    showPreview={reset => <Changes reset={reset} />}
+    showPreview={reset => <Changes reset={reset} isShared={type === 'share'} />}
     done={({ changes }) => `Reset ${plural(changes.length, 'partition')}.`}>
     {({ to, topic }) =>
       <>
@@ -78,7 +80,7 @@ function targetOf ({ to, ago = '', time, offset, shift }: Values): Body<'POST /g
   return to === 'latest' ? 'latest' : 'earliest'
 }
 
-function Changes ({ reset: { members, changes } }: { reset: Reset }): VNode {
+function Changes ({ reset: { members, changes }, isShared }: { reset: Reset, isShared: boolean }): VNode {
   const shiftOf = ({ before, after }: Reset['changes'][number]): number =>
     before === null || after === null ? 0 : after - before
   return <>
@@ -91,6 +93,7 @@ function Changes ({ reset: { members, changes } }: { reset: Reset }): VNode {
       <strong>{plural(sum(changes, change => Math.max(-shiftOf(change), 0))!, 'message')}</strong> again, and skip up to
       {' '}
       <strong>{count(sum(changes, change => Math.max(shiftOf(change), 0)))}</strong>.
+      {isShared && ' It will also get every later message again that it has already finished.'}
     </p>
     <Table<Reset['changes'][number]>
       label='New offsets'
@@ -108,6 +111,17 @@ function Changes ({ reset: { members, changes } }: { reset: Reset }): VNode {
         changes.some(change => change.note !== '') && { title: 'Note', value: change => change.note }
       ]} />
   </>
+}
+
+export function EditSetting ({ group, setting }: { group: string, setting: Setting }): VNode {
+  return <Action
+    title={`Change ${setting.name}`}
+    submit='Save'
+    needs={onGroup('AlterConfigs', group)}
+    call={({ value }) => api('PATCH /groups/:group/settings', { group, body: { [setting.name]: value ?? null } })}
+    done={() => `Changed ${setting.name}.`}>
+    <SettingField setting={setting} />
+  </Action>
 }
 
 export function DeleteGroup ({ group: { name, topics, members, partitions } }: { group: GroupDetails }): VNode {

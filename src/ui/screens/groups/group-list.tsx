@@ -1,4 +1,4 @@
-/** The list of consumer groups. */
+/** The list of consumer groups and share groups. */
 import type { VNode } from 'preact'
 import type { GroupSummary } from '../../../console/api/schemas/groups.ts'
 import { Badge, Card, Empty } from '../../components/basics.tsx'
@@ -32,11 +32,12 @@ export function GroupList (): VNode {
             label='Groups'
             rows={items}
             keyOf={group => group.name}
-            textOf={group => `${group.name} ${topicsOf(group)}`}
+            textOf={group => `${group.name} ${group.type} ${topicsOf(group)}`}
             sort='Group'
             empty={noGroups}
             columns={[
               groupName,
+              { title: 'Type', width: 96, isMinor: true, value: group => group.type },
               {
                 title: 'State',
                 width: 184,
@@ -60,7 +61,9 @@ export function GroupState ({ group }: { group: Pick<GroupSummary, 'state' | 'la
   if (state === 'Empty') return <Badge tone={lag ? 'warning' : undefined}>No members</Badge>
   const tone = lagTone(group)
   return <>
-    <Badge tone={state === 'Stable' ? 'good' : 'info'}>{state.endsWith('Rebalance') ? 'Rebalancing' : state}</Badge>
+    <Badge tone={state === 'Stable' ? 'good' : 'info'}>
+      {/Rebalance$|^Assigning$|^Reconciling$/.test(state) ? 'Rebalancing' : state}
+    </Badge>
     {tone && <Badge tone={tone}>Lagging</Badge>}
   </>
 }

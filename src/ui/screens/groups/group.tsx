@@ -1,27 +1,34 @@
-/** The screen for one consumer group: the causes of its lag, the lag of each partition, and its members. */
+/** The screen for one group: the causes of its lag, the lag of each partition, its members and its settings. */
 import type { VNode } from 'preact'
 import type { GroupDetails } from '../../../console/api/schemas/groups.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
 import { lagColumns, lagText, lagTone } from '../../components/lag.tsx'
-import { Findings, Loaded, Page } from '../../components/page.tsx'
+import { Findings, Loaded, Page, Tabs } from '../../components/page.tsx'
+import { Settings } from '../../components/settings.tsx'
 import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
-import { rate, seconds } from '../../text/format.ts'
+import { plural, rate, seconds } from '../../text/format.ts'
 import { groupPlots } from '../plots.ts'
-import { DeleteGroup, ResetOffsets } from './group-actions.tsx'
+import { BlockedKeys } from './blocked-keys.tsx'
+import { DeleteGroup, EditSetting, ResetOffsets } from './group-actions.tsx'
 import { GroupState } from './group-list.tsx'
 
 type Partition = GroupDetails['partitions'][number]
 
-export function Group ({ name }: { name: string }): VNode {
+const tabs = { progress: 'Progress', settings: 'Settings' }
+
+export function Group ({ name, tab = 'progress' }: { name: string, tab: string | undefined }): VNode {
   const details = usePolled(api('GET /groups/:group', { group: name }))
   return <Page
     title={name || '(no name)'}
     parent={{ title: 'Consumer groups', href: link('groups') }}
-    badges={details.data && <GroupState group={details.data} />}
+    badges={details.data && <>
+      <Badge>{details.data.type === 'share' ? 'Share group' : `${details.data.type} protocol`}</Badge>
+      <GroupState group={details.data} />
+    </>}
     actions={details.data && <>
       <Opener kind='danger' icon='trash' dialog={<DeleteGroup group={details.data} />}>Delete</Opener>
       <Opener kind='primary' icon='redo' dialog={<ResetOffsets group={details.data} />}>Reset offsets</Opener>
@@ -44,20 +51,45 @@ export function Group ({ name }: { name: string }): VNode {
             <Stat label='Reading' note='by its commits'>{rate(group.outRate)}</Stat>
             <Stat label='Members' note={`coordinated by broker ${group.coordinator}`}>{group.members.length}</Stat>
           </Stats>
-          <History plots={groupPlots} subject={name} />
-          <Partitions group={group} />
-          <Members group={group} />
+          {group.type !== 'classic' && <Tabs tabs={tabs} current={tab} hrefOf={tab => link('groups', name, tab)} />}
+          {tab === 'settings' && group.type !== 'classic' ? <GroupSettings group={group} /> : <>
+            {group.blockedKeys.length > 0 && <BlockedKeys group={group} />}
+            <History plots={groupPlots} subject={name} />
+            <Partitions group={group} />
+            <Members group={group} />
+          </>}
         </>}
     </Loaded>
   </Page>
+}
+
+/** Shows the settings that apply to the group's type, which is a part of their names. */
+function GroupSettings ({ group: { name, type } }: { group: GroupDetails }): VNode {
+  const polled = usePolled(api('GET /groups/:group/settings', { group: name }))
+  return <Loaded from={polled}>
+    {({ settings }) =>
+      <Settings
+        settings={settings.filter(setting => setting.name.split('.').includes(type))}
+        action={setting =>
+          <Opener label={`Edit ${setting.name}`} dialog={<EditSetting group={name} setting={setting} />}>
+            Edit
+          </Opener>} />}
+  </Loaded>
 }
 
 function Partitions ({ group }: { group: GroupDetails }): VNode {
   const clients = new Map(
     group.members.map(member => [member.id, `${member.clientId} at ${member.host.replace(/^\//, '')}`])
   )
-  const readerOf = ({ member }: Partition): string | undefined =>
-    member === null ? undefined : clients.get(member) ?? member
+  const readers = Map.groupBy(
+    group.members.flatMap(member => member.assignment)
+      .flatMap(({ topic, partitions }) => partitions.map(partition => `${topic}/${partition}`)),
+    place => place
+  )
+  const readerOf = ({ topic, partition, member }: Partition): string | undefined => {
+    const { length } = readers.get(`${topic}/${partition}`) ?? []
+    return member === null ? undefined : length > 1 ? plural(length, 'member') : clients.get(member) ?? member
+  }
   return <Card title='Partitions' actions={<Filter label='Filter by topic or member' />}>
     <Table<Partition>
       label='Partitions'
@@ -83,7 +115,7 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
           cell: row => readerOf(row) ?? <span class='muted'>No member</span>
         },
         { title: 'Progress', width: 132, isMinor: true, cell: row => <Progress partition={row} /> },
-        numberColumn('Committed', row => row.committed, { isMinor: true }),
+        numberColumn(group.type === 'share' ? 'Done up to' : 'Committed', row => row.committed, { isMinor: true }),
         numberColumn('End', row => row.end, { width: 100, isMinor: true }),
         ...lagColumns<Partition>(),
         actionsColumn(

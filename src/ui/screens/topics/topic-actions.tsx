@@ -5,6 +5,7 @@ import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Action, onCluster, onTopic } from '../../components/action.tsx'
 import { Facts, Notice } from '../../components/basics.tsx'
 import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
+import { SettingField } from '../../components/settings.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { bytes, count, plural, sum } from '../../text/format.ts'
@@ -179,13 +180,7 @@ export function EditSetting ({ topic, setting }: { topic: string, setting: Setti
     needs={onTopic('AlterConfigs', topic)}
     call={({ value }) => api('PATCH /topics/:topic/settings', { topic, body: { [setting.name]: value ?? null } })}
     done={() => `Changed ${setting.name}.`}>
-    <p>{setting.description}</p>
-    <Input
-      name='value'
-      label='Value'
-      initial={setting.value ?? ''}
-      placeholder={setting.default ?? ''}
-      hint='An empty value restores the default.' />
+    <SettingField setting={setting} />
   </Action>
 }
 

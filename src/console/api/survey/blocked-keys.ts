@@ -1,0 +1,30 @@
+/** Finds the keys that hold up a share group's messages, and reads them with the caller's rights. */
+import { blockedKeysAt, leadersOf, readKey, worstFirst } from '../../../client/admin/blocked-keys.ts'
+import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { showBytes } from '../bytes.ts'
+import type { GroupDetails } from '../schemas/groups.ts'
+import type { Survey } from './survey.ts'
+
+/** Reading a key fetches a whole batch, so only the worst keys are listed. */
+const keysMax = 20
+const excerpt = { as: 'text', truncate: 300 } as const
+
+export async function blockedKeysOf (
+  survey: Survey,
+  group: string,
+  topics: readonly TopicInfo[]
+): Promise<GroupDetails['blockedKeys']> {
+  const { cluster } = survey.door
+  const lists = topics.flatMap(topic =>
+    leadersOf(topic).filter(leader => leader >= 0).map(async leader =>
+      await survey.attempt('the blocked keys', () => blockedKeysAt(cluster, group, topic, leader), leader) ?? []
+    )
+  )
+  const worst = (await Promise.all(lists)).flat().sort(worstFirst).slice(0, keysMax)
+  return await Promise.all(worst.map(async blocked => {
+    const topic = topics.find(({ name }) => name === blocked.topic)!
+    const { leader } = topic.partitions[blocked.partition]!
+    const key = await survey.attempt('the keys of messages', () => readKey(cluster, topic, blocked), leader)
+    return { ...blocked, key: key && showBytes(key, excerpt) }
+  }))
+}
