@@ -17,12 +17,12 @@ const scrapeFails = (forMs: number) =>
 export function rulesFile (config: MonitorConfig): string {
   const rules = Object.entries({ ScrapeFails: scrapeFails(config.alertsBrokerForMs), ...alertRules(config) })
     .filter(([name]) => !(config.alertsDisabled as readonly string[]).includes(name))
-    .map(([name, { promql, forMs, severity, condition, remedy }]) => ({
+    .map(([name, { promql, forMs, severity, condition, remedy, ...rule }]) => ({
       alert: `RingMQ${name}`,
       expr: promql,
       ...forMs > 0 ? { for: exactDuration(forMs) } : {},
       labels: { severity },
-      annotations: { summary: condition, description: remedy }
+      annotations: { summary: 'template' in rule ? rule.template : condition, description: remedy }
     }))
   return '# Written by `npm run docs monitoring`; add `-- BROKER.yaml` for the thresholds of your own settings.\n' +
     '# The rules expect one Prometheus job for each cluster.\n' +

@@ -106,6 +106,12 @@ export const monitorSettings = {
     duration(1),
     "Time without members and commits after which a consumer group's lag is ignored"
   ),
+  alertsKeyBlockedMs: setting(
+    'alerts.key_blocked',
+    '5m',
+    duration(1),
+    'How long a message may keep failing in a share group that is ordered by key'
+  ),
   alertsJobWaitMs: setting('alerts.job_wait', '5m', duration(1), 'How long a ready job may wait for a worker'),
   alertsDeadLettersMs: setting(
     'alerts.dead_letters',

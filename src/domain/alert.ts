@@ -17,6 +17,7 @@ export const ruleNames = [
   'ScheduleTicksMissed',
   'SchedulesSuspended',
   'GroupLagRising',
+  'KeyBlocked',
   'JobsWaiting',
   'DeadLetters',
   'JobsBuried',

@@ -109,7 +109,7 @@ export class Evaluator {
         if (value !== undefined) {
           tracked.seenMs = now
           if (tracked.alert !== undefined || now - tracked.sinceMs >= rule.forMs) {
-            tracked.alert = this.#alertOf(name, key, value, tracked.alert?.startsAtMs ?? moment.wallMs)
+            tracked.alert = this.#alertOf(name, key, value, sample, tracked.alert?.startsAtMs ?? moment.wallMs)
           }
         } else if (isDisabled || now - tracked.seenMs >= (rule.windowMs ?? 0)) {
           byKey.delete(key)
@@ -145,7 +145,7 @@ export class Evaluator {
     if (wasSent || isInherited) outcome.toSend.push(resolved)
   }
 
-  #alertOf (name: string, key: string, value: number, startsAtMs: number): Alert {
+  #alertOf (name: string, key: string, value: number, sample: Sample, startsAtMs: number): Alert {
     const { severity, resource, reporter, remedy, summary } = this.rules[name]!
     const broker = reporter === 'each' ? this.#identity.broker : ''
     const subject = resource === 'broker' && key === '' ? broker : key
@@ -156,7 +156,7 @@ export class Evaluator {
       resource,
       subject,
       broker,
-      summary: summary(subject.slice(0, shownCharsMax).toWellFormed(), value),
+      summary: summary(subject.slice(0, shownCharsMax).toWellFormed(), value, sample, key),
       remedy,
       startsAtMs,
       endsAtMs: -1

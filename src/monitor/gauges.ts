@@ -40,6 +40,13 @@ export function gaugesOf (
     return { name, label, help, values: [...sample?.signals.get(signal) ?? []].filter(([, value]) => value >= 0) }
   })
   return [...sampled, {
+    name: 'consumergroup_blocked_offset',
+    help: 'Offset of the message for which a share group raises KeyBlocked, with its topic and partition',
+    label: 'consumergroup',
+    values: Array.from(sample?.blockages ?? [], ([group, { topic, partition, offset }]) => {
+      return [group, offset, { topic, partition: String(partition) }]
+    })
+  }, {
     name: 'alerts_firing',
     help: 'Firing alerts that this broker reports, by rule',
     label: 'rule',

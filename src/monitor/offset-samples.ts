@@ -1,4 +1,5 @@
 /** Uses committed and end offsets to compute consumer groups' lag and rates, and how uneven each topic's load is. */
+import type { Blockage } from './blocked-keys.ts'
 import { PartitionEnds } from './lag-ages.ts'
 import type { Sample } from './sample.ts'
 
@@ -13,6 +14,8 @@ export interface GroupOffsets {
       {
         readonly index: number
         readonly committed: number
+        /** How many offsets after `committed` a share group has finished. They are not part of `lag`. */
+        readonly finished?: number | undefined
         readonly lag?: number | undefined
         readonly end?: number | undefined
       }
@@ -35,6 +38,8 @@ export interface Offsets {
   readonly monotonicMs: number
   /** The lag and offsets of each consumer group; undefined if the coordinators or leaders responded too slowly. */
   readonly groups: ReadonlyMap<string, GroupReading> | undefined
+  /** The share groups that a key blocks; undefined if `groups` is. */
+  readonly blockages?: ReadonlyMap<string, Blockage> | undefined
   /** The end offsets of the partitions of ordered topics; NaN where the leader did not respond. */
   readonly orderedEnds: ReadonlyMap<string, readonly number[]>
 }
@@ -68,10 +73,11 @@ export class GroupWatch {
       const committed = new Map<string, readonly [number, number]>()
       let [lag, ageMs] = [0, 0]
       for (const { topic, partitions } of topics) {
-        committed.set(topic, [partitions.reduce((sum, one) => sum + one.committed, 0), partitions.length])
-        for (const { index, lag: own = NaN, end = NaN } of partitions) {
+        const progress = partitions.reduce((sum, { committed, finished = 0 }) => sum + committed + finished, 0)
+        committed.set(topic, [progress, partitions.length])
+        for (const { index, lag: own = NaN, end = NaN, finished = 0 } of partitions) {
           lag += own
-          if (own > 0) ageMs = Math.max(ageMs, ends.get(topic)![index]!.ageMs(end - own, nowMs))
+          if (own > 0) ageMs = Math.max(ageMs, ends.get(topic)![index]!.ageMs(end - own - finished, nowMs))
         }
         await pause()
       }
@@ -99,7 +105,8 @@ export class GroupWatch {
         const { end } = same[0]!
         if (end === undefined) continue
         known[index] ??= new PartitionEnds()
-        known[index].observe(end, same.reduce((unread, { lag }) => Math.min(unread, end - lag!), end), nowMs)
+        const unread = same.reduce((oldest, { lag, finished = 0 }) => Math.min(oldest, end - lag! - finished), end)
+        known[index].observe(end, unread, nowMs)
       }
       await pause()
     }
@@ -112,6 +119,7 @@ export class GroupWatch {
 export function sampleOffsets (sample: Sample, before: Offsets | undefined, after: Offsets): void {
   const seconds = (after.monotonicMs - (before?.monotonicMs ?? NaN)) / 1000
   if (after.groups !== undefined) sampleGroups(sample, before?.groups, after.groups, seconds)
+  sample.blockages = after.blockages
   sample.measured('busiestRate.topic')
   for (const [topic, ends] of after.orderedEnds) {
     const earlier = before?.orderedEnds.get(topic)

@@ -24,9 +24,12 @@ export interface Rule {
   /** For rules that count events: how long the condition holds after the last one (the range of PromQL `increase`). */
   readonly windowMs?: number
   readonly promql: string
+  /** A template for the summary in Prometheus, if the condition and the labels do not say enough. */
+  readonly template?: string
   /** Returns the value of each subject that meets the condition, or undefined if the sample cannot tell. */
   check(sample: Sample): Values | undefined
-  summary(subject: string, value: number): string
+  /** @param subject  the name to show, which is cut short if `key`, its name in the sample, is long */
+  summary(subject: string, value: number, sample: Sample, key: string): string
 }
 
 /** A group's lag counts as rising if it is higher than it was this long ago. */
@@ -232,6 +235,24 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
           group => sample.get('group.lagSeconds', group) > lagAge && sample.get('idleSeconds.group', group) < abandoned
         ),
       summary: (group, lag) => `Group ${group} is ${counted(lag, 'offset')} behind, and its lag keeps rising`
+    },
+    KeyBlocked: {
+      severity: 'warning',
+      resource: 'group',
+      reporter: 'leader',
+      condition: `A key of an ordered share group has failed for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
+        'or is stuck and holds up all other keys',
+      remedy: '"ringmq group keys" shows the key. Fix its handler, or skip the message with the group setting ' +
+        'share.delivery.count.limit.',
+      forMs: 0,
+      promql: 'max by (job, consumergroup, topic, partition) (ringmq_consumergroup_blocked_offset)',
+      template: 'A key of a share group is blocked at offset {{ $value | printf "%.0f" }}',
+      check: ({ blockages }) => blockages && new Map(blockages.entries().map(([group, { ageMs }]) => [group, ageMs])),
+      summary: (group, ageMs, { blockages }, key) => {
+        const { topic, partition, offset, fillsWindow } = blockages!.get(key)!
+        return `Group ${group} has not finished offset ${offset} of ${topic}/${partition} for ${span(ageMs / 1000)}, ` +
+          `which blocks ${fillsWindow ? 'all keys of the partition, because the window is full' : 'its key'}`
+      }
     },
     JobsWaiting: {
       severity: 'warning',

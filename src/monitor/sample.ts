@@ -1,5 +1,6 @@
 /** One sample of a broker: the values that its history stores and its alert rules check. */
 import type { SeriesName } from '../base/metrics/series.ts'
+import type { Blockage } from './blocked-keys.ts'
 
 /** Values that alert rules use but the history does not store. A suffix such as `.topic` means one per topic. */
 type RuleInput =
@@ -35,6 +36,8 @@ export type Values = ReadonlyMap<string, number>
 /** A broker's metrics at one moment. Unmeasured metrics are absent. Measured ones without values have an empty map. */
 export class Sample {
   readonly signals = new Map<Signal, Map<string, number>>()
+  /** The share groups that a key blocks, or undefined if that is unknown. */
+  blockages: ReadonlyMap<string, Blockage> | undefined
 
   /** Marks metrics as measured even if they get no value, so that their alerts can resolve. */
   measured (...signals: readonly Signal[]): void {

@@ -8,6 +8,7 @@ import { RingMQ } from '../../src/client/index.ts'
 import { BrokerStorage, JobQueue } from '../../src/jobs/index.ts'
 import { Brokers } from '../broker/brokers.ts'
 import { freePort } from '../ports.ts'
+import { blockGroup } from '../monitor/blocked-group.ts'
 import { until } from '../until.ts'
 import { deployRoot, needs, run } from './tools.ts'
 
@@ -19,7 +20,11 @@ const read = (path: string): any => parse(readFileSync(join(deployRoot, path), '
 t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   t.match((await run('promtool', 'check', 'config', configPath)).stdout, /SUCCESS: \d+ rules found/)
 
-  const brokers = await Brokers.three(t, { defaultReplicationFactor: 3, monitorIntervalMs: 500 })
+  const brokers = await Brokers.three(t, {
+    defaultReplicationFactor: 3,
+    monitorIntervalMs: 500,
+    alertsKeyBlockedMs: 100
+  })
   const targets = [...brokers.running.values()].map(({ address }) => address)
   const folder = t.testdir()
   writeFileSync(
@@ -57,6 +62,7 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   await queue.put('mail', 'waits')
   await queue.setLimits('mail', { keyConcurrency: 1 })
   await client.orderedProducer().sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'in order' }])
+  const stopBlocked = await blockGroup(t, client, 'anna')
   /** Rates need traffic between two scrapes. */
   const work = async (): Promise<void> => {
     await producer.send({ topic: 'orders', value: 'later', delay: 10 })
@@ -87,6 +93,13 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   const active = async () => (await rules()).filter(({ state }) => state !== 'inactive').map(({ name }) => name)
   await until(async () => (await active()).includes('RingMQJobsBuried'))
   t.same((await rules()).filter(({ health }) => health !== 'ok'), [])
+
+  await until(async () => (await active()).includes('RingMQKeyBlocked'))
+  t.match((await rules()).find(({ name }) => name === 'RingMQKeyBlocked').alerts, [{
+    labels: { consumergroup: 'accounts', topic: 'payments', partition: '0' },
+    annotations: { summary: /at offset 1$/ }
+  }])
+  await stopBlocked()
 
   await brokers.stop(2)
   await until(async () => {

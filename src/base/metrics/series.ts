@@ -75,6 +75,6 @@ export interface Gauge {
   readonly name: string
   readonly help: string
   readonly label: string
-  /** Pairs of a label value and the gauge's value. The label value is empty if the gauge has no label. */
-  readonly values: ReadonlyArray<readonly [string, number]>
+  /** The label value is empty if the gauge has no label. */
+  readonly values: ReadonlyArray<readonly [label: string, value: number, otherLabels?: Record<string, string>]>
 }

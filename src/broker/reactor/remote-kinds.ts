@@ -2,6 +2,7 @@
 import { remoteGroupKinds } from '../../actors/groups/share/remote-kinds.ts'
 import { remoteJobKinds } from '../../actors/jobs/remote-kinds.ts'
 import { remoteOffsetKinds } from '../../actors/partition/remote-kinds.ts'
+import { remoteShareKinds } from '../../actors/share/remote-kinds.ts'
 import { remoteTransactionKinds } from '../../actors/transactions/remote-kinds.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 
@@ -9,5 +10,6 @@ export const remoteKinds: RemoteKinds = new Map([
   ...remoteGroupKinds,
   ...remoteJobKinds,
   ...remoteOffsetKinds,
+  ...remoteShareKinds,
   ...remoteTransactionKinds
 ])

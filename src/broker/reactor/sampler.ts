@@ -11,6 +11,7 @@ import { type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import { addTopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { Disk, DiskUsage } from '../../disk/disk.ts'
+import { KeyWatch } from '../../monitor/blocked-keys.ts'
 import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../../monitor/counter-samples.ts'
 import { GroupWatch, type Offsets, sampleOffsets } from '../../monitor/offset-samples.ts'
 import { lagStepMs } from '../../monitor/rules.ts'
@@ -22,6 +23,7 @@ import { GroupLagReader } from '../../net/http/group-lag.ts'
 import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
 import { readTubes } from '../../net/http/tube-counts.ts'
 import type { ReactorInit } from '../actor-specs.ts'
+import { readKeys } from './key-readings.ts'
 
 /** Offsets take two requests for each partition, so they are read only for every third sample. */
 const intervalsPerOffsets = 3
@@ -32,6 +34,8 @@ const freshMsMin = 1000
 const freshMsPerPartition = 2
 /** The longest wait for the disk or for actors. A value that takes longer is missing from the sample. */
 const waitMsMax = 4000
+/** How long the sampler goes on asking leaders for blocked keys. */
+const keysMsMax = 1000
 /** How long the sampler may run before it yields to the event loop, so that the thread can serve its clients. */
 const sliceMs = 2
 
@@ -55,6 +59,7 @@ export class Sampler {
   readonly #parts: SamplerParts
   readonly #rows: readonly MetricRow[]
   readonly #groups: GroupWatch
+  readonly #keys: KeyWatch
   readonly #lagReaders = new WeakMap<Gateway, GroupLagReader>()
   #regular: Promise<Readings>
   #fresh: Readings | undefined
@@ -67,6 +72,7 @@ export class Sampler {
     this.#parts = parts
     this.#rows = metricRows(parts.init.metrics)
     this.#groups = new GroupWatch(lagStepMs(parts.init.config))
+    this.#keys = new KeyWatch(parts.init.config)
     const unread = { tubes: undefined, offsets: undefined, offsetsBefore: undefined, sample: new Sample() }
     this.#regular = this.#counters().then(counters => ({ counters, ...unread }))
   }
@@ -189,7 +195,8 @@ export class Sampler {
     this.#partitionsRead = (lags?.groups ?? []).flatMap(({ topics }) => topics)
       .reduce((sum, { partitions }) => sum + partitions.length, wanted.length)
     const groups = lags && await this.#groups.read(lags.groups, monotonicMs, () => this.#pause())
-    return { monotonicMs, groups, orderedEnds }
+    const keys = lags && await readKeys(gateway, lags.groups, () => this.#ageMs({ monotonicMs }) < keysMsMax)
+    return { monotonicMs, groups, orderedEnds, blockages: keys && this.#keys.observe(keys, clock.monotonicMs()) }
   }
 
   #pause (): Promise<void> | undefined {

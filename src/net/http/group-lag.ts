@@ -10,7 +10,7 @@ import type { CommittedGroup, CommittedListed } from '../../actors/groups/messag
 import { isInternal } from '../../domain/internal-topics.ts'
 import type { GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
-import { partitionRanges, type PartitionRange, type WantedPartition } from '../gateway/partition-ranges.ts'
+import { lagIn, partitionRanges, type PartitionRange, type WantedPartition } from '../gateway/partition-ranges.ts'
 
 /** The longest wait for one coordinator. */
 const coordinatorMsMax = 1000
@@ -57,10 +57,11 @@ export class GroupLagReader {
     }
     const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
     return {
-      groups: read.map(({ groupId, members, idleMs, topics }) => ({
+      groups: read.map(({ groupId, members, idleMs, isOrdered, topics }) => ({
         groupId,
         members,
         idleMs,
+        isOrdered,
         topics: topics.map(committed => lagOf(committed, ranges))
       })),
       omitted
@@ -103,13 +104,14 @@ export class GroupLagReader {
 }
 
 function lagOf ({ topic, offsets }: CommittedTopic, ranges: ReadonlyMap<PartitionImage, PartitionRange>): TopicLag {
-  const partitions = offsets.map(([index, committed]) => {
+  const partitions = offsets.map(([index, committed, finished = 0]) => {
     const range = ranges.get(topic.partitions[index]!)
     return {
       index,
       committed,
+      finished,
       end: range?.end,
-      lag: range === undefined ? undefined : Math.max(0, range.end - Math.max(committed, range.start))
+      lag: range && lagIn(range, committed, finished)
     }
   })
   return { topic: topic.name, partitions }

@@ -12,6 +12,8 @@ export interface GroupLag {
   readonly members: number
   /** The time since the group last had a member or a commit. */
   readonly idleMs: number
+  /** Whether this is a share group that is ordered by key. */
+  readonly isOrdered?: boolean | undefined
   readonly topics: readonly TopicLag[]
 }
 
@@ -20,6 +22,8 @@ export interface TopicLag {
   readonly partitions: ReadonlyArray<{
     readonly index: number
     readonly committed: number
+    /** How many offsets after `committed` a share group has finished. They are not part of `lag`. */
+    readonly finished?: number | undefined
     /** `lag` and `end` (the high watermark) are undefined if the partition's leader did not respond. */
     readonly lag: number | undefined
     readonly end?: number | undefined

@@ -8,8 +8,9 @@ export const metricHead = (name: string, help: string, type: 'gauge' | 'counter'
 export const escapedLabel = (text: string): string => text.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
 
 export function gaugeLines ({ name, help, label, values }: Gauge): string {
-  const lines = values.map(([key, value]) =>
-    `ringmq_${name}${label === '' ? '' : `{${label}="${escapedLabel(key)}"}`} ${value}\n`
-  )
+  const lines = values.map(([key, value, others]) => {
+    const labels = Object.entries({ [label]: key, ...others }).map(([name, text]) => `${name}="${escapedLabel(text)}"`)
+    return `ringmq_${name}${label === '' ? '' : `{${labels.join(',')}}`} ${value}\n`
+  })
   return metricHead(`ringmq_${name}`, help) + lines.join('')
 }

@@ -37,6 +37,10 @@ t.test('the security guides', needs('openssl', 'kcat'), async t => {
 
 t.test('the console', async t => await followGuide(t, 'docs/guides/console.md'))
 
+t.test('a blocked key', async t => {
+  await followGuide(t, 'docs/operations/blocked-keys.md', { passes: 1, repeat: /^ringmq group keys / })
+})
+
 t.test('making backups', async t => await followGuide(t, 'docs/operations/backup.md'))
 
 t.test('one broker', needs('openssl', 'jq'), async t => {

@@ -1,0 +1,89 @@
+/**
+ * Decides whether a key blocks a share group that is ordered by key. A key's *head* is its first unfinished record.
+ *
+ * A full window alone means nothing, because any backlog fills it. It counts only if half of it waits behind heads that
+ * stay the same. The watch times the heads itself, because a new leader knows nothing of earlier failures, and a
+ * handler that hangs while its lock is renewed never fails.
+ */
+import type { BlockedKey, ShareKeysDescribed } from '../actors/share/messages.ts'
+import type { MonitorConfig } from '../config/monitor-settings.ts'
+
+export interface KeyReading {
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: number
+  /** The group's first unfinished offset. */
+  readonly start: number
+  /** Undefined if the leader did not respond, or has not loaded the group's state. */
+  readonly window: Pick<ShareKeysDescribed, 'windowCount' | 'windowMax' | 'keys'> | undefined
+}
+
+/** The head that blocks a group. Alerts are built from this, so it must hold no message data. */
+export interface Blockage {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly ageMs: number
+  readonly fillsWindow: boolean
+}
+
+interface Watched {
+  /** Since when each delivered head has been unfinished, by offset. */
+  readonly sinceMs: ReadonlyMap<number, number>
+  readonly blockage: Blockage | undefined
+}
+
+type Limits = Pick<MonitorConfig, 'alertsForMs' | 'alertsKeyBlockedMs'>
+
+export class KeyWatch {
+  readonly #limits: Limits
+  #watched = new Map<string, Watched>()
+
+  constructor (limits: Limits) {
+    this.#limits = limits
+  }
+
+  /** Returns the worst blockage of each group that has one, and forgets the partitions that have no reading. */
+  observe (readings: readonly KeyReading[], nowMs: number): Map<string, Blockage> {
+    const before = this.#watched
+    const worst = new Map<string, Blockage>()
+    this.#watched = new Map()
+    for (const reading of readings) {
+      const id = `${reading.topic}/${reading.partition}/${reading.groupId}`
+      const watched = this.#judge(reading, before.get(id), nowMs)
+      if (watched === undefined) continue
+      this.#watched.set(id, watched)
+      const { blockage } = watched
+      if (blockage !== undefined && isWorse(blockage, worst.get(reading.groupId))) worst.set(reading.groupId, blockage)
+    }
+    return worst
+  }
+
+  #judge ({ topic, partition, start, window }: KeyReading, before: Watched | undefined, nowMs: number) {
+    // An election must neither resolve the alert nor restart its time.
+    if (window === undefined) return start > (before?.blockage?.offset ?? Infinity) ? undefined : before
+    const { alertsForMs, alertsKeyBlockedMs } = this.#limits
+    const heads = window.keys.filter(key => key.deliveryCount > 0).map(key => ({
+      ...key,
+      ageMs: Math.max(key.failingMs, nowMs - (before?.sinceMs.get(key.offset) ?? nowMs))
+    }))
+    const stuck = heads.filter(head =>
+      head.ageMs >= alertsKeyBlockedMs || (hasFailed(head) && head.ageMs >= alertsForMs)
+    )
+    const heldUp = stuck.reduce((sum, head) => sum + head.waitingCount + 1, 0)
+    const fillsWindow = window.windowCount >= window.windowMax && 2 * heldUp >= window.windowMax
+    const [head] = fillsWindow
+      ? stuck.sort((a, b) => b.waitingCount - a.waitingCount)
+      : stuck.filter(head => hasFailed(head) && head.ageMs >= alertsKeyBlockedMs).sort((a, b) => a.offset - b.offset)
+    return {
+      sinceMs: new Map(heads.map(({ offset, ageMs }) => [offset, nowMs - ageMs])),
+      blockage: head && { topic, partition, offset: head.offset, ageMs: head.ageMs, fillsWindow }
+    }
+  }
+}
+
+/** Whether a delivery has ended without finishing the record. Unlike `failingMs`, the count survives an election. */
+const hasFailed = ({ deliveryCount, memberId }: BlockedKey): boolean => deliveryCount > (memberId === null ? 0 : 1)
+
+const isWorse = (one: Blockage, other: Blockage | undefined): boolean =>
+  other === undefined || (one.fillsWindow === other.fillsWindow ? one.ageMs > other.ageMs : one.fillsWindow)

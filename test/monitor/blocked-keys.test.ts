@@ -1,0 +1,75 @@
+/** When KeyBlocked fires and resolves at its default thresholds, and the lag and rate of a blocked share group. */
+import t from 'tap'
+import type { BlockedKey } from '../../src/actors/share/messages.ts'
+import { brokerConfig } from '../../src/config/config.ts'
+import { type KeyReading, KeyWatch } from '../../src/monitor/blocked-keys.ts'
+import { Evaluator } from '../../src/monitor/evaluator.ts'
+import { GroupWatch, type Offsets, sampleOffsets } from '../../src/monitor/offset-samples.ts'
+import { Sample } from '../../src/monitor/sample.ts'
+
+const config = brokerConfig()
+const minuteMs = 60_000
+const windowMax = 10_000
+const locked = { offset: 7, waitingCount: 0, deliveryCount: 1, memberId: 'm', failingMs: -1, remainingMs: 1000 }
+const failed = { deliveryCount: 3, memberId: null, failingMs: 0 }
+
+const holding = (windowCount: number, ...keys: Array<Partial<BlockedKey>>): Partial<KeyReading> => ({
+  window: { windowCount, windowMax, keys: keys.map(key => ({ ...locked, ...key })) }
+})
+
+/** Returns what the webhooks get in 20 minutes. A partition without unfinished records has no reading. */
+function alertsOf (readingAt: (minute: number) => Partial<KeyReading> | undefined): string[] {
+  const [watch, evaluator] = [new KeyWatch(config), new Evaluator(config, { clusterId: 'c', broker: 'b' })]
+  return Array.from({ length: 20 }, (_, minute) => {
+    const [reading, sample, monotonicMs] = [readingAt(minute), new Sample(), minute * minuteMs]
+    const place = { groupId: 'g', topic: 't', partition: 2, start: 7, window: undefined }
+    sample.blockages = watch.observe(reading === undefined ? [] : [{ ...place, ...reading }], monotonicMs)
+    return evaluator.evaluate(sample, { wallMs: 0, monotonicMs, isController: false, silences: [] })
+      .toSend.map(({ summary, endsAtMs }) => `${minute} ${endsAtMs < 0 ? summary : 'resolved'}`)
+  }).flat()
+}
+
+const ownKey = '5 Group g has not finished offset 7 of t/2 for 5 min, which blocks its key'
+const allKeys = (minute: number, age: string): string =>
+  `${minute} Group g has not finished offset 7 of t/2 for ${age}, ` +
+  'which blocks all keys of the partition, because the window is full'
+
+t.test('a healthy group raises no alert', async t => {
+  t.same(alertsOf(offset => holding(windowMax, { offset, waitingCount: 9999 })), [], 'a backlog of one key')
+  t.same(alertsOf(offset => holding(windowMax, { ...failed, offset, waitingCount: 9999 })), [], 'failures that pass')
+  t.same(alertsOf(minute => holding(windowMax, { offset: minute >> 2, waitingCount: 9999 })), [], 'a slow handler')
+  t.same(alertsOf(() => holding(windowMax, { waitingCount: 5 })), [], 'one long task within a backlog')
+  t.same(
+    alertsOf(() => holding(windowMax, { deliveryCount: 0, memberId: null, waitingCount: 9999 })),
+    [],
+    'busy members'
+  )
+})
+
+t.test('a blocked key raises the alert until it moves', async t => {
+  t.same(alertsOf(minute => minute < 9 ? holding(1, failed) : undefined), [ownKey, '9 resolved'])
+  t.same(alertsOf(() => holding(windowMax, failed)), [ownKey], 'a backlog of other keys fills the window')
+  const filled = holding(windowMax, { ...failed, offset: 3 }, { ...failed, waitingCount: 9998 })
+  t.same(alertsOf(offset => offset < 3 ? filled : holding(windowMax, { offset: 10 + offset, waitingCount: 9999 })), [
+    allKeys(1, '60 s'),
+    '3 resolved'
+  ])
+  t.same(alertsOf(() => holding(windowMax, { waitingCount: 9999 })), [allKeys(5, '5 min')], 'a handler that hangs')
+})
+
+t.test('an election neither delays nor resolves the alert', async t => {
+  t.same(alertsOf(minute => minute % 4 === 3 ? {} : holding(1, { ...failed, failingMs: -1 })), [ownKey])
+  t.same(alertsOf(minute => minute < 9 ? holding(1, failed) : { start: 8 }), [ownKey, '9 resolved'])
+})
+
+t.test('a share group has the rate of its finished records, and the age of its first unfinished one', async t => {
+  const [watch, sample] = [new GroupWatch(minuteMs), new Sample()]
+  let before: Offsets | undefined
+  for (let minute = 0; minute <= 10; minute++) {
+    const [finished, monotonicMs] = [600 * minute, minute * minuteMs]
+    const topics = [{ topic: 't', partitions: [{ index: 0, committed: 7, finished, lag: 1, end: 8 + finished }] }]
+    const groups = await watch.read([{ groupId: 'g', members: 1, idleMs: 0, topics }], monotonicMs, () => undefined)
+    sampleOffsets(sample, before, before = { monotonicMs, groups, orderedEnds: new Map() })
+  }
+  t.same([sample.get('group.messagesOut', 'g'), sample.get('group.lagSeconds', 'g')], [10, 600])
+})
