@@ -1,0 +1,37 @@
+/** The bounds and times of share groups at a partition's leader. They are read at each use, so tests can lower them. */
+import { shareReplyMsMax } from './messages.ts'
+
+const mib = 2 ** 20
+
+export const shareLimits = {
+  /** The unfinished records in a window, normally and while the thread or the coordinator is short of memory. */
+  windowMax: 10_000,
+  smallWindowMax: 100,
+  /** The memory of all windows, and of all cached batches, of a thread. */
+  windowBytesMax: 64 * mib,
+  cacheBytesMax: 32 * mib,
+  responseBytesMax: 8 * mib,
+  /** The size of one state's responses that wait for a save. */
+  unsavedBytesMax: 16 * mib,
+  /** The requests that wait at one state. */
+  requestsMax: 4000,
+  /** The size of a read of new records, and of a read of records in the window, which may lie far apart. */
+  scanBytes: 256 * 1024,
+  rereadBytes: 32 * 1024,
+  /** After this many reads, an acquisition takes the records that it has found. */
+  readsMax: 8,
+  saveBytesPerSecond: 4 * mib,
+  /** How long a request waits for the coordinator or the disk. */
+  replyMs: shareReplyMsMax,
+  /** How often a leader with fetches but without saves checks its epoch and the settings. */
+  checkMs: 5000,
+  /** How long a state without requests and locks stays open, and how long a watch lasts. */
+  idleMs: 60_000,
+  backoffMsMax: 30_000,
+  /** How long a woken fetch has to acquire before the next one is woken. */
+  wakeMs: 20,
+  /** How long a fetch waits while others need its member's acknowledgements. */
+  yieldMs: 10,
+  /** How long records are kept for the members that hold less than their share. */
+  reservedMs: 50
+}

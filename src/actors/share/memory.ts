@@ -1,0 +1,38 @@
+/** Bounds the memory that the share states of one thread use for their windows and for cached batches. */
+import type { Chunk } from './chunk.ts'
+import { shareLimits } from './limits.ts'
+
+interface ChunkOwner {
+  /** Drops the chunk, and calls {@link ShareMemory.forget}. */
+  evict(chunk: Chunk): void
+}
+
+export class ShareMemory {
+  windowBytes = 0
+  cacheBytes = 0
+  /** The least recently used chunk comes first. */
+  readonly #cached = new Map<Chunk, ChunkOwner>()
+
+  get isFull (): boolean {
+    return this.windowBytes >= shareLimits.windowBytesMax
+  }
+
+  /** Counts a chunk as the most recently used one. It is kept whatever its size, so that its reader makes progress. */
+  use (chunk: Chunk, owner: ChunkOwner): void {
+    this.forget(chunk)
+    this.cacheBytes += chunk.bytes
+    if (this.cacheBytes > shareLimits.cacheBytesMax) this.#evict()
+    this.#cached.set(chunk, owner)
+  }
+
+  forget (chunk: Chunk): void {
+    if (this.#cached.delete(chunk)) this.cacheBytes -= chunk.bytes
+  }
+
+  #evict (): void {
+    for (const [oldest, owner] of this.#cached) {
+      owner.evict(oldest)
+      if (this.cacheBytes <= shareLimits.cacheBytesMax) return
+    }
+  }
+}

@@ -1,0 +1,45 @@
+/** What share groups need from their partition and its thread. */
+import type { ActorId, TopicId } from '../../base/ids.ts'
+import type { Log, ReadPlan } from '../../log/log.ts'
+import type { ReadDone } from '../../log/reading/segment-reading.ts'
+import type { Replica } from '../../replica/replica.ts'
+import type { ShareMemory } from './memory.ts'
+import type { AcknowledgeType } from './messages.ts'
+
+export interface ShareReplica
+  extends Pick<Replica, 'role' | 'established' | 'highWatermark' | 'confirmedRound' | 'readIndex' | 'cannotRead'>
+{
+  readonly log: Pick<Log, 'termAt' | 'epochEndOffset' | 'skipHidden'>
+}
+
+/** The log as clients see it. */
+export interface VisibleLog {
+  readonly logStart: number
+  readonly visibleEnd: number
+  readonly visibleLastStableOffset: number
+  plan(read: { offset: number, bytesMax: number, committedOnly: boolean }, end: number): ReadPlan | undefined
+}
+
+export interface ShareEvents {
+  acquired(count: number): void
+  acknowledged(type: AcknowledgeType, count: number): void
+  expired(count: number): void
+  /** Reports a record that the group gives up, because a member rejected it or its last attempt failed. */
+  skipped(groupId: string, offset: number, reason: 'rejected' | 'exhausted'): void
+}
+
+export interface ShareServices {
+  readonly memory: ShareMemory
+  readonly events: ShareEvents
+  /** Reads whole batches from the partition's files, at least one. */
+  readonly read: (plan: ReadPlan, bytesMax: number, done: ReadDone) => void
+}
+
+export interface SharePorts extends ShareServices {
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly replica: ShareReplica
+  readonly visible: VisibleLog
+  /** The network actor of this thread, which routes requests to group coordinators. */
+  readonly leaders: ActorId
+}

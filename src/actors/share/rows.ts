@@ -1,0 +1,48 @@
+/** Helpers for tables that keep each column in a typed array, and identify an item by its row number. */
+
+export const noRow = -1
+
+/** Returns the first row from `low` on whose value is at least `value`, or `high`. The column must ascend. */
+export function lowerBound (column: Float64Array, value: number, low: number, high: number): number {
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (column[middle]! < value) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** A set of rows, one bit each, that is walked in ascending order. */
+export class RowSet {
+  count = 0
+  readonly #words: Int32Array
+
+  constructor (capacity: number) {
+    this.#words = new Int32Array((capacity >>> 5) + 1)
+  }
+
+  put (row: number, isMember: boolean): void {
+    const word = this.#words[row >>> 5]!
+    const bit = 1 << row
+    if (((word & bit) !== 0) === isMember) return
+    this.#words[row >>> 5] = word ^ bit
+    this.count += isMember ? 1 : -1
+  }
+
+  /** Returns the first member at or after `row`, or {@link noRow}. */
+  next (row: number): number {
+    const words = this.#words
+    let at = row >>> 5
+    let word = words[at]! & (-1 << row)
+    while (word === 0) {
+      if (++at >= words.length) return noRow
+      word = words[at]!
+    }
+    return (at << 5) + 31 - Math.clz32(word & -word)
+  }
+
+  clear (): void {
+    this.#words.fill(0)
+    this.count = 0
+  }
+}

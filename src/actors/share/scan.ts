@@ -1,0 +1,104 @@
+/** Fills a window from the log, and finishes the records that the log no longer has. */
+import type { Outbox } from '../../runtime/actor.ts'
+import type { ChunkReader } from './chunk-reader.ts'
+import type { Chunk } from './chunk.ts'
+import { noKey } from './key-chains.ts'
+import { shareLimits } from './limits.ts'
+import { finished } from './record-state.ts'
+import type { Window } from './window.ts'
+
+export class Scan {
+  windowMax = shareLimits.windowMax
+  /** The approximate size of the records that were scanned last. */
+  recordBytes = 1
+  readonly #window: Window
+  readonly #reader: ChunkReader
+  readonly #isOrdered: boolean
+  /** The offset of a locked record that this log lacks. */
+  #missingOffset = -1
+  /** Whether the scanned records come from opaque batches, and whether the next ones differ in that. */
+  #isOpaque = false
+  #mustDrain = false
+
+  constructor (window: Window, reader: ChunkReader, isOrdered: boolean) {
+    this.#window = window
+    this.#reader = reader
+    this.#isOrdered = isOrdered
+  }
+
+  /** Whether the window can take no new record. */
+  get isFull (): boolean {
+    return this.#window.count >= this.windowMax && this.#window.scanOffset === this.#window.end
+  }
+
+  get canContinue (): boolean {
+    const { scanOffset, scannedCount } = this.#window
+    if (this.isFull || (this.#mustDrain && scannedCount > 0)) return false
+    if (scanOffset === this.#missingOffset && this.#isLocked(scanOffset)) return false
+    return scanOffset < this.#reader.readableEnd()
+  }
+
+  /** Scans one chunk. Check {@link canContinue} first. Returns false if the chunk has yet to be read. */
+  step (out: Outbox, now: number): boolean {
+    const { scanOffset, end } = this.#window
+    const bytesMax = scanOffset < end ? shareLimits.rereadBytes : shareLimits.scanBytes
+    const chunk = this.#reader.find(scanOffset) ?? this.#reader.load(scanOffset, bytesMax, out, now)
+    if (chunk === undefined) return false
+    if (chunk.count > 0) {
+      // An opaque batch may contain any key, so its records are never in the window together with others.
+      this.#mustDrain = this.#isOrdered && chunk.isOpaque !== this.#isOpaque && this.#window.scannedCount > 0
+      if (this.#mustDrain) return true
+      this.#isOpaque = chunk.isOpaque
+      this.recordBytes = chunk.bytes / chunk.count
+    }
+    this.#add(chunk)
+    return true
+  }
+
+  /** Finishes the records below the log start. A locked one stays until its lock ends, so that its key waits. */
+  dropDeleted (logStart: number): void {
+    const window = this.#window
+    if (window.start >= logStart) return
+    for (let row = window.firstRow, end = window.rowFrom(logStart); row < end; row++) {
+      const state = window.stateAt(row)
+      if (state !== finished && state.memberId === null) window.set(row, finished)
+    }
+    this.skipTo(Math.min(logStart, this.#reader.readableEnd()))
+  }
+
+  /** Finishes the unscanned offsets below `end`, which have no records. Returns false if a lock is in the way. */
+  skipTo (end: number): boolean {
+    const window = this.#window
+    for (let offset = window.scanOffset; offset < Math.min(end, window.end); offset = window.scanOffset) {
+      if (!this.#isLocked(offset)) window.set(window.rowFrom(offset), finished)
+      else if (!this.stopsAtMissingLock()) window.add(noKey)
+      else {
+        this.#missingOffset = offset
+        return false
+      }
+    }
+    window.skipTo(end)
+    return true
+  }
+
+  /** Any later record could have the key of a locked record that this log lacks. */
+  stopsAtMissingLock (): boolean {
+    return this.#isOrdered
+  }
+
+  #isLocked (offset: number): boolean {
+    return this.#window.stateAt(this.#window.rowFrom(offset)).memberId !== null
+  }
+
+  #add (chunk: Chunk): void {
+    const window = this.#window
+    for (let index = chunk.indexFrom(window.scanOffset); index < chunk.count;) {
+      const offset = chunk.offsetAt(index)
+      if (offset > window.scanOffset && !this.skipTo(offset)) return
+      if (this.isFull) return
+      if (offset === window.scanOffset) window.add(chunk.keyAt(index++))
+      else index = chunk.indexFrom(window.scanOffset)
+    }
+    this.skipTo(chunk.end)
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Collects the records of one response. A batch whose records are all wanted is sent as it is stored. Any other is
+ * thinned: it keeps its header and offsets, but holds only the wanted records, uncompressed.
+ */
+import { crc32c } from '../../base/encoding/crc32c.ts'
+import { batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../record/record-batch.ts'
+import type { Batch, Chunk } from './chunk.ts'
+
+interface Part {
+  readonly batch: Batch
+  /** The start and end, in the batch's payload, of each run of wanted records. */
+  readonly runs: number[]
+  count: number
+  /** The size of the thinned batch. */
+  bytes: number
+}
+
+const isWhole = ({ batch, count }: Part): boolean =>
+  count === batch.endIndex - batch.firstIndex || batch.payload.length === 0
+
+export class Selection {
+  /** The window's rows of the records. */
+  readonly rows: number[] = []
+  readonly #parts: Part[] = []
+  #chunk: Chunk | undefined
+  #part: Part | undefined
+  #bytesLeft: number
+
+  constructor (bytesMax: number) {
+    this.#bytesLeft = bytesMax
+  }
+
+  /** Adds the next record, unless it exceeds the size limit and is not the first. */
+  add (row: number, chunk: Chunk, index: number): boolean {
+    let part = this.#part
+    if (part === undefined || chunk !== this.#chunk || index >= part.batch.endIndex) {
+      part = { batch: chunk.batchOf(index), runs: [], count: 0, bytes: batchHeaderBytes }
+      // The stored batch is larger than its payload by the header, and by more if compression did not pay.
+      this.#bytesLeft -= Math.max(batchHeaderBytes, part.batch.stored.length - part.batch.payload.length)
+    }
+    const start = chunk.positionOf(part.batch, index)
+    const end = chunk.positionOf(part.batch, index + 1)
+    this.#bytesLeft -= end - start
+    if (this.#bytesLeft < 0 && this.rows.length > 0) return false
+    const { runs } = part
+    if (part.count++ === 0) {
+      this.#parts.push(this.#part = part)
+      this.#chunk = chunk
+    }
+    if (runs.length > 0 && runs[runs.length - 1] === start) runs[runs.length - 1] = end
+    else runs.push(start, end)
+    part.bytes += end - start
+    this.rows.push(row)
+    return true
+  }
+
+  /** Copies the records out of their chunks, which the cache may evict while the response waits for its save. */
+  toBatches (): Uint8Array {
+    const sizeOf = (part: Part): number => isWhole(part) ? part.batch.stored.length : part.bytes
+    const size = this.#parts.reduce((sum, part) => sum + sizeOf(part), 0)
+    const { buffer, byteOffset } = Buffer.allocUnsafe(size)
+    const bytes = new Uint8Array(buffer, byteOffset, size)
+    let at = 0
+    for (const part of this.#parts) {
+      if (isWhole(part)) bytes.set(part.batch.stored, at)
+      else writeThinned(part, bytes, at)
+      at += sizeOf(part)
+    }
+    return bytes
+  }
+}
+
+function writeThinned ({ batch, runs, count, bytes }: Part, into: Uint8Array, start: number): void {
+  into.set(batch.stored.subarray(0, batchHeaderBytes), start)
+  for (let i = 0, at = start + batchHeaderBytes; i < runs.length; i += 2) {
+    into.set(batch.payload.subarray(runs[i], runs[i + 1]), at)
+    at += runs[i + 1]! - runs[i]!
+  }
+  into[start + 22]! &= ~0x07 // no codec
+  setInt32(into, start + 8, bytes - batchPrefixBytes)
+  setInt32(into, start + 57, count)
+  setInt32(into, start + 17, crc32c(into.subarray(start + 21, start + bytes)))
+}

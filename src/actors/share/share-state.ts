@@ -1,0 +1,227 @@
+/**
+ * Serves the requests of one share group at one partition's leader, for one state epoch.
+ *
+ * ```
+ *  acknowledge --> Locks -------------+
+ *  acquire ------> Dispatcher, Locks -+--> HeldReplies --> sent once the StateStore has saved the Window
+ *  watch --------> Watchers
+ * ```
+ * Every event only queues its input. {@link ShareState.advance} then does whatever has become possible.
+ */
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import { Dispatcher } from './dispatcher.ts'
+import { shareLimits } from './limits.ts'
+import type { ShareAcknowledge, ShareAcquire, ShareAcquired, ShareWatch } from './messages.ts'
+import type { SharePorts } from './ports.ts'
+import { HeldReplies, replyEmpty, replyLate } from './replies.ts'
+import { StateStore } from './state-store.ts'
+import { Watchers } from './watchers.ts'
+
+/** An estimate of the memory that an open state needs besides its window. */
+const stateBytes = 4096
+
+interface Queued<Request> {
+  readonly request: Request
+  readonly deadline: number
+}
+
+export class ShareState {
+  readonly store: StateStore
+  readonly watchers = new Watchers()
+  /** Set once the state is open. */
+  dispatcher: Dispatcher | undefined
+  readonly #ports: SharePorts
+  readonly #held = new HeldReplies()
+  /** Acknowledgements wait here only for the open, and acquisitions also for reads. */
+  readonly #acknowledging: Array<Queued<ShareAcknowledge>> = []
+  #acquiring: Array<Queued<ShareAcquire> & { readEnd?: number }> = []
+  #usedAt = 0
+  #shrinkAt = 0
+  #bytes = 0
+
+  constructor (groupId: string, ports: SharePorts) {
+    this.store = new StateStore(groupId, ports)
+    this.#ports = ports
+  }
+
+  /** Whether a reply waits for the coordinator or the disk. */
+  get isBusy (): boolean {
+    return this.#requestCount > this.watchers.count
+  }
+
+  get #requestCount (): number {
+    return this.#held.count + this.#acknowledging.length + this.#acquiring.length + this.watchers.count
+  }
+
+  /** When the state may be closed, unless a request arrives first. */
+  get idleAt (): number {
+    if (this.#requestCount > 0 || this.store.isOpening) return Infinity
+    if (this.dispatcher === undefined) return this.store.sendAt
+    if (this.dispatcher.locks.count > 0) return Infinity
+    return this.#usedAt + (this.#ports.memory.isFull ? shareLimits.checkMs : shareLimits.idleMs)
+  }
+
+  /** Returns when {@link advance} must be called next. */
+  dueAt (now: number): number {
+    const { store, watchers, dispatcher } = this
+    let dueAt = now + shareLimits.checkMs
+    const consider = (at = 0): void => {
+      if (at > now && at < dueAt) dueAt = at
+    }
+    consider(store.sendAt)
+    consider(this.#held.dueAt)
+    consider(this.#acknowledging[0]?.deadline)
+    consider(this.#acquiring[0]?.deadline)
+    consider(dispatcher?.locks.dueAt)
+    if (watchers.count === 0) return dueAt
+    consider(store.checkAt)
+    consider(watchers.dueAt)
+    consider(watchers.wokenUntil)
+    consider(dispatcher?.reservedUntil)
+    consider(dispatcher?.reader.retryAt)
+    return dueAt
+  }
+
+  receive (request: ShareAcknowledge | ShareAcquire | ShareWatch, out: Outbox, now: number): void {
+    const deadline = now + shareLimits.replyMs
+    this.#usedAt = now
+    if (this.#requestCount >= shareLimits.requestsMax) replyLate(request, out)
+    else if (request.kind === 'share-acknowledge') this.#acknowledging.push({ request, deadline })
+    else {
+      if (request.kind === 'share-acquire') this.#acquiring.push({ request, deadline })
+      else this.watchers.add(request, now)
+      this.store.noteMember(request.memberId)
+    }
+  }
+
+  advance (out: Outbox, now: number): void {
+    const { store, watchers } = this
+    if (this.#requestCount > 0) this.#usedAt = now
+    const dispatcher = this.dispatcher ??= this.#open(out, now)
+    this.#timeOut(out, now)
+    if (dispatcher !== undefined) {
+      const isFetched = watchers.count + this.#acquiring.length > 0
+      this.#serve(dispatcher, out, now)
+      this.#account(dispatcher, now)
+      if (store.canSave(dispatcher.window, now)) out.turnEnd()
+      else if (isFetched) store.maybeCheck(out, now)
+    }
+    watchers.endWaits(dispatcher, out, now)
+  }
+
+  /** Saves the changes of all requests of this event loop turn together. */
+  endTurn (out: Outbox, now: number): void {
+    const window = this.dispatcher?.window
+    if (window !== undefined && this.store.canSave(window, now)) this.store.save(window, out, now)
+  }
+
+  /** Frees the state's memory, and returns the requests that have no reply yet. */
+  close (): Array<ShareAcknowledge | ShareAcquire | ShareWatch> {
+    this.dispatcher?.reader.close()
+    this.#ports.memory.windowBytes -= this.#bytes
+    const waiting = [...this.#held.take(() => true), ...this.#acknowledging, ...this.#acquiring]
+    return [...waiting.map(({ request }) => request), ...this.watchers.takeAll()]
+  }
+
+  #open (out: Outbox, now: number): Dispatcher | undefined {
+    const { store } = this
+    const { replica, memory } = this.#ports
+    if (replica.role !== 'leader' || !replica.established) return undefined
+    const window = store.takeWindow()
+    if (window !== undefined) return new Dispatcher(window, store, this.#ports)
+    if (this.#requestCount > 0 && !memory.isFull) store.maybeOpen(out, now)
+    if (store.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && !store.isOpening) {
+      for (const { request } of this.#acknowledging.splice(0)) {
+        replyEmpty(request, request.ranges.length > 0 ? ErrorCode.INVALID_RECORD_STATE : ErrorCode.NONE, out)
+      }
+    }
+    return undefined
+  }
+
+  /** Whether an acquisition could be saved soon. If not, it would only delay the other partitions of its fetch. */
+  get #canAcquire (): boolean {
+    return this.store.errorCode === ErrorCode.NONE && this.#held.bytes < shareLimits.unsavedBytesMax &&
+      (this.dispatcher !== undefined || !this.#ports.memory.isFull)
+  }
+
+  #timeOut (out: Outbox, now: number): void {
+    while (this.#acknowledging.length > 0 && this.#acknowledging[0]!.deadline <= now) {
+      replyLate(this.#acknowledging.shift()!.request, out)
+    }
+    while (this.#acquiring.length > 0 && (this.#acquiring[0]!.deadline <= now || !this.#canAcquire)) {
+      replyLate(this.#acquiring.shift()!.request, out)
+    }
+    if (this.#held.dueAt <= now) this.#held.cancel(held => held.deadline <= now, this.dispatcher!.locks, out, now)
+  }
+
+  #serve (dispatcher: Dispatcher, out: Outbox, now: number): void {
+    const { scan, locks } = dispatcher
+    const { memory, visible } = this.#ports
+    const { windowMax, smallWindowMax } = shareLimits
+    scan.windowMax = memory.isFull || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
+    while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
+    locks.expire(now)
+    scan.dropDeleted(visible.logStart)
+    while (this.#acquiring.length > 0 && this.#canAcquire) if (!this.#acquireNext(dispatcher, out, now)) break
+    dispatcher.countFree(now)
+    this.#held.sendSaved(this.store.savedSequence, out)
+    if (this.#acquiring.length === 0 && this.#canAcquire) this.watchers.wake(dispatcher, out, now)
+  }
+
+  #acknowledge (queued: Queued<ShareAcknowledge>, { locks, window }: Dispatcher, out: Outbox, now: number): void {
+    const { request, deadline } = queued
+    const { memberId, ranges, closes, correlation } = request
+    const errorCode = locks.acknowledge(memberId, ranges, now)
+    if (closes) {
+      // Records that are about to be released must not reach the member afterwards.
+      const isOwn = ({ request }: Queued<ShareAcknowledge | ShareAcquire>): boolean =>
+        request.kind === 'share-acquire' && request.memberId === memberId
+      for (const { request } of this.#acquiring.filter(isOwn)) replyLate(request, out)
+      this.#acquiring = this.#acquiring.filter(other => !isOwn(other))
+      this.#held.cancel(isOwn, locks, out, now)
+      locks.releaseAll(memberId, now)
+    }
+    const reply = { kind: 'share-acknowledged', correlation, errorCode, lockMs: this.store.settings.lockMs } as const
+    this.#held.add({ request, reply, deadline, sequence: this.store.sequenceFor(window) })
+  }
+
+  /** Serves the oldest acquisition. Returns false if it waits for a read. */
+  #acquireNext (dispatcher: Dispatcher, out: Outbox, now: number): boolean {
+    const queued = this.#acquiring[0]!
+    const { request } = queued
+    queued.readEnd ??= dispatcher.reader.readCount + shareLimits.readsMax
+    const selection = dispatcher.select(request, queued.readEnd, out, now)
+    if (selection === undefined) return false
+    this.#acquiring.shift()
+    this.watchers.wokenUntil = 0
+    const { settings: { lockMs }, savedSequence } = this.store
+    const reply: ShareAcquired = {
+      kind: 'share-acquired',
+      correlation: request.correlation,
+      errorCode: ErrorCode.NONE,
+      lockMs,
+      records: selection.toBatches(),
+      ...dispatcher.locks.grant(request.memberId, selection.rows, now)
+    }
+    // An empty reply waits only for the first save, which fixes where a new group starts.
+    if (selection.rows.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)
+    else {
+      // A record must not arrive when its lock is about to expire.
+      const deadline = Math.min(queued.deadline, now + lockMs / 2)
+      this.#held.add({ request, reply, deadline, sequence: this.store.sequenceFor(dispatcher.window) })
+    }
+    return true
+  }
+
+  #account ({ window, reader }: Dispatcher, now: number): void {
+    reader.evictBelow(window.start)
+    if (now >= this.#shrinkAt) {
+      window.shrink()
+      this.#shrinkAt = now + shareLimits.checkMs
+    }
+    const bytes = stateBytes + window.bytes
+    this.#ports.memory.windowBytes += bytes - this.#bytes
+    this.#bytes = bytes
+  }
+}
