@@ -86,6 +86,7 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
   // Both are parts of the partition's actor. Jobs build on the pending store, which knows nothing of them.
   'src/actors/jobs/': ['src/actors/partition/', 'src/broker/'],
   'src/actors/pending/': ['src/actors/partition/', 'src/actors/jobs/', 'src/broker/'],
+  'src/actors/share/': ['src/actors/partition/', 'src/broker/'],
   // Handlers of requests use what src/net/kafka/request-context.ts offers.
   'src/net/kafka/kafka-server.ts': ['src/broker/'],
   // So the protocols import neither each other nor the peers, and the gateway imports none of them.

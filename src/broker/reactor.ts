@@ -8,6 +8,7 @@ import type { GroupsInMemory } from '../actors/groups/groups-in-memory.ts'
 import { groupCodecs } from '../actors/groups/codec.ts'
 import { jobCodecs } from '../actors/jobs/codec.ts'
 import { partitionCodecs } from '../actors/partition/codec.ts'
+import { shareCodecs } from '../actors/share/codec.ts'
 import { transactionCodecs } from '../actors/transactions/codec.ts'
 import { peersCodecs } from '../replica/link-codec.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -92,7 +93,7 @@ export function reactorProgram (
   openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts
 ): Program<ReactorInit> {
   return {
-    codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs, ...transactionCodecs],
+    codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs, ...transactionCodecs, ...shareCodecs],
     open: async context => {
       // This thread may replace a crashed one, whose gauges still count connections and other things that are gone.
       new MetricRow(context.init.metrics, 1 + context.thread).resetGauges()
@@ -258,6 +259,7 @@ class Reactor {
       every: ports.every,
       coordinators: ports.coordinators,
       pendingJobs: ports.pendingJobs,
+      shareGroups: ports.shareGroups,
       schedules: ports.schedules,
       zones: ports.zones,
       featureLevel,

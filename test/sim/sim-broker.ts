@@ -30,6 +30,7 @@ import {
   type ReactorInit,
   type ReactorSpec
 } from '../../src/broker/actor-specs.ts'
+import { ShareGroups } from '../../src/actors/share/share-groups.ts'
 import { PendingJobs } from '../../src/actors/jobs/pending-jobs.ts'
 import { Schedules } from '../../src/actors/pending/schedules/schedules.ts'
 import * as controlActors from '../../src/broker/reactor/control-actors.ts'
@@ -394,6 +395,7 @@ export class SimBroker {
       controlActors: async () => controlActors,
       coordinators: async () => coordinators,
       pendingJobs: async () => PendingJobs,
+      shareGroups: async () => ShareGroups,
       schedules: async () => Schedules,
       every: (periodMs, callback) => {
         let cancel = (): void => {}

@@ -103,7 +103,7 @@ export class ChunkReader {
 
   evictBelow (offset: number): void {
     const count = this.#indexFrom(offset)
-    if (count > 0) for (const chunk of this.#chunks.splice(0, count)) this.#ports.memory.forget(chunk)
+    if (count > 0) { for (const chunk of this.#chunks.splice(0, count)) this.#ports.memory.forget(chunk) }
   }
 
   close (): void {

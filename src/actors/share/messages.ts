@@ -12,8 +12,8 @@
 import type { ActorId } from '../../base/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 
-/** The leader replies to every request but {@link ShareWatch} after at most about this time. */
-export const shareReplyMsMax = 5000
+/** The leader replies to every request but {@link ShareWatch} within this time. franz-go gives up after 5 s. */
+export const shareReplyMsMax = 4000
 
 /**
  * The numbers up to `renew` are Kafka's. `unsent` is the broker's own, for acquired records that were never written to

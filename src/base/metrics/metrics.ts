@@ -310,6 +310,26 @@ export const metrics = {
   ),
   wheelEntries: gauge('timing_wheel_entries', 'Timers in the timing wheel', { perThread: true }),
 
+  shareAcquired: counter('share_acquired_total', 'Records locked for members of share groups, redeliveries included'),
+  shareAcknowledged: counters(
+    'share_acknowledged_total',
+    'Records that members of share groups acknowledged, by type',
+    'type',
+    ['gap', 'accept', 'release', 'reject', 'renew']
+  ),
+  shareLocksExpired: counter('share_locks_expired_total', 'Records whose lock expired before an acknowledgement'),
+  shareExhausted: counter('share_exhausted_total', 'Records that share groups skipped at their delivery limit'),
+  shareWindowsFull: gauge(
+    'share_windows_full',
+    'Partitions of share groups in which the records of failing keys fill the window, so that other keys wait'
+  ),
+  shareFailingSeconds: gauge(
+    'share_failing_seconds',
+    'Time since the first failure of the record that share groups have been retrying longest',
+    { isMax: true }
+  ),
+  shareMemoryBytes: gauge('share_memory_bytes', 'Memory for the windows and cached batches of share groups'),
+
   jobCommands: counters('job_commands_total', 'Commands from job queue clients, by name', 'command', jobCommands),
   jobsPut: counter('jobs_put_total', 'Jobs put by job queue clients'),
   jobsReady: gauge('jobs_ready', 'Jobs waiting for a worker, if this broker leads the job queue'),

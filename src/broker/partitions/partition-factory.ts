@@ -49,6 +49,7 @@ import type { Actor } from '../../runtime/actor.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { Scans } from './scans.ts'
+import { ShareSupport, type ShareSupportOptions } from './share-support.ts'
 import { type Service, StallWatch } from '../reactor/stall-watch.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
 
@@ -64,7 +65,7 @@ export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), process.constr
  */
 const missedTicksShownMs = 15 * 60_000
 
-export interface PartitionFactoryOptions extends RetentionReportOptions {
+export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSupportOptions {
   readonly context: ThreadContext<ReactorInit>
   readonly clock: Clock
   readonly random: RandomSource
@@ -106,6 +107,7 @@ export class PartitionFactory {
   /** Limits how much of each event loop turn is spent on delivering pending messages. */
   readonly #share: TurnShare
   readonly #joinCapacity: JoinCapacity
+  readonly #shareGroups: ShareSupport
   /** The number of running partitions. */
   #count = 0
   /** The number of partitions that are being opened. */
@@ -120,6 +122,7 @@ export class PartitionFactory {
     this.#stalls = new StallWatch(options.logger)
     this.#share = deliveryShare(options.context)
     this.#joinCapacity = new JoinCapacity(joinBytesMax)
+    this.#shareGroups = new ShareSupport(options)
   }
 
   /** Updates the gauges of the partitions. */
@@ -182,6 +185,7 @@ export class PartitionFactory {
     this.#unrecovered = unrecoveredCount
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
+    this.#shareGroups.measure(this.#open.values().map(({ actor }) => actor))
     measureCompaction(row, this.#open.values().map(({ actor }) => actor))
   }
 
@@ -361,6 +365,7 @@ export class PartitionFactory {
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         share: this.#share,
         leaders: networkId(context.thread),
+        loadShareGroups: this.#shareGroups.loaderOf(topic, logs.directory(topicId, partition)),
         joinCapacity: this.#joinCapacity
       })
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)

@@ -3,6 +3,7 @@
  * logging. The production ports are created here. A simulator passes its own and runs the same code on them.
  */
 import type { PendingJobs } from '../../actors/jobs/pending-jobs.ts'
+import type { ShareGroups } from '../../actors/share/share-groups.ts'
 import type { Schedules } from '../../actors/pending/schedules/schedules.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { openLog, type LogOutput } from '../../base/logging/logger.ts'
@@ -78,6 +79,7 @@ export interface ReactorPorts {
   controlActors(): Promise<typeof ControlActors>
   readonly coordinators: () => Promise<typeof Coordinators>
   readonly pendingJobs: () => Promise<typeof PendingJobs>
+  readonly shareGroups: () => Promise<typeof ShareGroups>
   readonly schedules: () => Promise<typeof Schedules>
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
@@ -155,6 +157,7 @@ export function nodePorts (
     controlActors: async () => await import('./control-actors.ts'),
     coordinators: loadLate(async () => await import('../partitions/coordinator-shards.ts')),
     pendingJobs: loadLate(async () => (await import('../../actors/jobs/pending-jobs.ts')).PendingJobs),
+    shareGroups: loadLate(async () => (await import('../../actors/share/share-groups.ts')).ShareGroups),
     schedules: loadLate(async () => (await import('../../actors/pending/schedules/schedules.ts')).Schedules),
     every: (periodMs, callback) => {
       const timer = setInterval(callback, periodMs).unref()

@@ -128,6 +128,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       },
       share: new TurnShare(() => system.turn),
       leaders: 7 as ActorId,
+      loadShareGroups: async () => undefined,
       joinCapacity: new JoinCapacity(1 << 20),
       wallMs: () => systemClock.wallMs()
     })

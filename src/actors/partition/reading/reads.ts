@@ -31,6 +31,10 @@ export class Reads {
     this.#offsets = offsets
   }
 
+  get logStart (): Offset {
+    return this.#offsets.logStart
+  }
+
   get readableEnd (): Offset {
     return this.#offsets.readableEnd
   }
@@ -118,7 +122,7 @@ export class Reads {
     // Serve only records that are known to be committed, even if a new leader has yet to learn of later commits.
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
     const plan = errorCode === ErrorCode.NONE && diverging === null && offset < end
-      ? this.#plan(fetch, end) ?? null
+      ? this.plan(fetch, end) ?? null
       : null
     out.tell<Fetched>(replyTo, {
       kind: 'fetched',
@@ -141,7 +145,9 @@ export class Reads {
     return position > reported && position <= end ? position as Offset : reported
   }
 
-  #plan ({ offset: position, bytesMax, committedOnly, passed }: Fetch, end: Offset): ReadPlan | undefined {
+  /** Plans a client's read of the records below `end`. */
+  plan (read: Pick<Fetch, 'offset' | 'bytesMax' | 'committedOnly' | 'passed'>, end: Offset): ReadPlan | undefined {
+    const { offset: position, bytesMax, committedOnly, passed } = read
     const { log } = this.#replica
     // An earlier read found nothing for this client up to `passed.end`, so resume there. Check the term first, because
     // the log may have been reopened since and lost that range.

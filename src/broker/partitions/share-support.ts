@@ -1,0 +1,88 @@
+/** Gives the share groups of a thread's partitions their code, memory, files, metrics and log lines. */
+import { Partition } from '../../actors/partition/partition.ts'
+import type { LoadShareGroups } from '../../actors/partition/reading/share-loader.ts'
+import { ShareMemory } from '../../actors/share/memory.ts'
+import { AcknowledgeType } from '../../actors/share/messages.ts'
+import type { ShareEvents } from '../../actors/share/ports.ts'
+import type { ShareGroups } from '../../actors/share/share-groups.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import type { SegmentReader } from '../../log/reading/segment-reader.ts'
+import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
+import type { Actor } from '../../runtime/actor.ts'
+
+export interface ShareSupportOptions {
+  readonly shareGroups: () => Promise<typeof ShareGroups>
+  readonly reader: SegmentReader
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly metrics: MetricRow
+}
+
+const skipTexts = {
+  rejected: 'share group skips a record that a consumer rejected',
+  exhausted: 'share group skips a record that has reached share.delivery.count.limit'
+}
+
+export class ShareSupport {
+  readonly #options: ShareSupportOptions
+  readonly #memory = new ShareMemory()
+  readonly #warnings: RateLimitedLogger
+
+  constructor (options: ShareSupportOptions) {
+    this.#options = options
+    this.#warnings = new RateLimitedLogger(options.logger)
+  }
+
+  loaderOf (topic: string, directory: string): LoadShareGroups {
+    return async ports => {
+      const { shareGroups, reader, clock } = this.#options
+      try {
+        const Groups = await shareGroups()
+        return new Groups({
+          ...ports,
+          memory: this.#memory,
+          events: this.#eventsOf(topic, ports.partition),
+          read: (plan, bytesMax, done) => reader.read(directory, plan, bytesMax, true, done)
+        })
+      } catch (error) {
+        this.#warnings.warn('load', clock.monotonicMs(), { error }, 'cannot load the code that serves share groups')
+        return undefined
+      }
+    }
+  }
+
+  /** Updates the gauges. @param actors  the actors of all partitions of the thread */
+  measure (actors: Iterable<Actor>): void {
+    const { clock, metrics: row } = this.#options
+    const { windowBytes, cacheBytes } = this.#memory
+    let [fullCount, failingMs] = [0, 0]
+    for (const actor of windowBytes > 0 ? actors : []) {
+      if (!(actor instanceof Partition)) continue
+      for (const blockage of actor.measureShares(clock.monotonicMs())) {
+        if (blockage.isWindowFull) fullCount++
+        failingMs = Math.max(failingMs, blockage.failingMs)
+      }
+    }
+    row.set(metrics.shareWindowsFull, fullCount)
+    row.set(metrics.shareFailingSeconds, failingMs / 1000)
+    row.set(metrics.shareMemoryBytes, windowBytes + cacheBytes)
+  }
+
+  #eventsOf (topic: string, partition: number): ShareEvents {
+    const { clock, metrics: row } = this.#options
+    return {
+      acquired: count => row.add(metrics.shareAcquired, count),
+      acknowledged: (type, count) => {
+        if (type <= AcknowledgeType.renew) row.add(metrics.shareAcknowledged, count, type)
+      },
+      expired: count => row.add(metrics.shareLocksExpired, count),
+      skipped: (group, offset, reason) => {
+        if (reason === 'exhausted') row.add(metrics.shareExhausted)
+        const fields = { group, topic, partition, offset }
+        this.#warnings.warn(`${reason} ${group}`, clock.monotonicMs(), fields, skipTexts[reason])
+      }
+    }
+  }
+}
