@@ -29,7 +29,7 @@ export function describeKeys (
   dispatcher: Dispatcher,
   keysMax: number,
   now: number
-): Omit<ShareKeysDescribed, 'kind' | 'correlation' | 'errorCode'> {
+): Omit<ShareKeysDescribed, 'kind' | 'correlation' | 'errorCode' | 'waitReason'> {
   const { window, scan } = dispatcher
   const all: BlockedKey[] = []
   let oldest: BlockedKey | undefined

@@ -116,6 +116,9 @@ export interface BlockedKey {
   readonly remainingMs: number
 }
 
+/** Why a leader holds back the records of all keys. */
+export type WaitReason = 'window-full' | 'lock-limit' | 'inherited-lock' | 'unreadable' | 'coordinator' | 'memory'
+
 export interface ShareKeysDescribed extends Reply {
   readonly kind: 'share-keys-described'
   readonly errorCode: number
@@ -125,6 +128,8 @@ export interface ShareKeysDescribed extends Reply {
   /** Whether failing or stuck keys fill the window. A backlog of a few healthy keys fills it too, but does not count. */
   readonly isWindowFull: boolean
   readonly lockCount: number
+  /** A {@link WaitReason}, or null if the leader holds nothing back. */
+  readonly waitReason: string | null
   /** Failing keys come first, and among equals those with the most waiting records. The oldest failure is included. */
   readonly keys: readonly BlockedKey[]
 }
@@ -142,6 +147,7 @@ export const emptyShareReplies = {
     windowMax: 0,
     isWindowFull: false,
     lockCount: 0,
+    waitReason: null,
     keys: []
   }
 } as const

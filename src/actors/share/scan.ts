@@ -31,10 +31,13 @@ export class Scan {
     return this.#window.count >= this.windowMax && this.#window.scanOffset === this.#window.end
   }
 
+  get awaitsMissingLock (): boolean {
+    return this.#window.scanOffset === this.#missingOffset && this.#isLocked(this.#missingOffset)
+  }
+
   get canContinue (): boolean {
     const { scanOffset, scannedCount } = this.#window
-    if (this.isFull || (this.#mustDrain && scannedCount > 0)) return false
-    if (scanOffset === this.#missingOffset && this.#isLocked(scanOffset)) return false
+    if (this.isFull || this.awaitsMissingLock || (this.#mustDrain && scannedCount > 0)) return false
     return scanOffset < this.#reader.readableEnd()
   }
 

@@ -6,7 +6,13 @@ import { ErrorCode } from '../../domain/error-code.ts'
 import type { Message, Outbox, TimerId } from '../../runtime/actor.ts'
 import { type Blockage, describeKeys, measureBlockage } from './blocked-keys.ts'
 import type { ChunkRead } from './chunk-reader.ts'
-import type { DescribeShareKeys, ShareKeysDescribed, ShareRequest, ShareUnwatch } from './messages.ts'
+import {
+  type DescribeShareKeys,
+  emptyShareReplies,
+  type ShareKeysDescribed,
+  type ShareRequest,
+  type ShareUnwatch
+} from './messages.ts'
 import type { SharePorts } from './ports.ts'
 import { replyEmpty } from './replies.ts'
 import { ShareState } from './share-state.ts'
@@ -111,12 +117,12 @@ export class ShareGroups {
   }
 
   #describe (request: DescribeShareKeys, state: ShareState | undefined, out: Outbox, now: number): void {
-    if (state?.dispatcher === undefined) return replyEmpty(request, ErrorCode.NONE, out)
     out.tell<ShareKeysDescribed>(request.replyTo, {
-      kind: 'share-keys-described',
+      ...emptyShareReplies[request.kind],
       correlation: request.correlation,
       errorCode: ErrorCode.NONE,
-      ...describeKeys(state.dispatcher, request.keysMax, now)
+      waitReason: state?.waitReason(now) ?? null,
+      ...state?.dispatcher && describeKeys(state.dispatcher, request.keysMax, now)
     })
   }
 }

@@ -10,9 +10,10 @@
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
+import { measureBlockage } from './blocked-keys.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { shareLimits } from './limits.ts'
-import type { ShareAcknowledge, ShareAcquire, ShareAcquired, ShareWatch } from './messages.ts'
+import type { ShareAcknowledge, ShareAcquire, ShareAcquired, ShareWatch, WaitReason } from './messages.ts'
 import type { SharePorts } from './ports.ts'
 import { HeldReplies, replyEmpty, replyLate } from './replies.ts'
 import { StateStore } from './state-store.ts'
@@ -60,6 +61,17 @@ export class ShareState {
     if (this.dispatcher === undefined) return this.store.sendAt
     if (this.dispatcher.locks.count > 0) return Infinity
     return this.#usedAt + (this.#ports.memory.isFull ? shareLimits.checkMs : shareLimits.idleMs)
+  }
+
+  waitReason (now: number): WaitReason | null {
+    const { dispatcher, store } = this
+    if (dispatcher === undefined) return this.#ports.memory.isFull ? 'memory' : 'coordinator'
+    if (measureBlockage(dispatcher, now).isWindowFull) return 'window-full'
+    if (store.errorCode !== ErrorCode.NONE) return 'coordinator'
+    if (now < dispatcher.reader.retryAt) return 'unreadable'
+    if (dispatcher.scan.awaitsMissingLock) return 'inherited-lock'
+    if (dispatcher.locks.freeCount === 0) return 'lock-limit'
+    return dispatcher.scan.isFull && dispatcher.scan.windowMax < shareLimits.windowMax ? 'memory' : null
   }
 
   /** Returns when {@link advance} must be called next. */
