@@ -289,17 +289,20 @@ const memberCases = [
   )
 ]
 
-/** The request names a partition that does not exist, so it needs no member and no records. */
+/**
+ * The request names a partition that does not exist, so it needs no member and no records. It has no unknown topic id,
+ * for which a Kafka with ACLs fails the whole request with UNKNOWN_SERVER_ERROR.
+ */
 const shareRequest = (facts: Facts, shareSessionEpoch: number, acknowledges = false) => ({
   groupId: facts.name,
   memberId: 'm',
   shareSessionEpoch,
   maxWaitMs: 0,
   maxRecords: 1,
-  topics: topicsWith(facts, {
-    index: 9,
-    acknowledgementBatches: acknowledges ? [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }] : []
-  })
+  topics: topicsWith(
+    { listed: facts.listed.filter(({ topicId }) => topicId !== unknownId) },
+    { index: 9, acknowledgementBatches: acknowledges ? [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }] : [] }
+  )
 })
 
 /** Kafka takes acknowledgements only in a share session, but on any connection. */

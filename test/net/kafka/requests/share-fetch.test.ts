@@ -37,6 +37,13 @@ t.test('a partition can end the wait, so that the client can acknowledge', async
   }
 })
 
+t.test("only RingMQ's client is told about lapsed locks", async t => {
+  const kit = await ShareKit.open(t)
+  kit.available[0] = 100
+  t.has(rowsOf(await kit.fetch())[0]!.acquiredRecords, [{ deliveryCount: 3, lapses: 0 }])
+  t.has(rowsOf(await kit.fetch({ acknowledgesElsewhere: true }))[0]!.acquiredRecords, [{ deliveryCount: 3, lapses: 2 }])
+})
+
 t.test('MaxRecords is exact, and partitions take turns', async t => {
   const kit = await ShareKit.open(t)
   kit.available = [3, 100, 100]

@@ -87,7 +87,11 @@ export class ShareKit {
     else {
       const count = Math.min(available, recordsMax, Math.max(1, Math.floor(bytesMax / this.recordBytes)))
       this.available[index] = available - count
-      this.#replyWhenSaved(message, { ranges: [0, count - 1, 1], records: new Uint8Array(count * this.recordBytes) })
+      this.#replyWhenSaved(message, {
+        ranges: [0, count - 1, 3],
+        lapses: [2],
+        records: new Uint8Array(count * this.recordBytes)
+      })
     }
   }
 

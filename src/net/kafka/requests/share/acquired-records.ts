@@ -16,7 +16,9 @@ const scarceBytesMax = 16 * 1024
 
 interface RecordFields {
   readonly records: Uint8Array
-  readonly acquiredRecords: ReadonlyArray<{ firstOffset: number, lastOffset: number, deliveryCount: number }>
+  readonly acquiredRecords: ReadonlyArray<
+    { firstOffset: number, lastOffset: number, deliveryCount: number, lapses: number }
+  >
 }
 
 export function countOf (ranges: OffsetRanges): number {
@@ -28,7 +30,7 @@ export function countOf (ranges: OffsetRanges): number {
 export class AcquiredRecords {
   readonly #session: ShareSession
   readonly #context: RequestContext
-  readonly #held = new Map<PartitionResult, { readonly lease: ReadLease, readonly ranges: OffsetRanges }>()
+  readonly #held = new Map<PartitionResult, Pick<ShareAcquired, 'ranges' | 'lapses'> & { readonly lease: ReadLease }>()
   #bytesMax: number
   #bytes = 0
   #recordBytes = 1
@@ -49,7 +51,7 @@ export class AcquiredRecords {
   }
 
   /** Keeps a partition's records, or gives them back and returns false if they do not fit. */
-  add (partition: PartitionResult, { records, ranges }: ShareAcquired): boolean {
+  add (partition: PartitionResult, { records, ranges, lapses }: ShareAcquired): boolean {
     this.#recordBytes = Math.max(this.#recordBytes, Math.ceil(records.length / countOf(ranges)))
     this.#session.recordBytes = this.#recordBytes
     const fits = this.isEmpty || this.#bytes + records.length <= this.#bytesMax
@@ -59,7 +61,7 @@ export class AcquiredRecords {
       return false
     }
     this.#bytes += records.length
-    this.#held.set(partition, { lease, ranges })
+    this.#held.set(partition, { lease, ranges, lapses })
     return true
   }
 
@@ -74,15 +76,20 @@ export class AcquiredRecords {
   }
 
   /** Returns the response fields for a partition's records, if it has any, and counts them as traffic. */
-  deliver (partition: PartitionResult): RecordFields | undefined {
+  deliver (partition: PartitionResult, withLapses: boolean): RecordFields | undefined {
     const held = this.#held.get(partition)
     if (held === undefined) return undefined
-    const { lease: { bytes }, ranges } = held
+    const { lease: { bytes }, ranges, lapses } = held
     this.#context.metrics.add(metrics.fetchedMemoryBytes, bytes.length)
     this.#context.options.topicMetrics?.of(partition.topicId as TopicId).add(topicMetrics.fetchedBytes, bytes.length)
     const acquiredRecords = []
     for (let i = 0; i < ranges.length; i += 3) {
-      acquiredRecords.push({ firstOffset: ranges[i]!, lastOffset: ranges[i + 1]!, deliveryCount: ranges[i + 2]! })
+      acquiredRecords.push({
+        firstOffset: ranges[i]!,
+        lastOffset: ranges[i + 1]!,
+        deliveryCount: ranges[i + 2]!,
+        lapses: withLapses ? lapses[i / 3]! : 0
+      })
     }
     return { records: bytes, acquiredRecords }
   }

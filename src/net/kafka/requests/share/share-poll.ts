@@ -263,7 +263,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     if (this.#isCancelled) this.#acquired.giveBackAll()
     const rows = new Map<string, PartitionResult>()
     for (const { known, result } of this.#parts) {
-      const records = this.#acquired.deliver(result)
+      const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere)
       if (records === undefined && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
         continue
       }
