@@ -1,12 +1,7 @@
 /** The fields and codes that the APIs of consumer groups (KIP-848) and share groups (KIP-932) have in common. */
 import { array, bool, int8, int16, int32, saturatedInt64, string, struct, uuid } from './schema.ts'
 
-/**
- * What a share consumer says about an offset. `gap` means that the offset has no record. `giveBack` is RingMQ's own: it
- * releases a record on which no work has begun, without counting the delivery.
- */
-export const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4, giveBack: 64 } as const
-export type AcknowledgeType = typeof AcknowledgeType[keyof typeof AcknowledgeType]
+export { AcknowledgeType } from '../domain/acknowledge-type.ts'
 
 /** The epochs that open and close a share session. Any other epoch continues it. */
 export const ShareSessionEpoch = { open: 0, close: -1 } as const

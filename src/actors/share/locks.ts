@@ -1,9 +1,10 @@
 /** Grants, renews and ends the locks on a window's records, and decides what becomes of a record that has failed. */
 import { backOffMs } from '../../base/back-off.ts'
+import { AcknowledgeType } from '../../domain/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ShareSettings } from '../../domain/group-settings.ts'
 import { shareLimits } from './limits.ts'
-import { AcknowledgeType, type OffsetRanges, type ShareAcquired } from './messages.ts'
+import type { OffsetRanges, ShareAcquired } from './messages.ts'
 import type { ShareEvents } from './ports.ts'
 import {
   deliveryCountMax,
@@ -121,7 +122,7 @@ export class Locks {
     if (type === AcknowledgeType.renew) return holdsAll && this.#group.settings.canRenew
     if (type === AcknowledgeType.release) return holdsAll
     // A finished record may be finished again, because clients repeat a request whose response was lost.
-    return type === AcknowledgeType.unsent || !lacksLock
+    return type === AcknowledgeType.giveBack || !lacksLock
   }
 
   /** Ends all locks of a member that has closed its session. */
@@ -162,9 +163,11 @@ export class Locks {
         return state => this.#failed(state, false, now)
       case AcknowledgeType.renew:
         return state => ({ ...state, until: Math.max(state.until, now + this.#group.settings.lockMs), isRenewed: true })
-      case AcknowledgeType.unsent:
+      case AcknowledgeType.giveBack:
         return state => ({ ...unlocked(state), deliveryCount: state.deliveryCount - 1 })
-      default:
+      case AcknowledgeType.accept:
+      case AcknowledgeType.reject:
+      case AcknowledgeType.gap:
         return () => finished
     }
   }

@@ -15,13 +15,6 @@ import type { Message, Reply, Request } from '../../runtime/actor.ts'
 /** The leader replies to every request but {@link ShareWatch} within this time. franz-go gives up after 5 s. */
 export const shareReplyMsMax = 4000
 
-/**
- * The numbers up to `renew` are Kafka's. `unsent` is the broker's own, for acquired records that were never written to
- * the client: it releases them without counting the delivery.
- */
-export const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4, unsent: 5 } as const
-export type AcknowledgeType = typeof AcknowledgeType[keyof typeof AcknowledgeType]
-
 /** Ascending, disjoint ranges of offsets. Each takes three numbers: first offset, last offset, and a value. */
 export type OffsetRanges = readonly number[]
 

@@ -1,9 +1,9 @@
 /** Sends the replies of a share state, and holds those that must not leave before a save is committed. */
+import { AcknowledgeType } from '../../domain/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { Locks } from './locks.ts'
 import {
-  AcknowledgeType,
   emptyShareReplies,
   type ShareAcknowledge,
   type ShareAcknowledged,
@@ -58,7 +58,7 @@ export class HeldReplies {
     for (const { request, reply } of this.take(matches)) {
       replyLate(request, out)
       if (reply.kind !== 'share-acquired') continue
-      const ranges = reply.ranges.map((value, at) => at % 3 === 2 ? AcknowledgeType.unsent : value)
+      const ranges = reply.ranges.map((value, at) => at % 3 === 2 ? AcknowledgeType.giveBack : value)
       locks.acknowledge(request.memberId, ranges, now)
     }
   }

@@ -1,0 +1,6 @@
+/**
+ * What a share consumer says about an offset. `gap` means that the offset has no record. `giveBack` is RingMQ's own: it
+ * releases a record on which no work has begun, without counting the delivery.
+ */
+export const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4, giveBack: 64 } as const
+export type AcknowledgeType = typeof AcknowledgeType[keyof typeof AcknowledgeType]
