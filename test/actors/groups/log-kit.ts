@@ -14,11 +14,11 @@ export class LogKit extends GroupKit {
   commits = true
   readonly #options: CoordinatorOptions
 
-  constructor (config: Partial<GroupConfig> = {}) {
+  constructor (config: Partial<GroupConfig> = {}, more: Partial<CoordinatorOptions> = {}) {
     const log = new TestLog<GroupEntry, GroupTable>(() => new GroupTable())
     let made!: CoordinatorOptions
     super(config, options => {
-      made = { ...options, place }
+      made = { ...options, place, ...more }
       return new GroupCoordinator({ ...made, table: log.table, decisions: log })
     })
     this.log = log

@@ -137,7 +137,7 @@ export class AssignedGroup {
     const growth = ownershipBytes(after) - ownershipBytes(present)
     const { bytes, config } = this.#context.budget
     if (growth > 0 && bytes + growth > config.bytesMax + assignmentReserveBytes) {
-      target.invalidate(after.memberId)
+      target.discard()
       return { reply: full }
     }
     target.track(after)

@@ -119,7 +119,7 @@ export class AssignedGroups {
     const { change, reply } = group.heartbeat(request, now)
     if (change === undefined) return out.tell(replyTo, taken(request, reply))
     if (!this.#options.canDecide()) {
-      group.target.invalidate(request.memberId)
+      group.target.discard()
       return reject(request, out)
     }
     const replies = new HeldReplies()

@@ -13,7 +13,7 @@ import type { KnownTopic, TopicIndex } from './topic-index.ts'
 export const targetTimes = {
   /** The shortest time between two computations of a group's target. */
   computeIntervalMs: 1000,
-  /** The heartbeat interval until all members have reached the target. */
+  /** The heartbeat interval until all members have reached the target. librdkafka also uses it as its timeout. */
   reconcileIntervalMs: 500
 }
 
@@ -47,6 +47,13 @@ export class Target {
   invalidate (memberId: string): void {
     this.#byMember.delete(memberId)
     this.#reconciling.delete(memberId)
+    this.#version = -1
+  }
+
+  /** Discards all targets after a rejected change, or members would give up partitions for one that never joined. */
+  discard (): void {
+    this.#byMember.clear()
+    this.#reconciling.clear()
     this.#version = -1
   }
 
