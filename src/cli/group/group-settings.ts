@@ -3,7 +3,7 @@ import { alterGroupSettings, groupSettings } from '../../client/admin/group-sett
 import { groupSettingDefinitions } from '../../domain/group-settings.ts'
 import type { Session } from '../client-session.ts'
 import { changesAsText, changesOf, suggesting } from '../setting-flags.ts'
-import { printJson, printResult } from '../terminal/output.ts'
+import { printJson, printLine, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { type GroupFlags, oneGroup } from './group-commands.ts'
 
@@ -11,6 +11,7 @@ export async function showSettings ({ cluster }: Session, flags: GroupFlags): Pr
   const group = oneGroup(flags)
   const settings = await groupSettings(cluster, group)
   if (flags.json === true) return printJson({ group, settings })
+  if (settings.length === 0) return printLine('this cluster has no settings for groups; upgrade its brokers')
   const table = new Table(['setting', 'value', 'source'])
   for (const { name, value, isDefault } of settings) table.push([name, value, isDefault ? 'default' : 'group'])
   console.log(table.toString())

@@ -1,13 +1,14 @@
 /** The requests for the offsets of a share group, which cannot use those of other groups. */
+import { ErrorCode } from '../../domain/error-code.ts'
 import { alterShareGroupOffsets } from '../../protocol/apis/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../protocol/apis/delete-share-group-offsets.ts'
 import { describeShareGroupOffsets } from '../../protocol/apis/describe-share-group-offsets.ts'
-import type { ResponseToRead } from '../../protocol/api.ts'
+import type { AnyApi, ResponseToRead } from '../../protocol/api.ts'
 import { byTopic } from '../cluster/by-topic.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { newestVersion } from '../cluster/api-version.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
-import { check, checkTopic } from '../errors/broker-error.ts'
+import { BrokerError, check, checkTopic } from '../errors/broker-error.ts'
 import type { GroupOffset } from './group-admin.ts'
 
 type Described = ResponseToRead<typeof describeShareGroupOffsets>['groups'][number]
@@ -21,7 +22,7 @@ export const shareOffsetsIn = ({ topics }: Described): GroupOffset[] =>
 
 export async function readShareOffsets (coordinator: Connection, groupId: string): Promise<GroupOffset[]> {
   // Kafka 4.1 has only version 0, which lacks the lag.
-  const version = await newestVersion(coordinator, describeShareGroupOffsets) ?? 0
+  const version = await versionOf(coordinator, describeShareGroupOffsets)
   const { groups } = await coordinator.request(describeShareGroupOffsets, version, {
     groups: [{ groupId, topics: null }]
   })
@@ -39,7 +40,8 @@ export async function setShareOffsets (
   groupId: string,
   offsets: readonly GroupOffset[]
 ): Promise<void> {
-  const { errorCode, errorMessage, topics } = await coordinator.request(alterShareGroupOffsets, 0, {
+  const version = await versionOf(coordinator, alterShareGroupOffsets)
+  const { errorCode, errorMessage, topics } = await coordinator.request(alterShareGroupOffsets, version, {
     groupId,
     topics: byTopic(offsets, ({ partition, offset }) => ({ index: partition, startOffset: offset }))
   })
@@ -61,4 +63,10 @@ export async function deleteShareOffsets (
   })
   check(errorCode, errorMessage, { group: ['Delete', groupId] })
   for (const { name, errorCode, errorMessage } of topics) checkTopic(name, errorCode, errorMessage, 'Read')
+}
+
+async function versionOf (coordinator: Connection, api: AnyApi): Promise<number> {
+  const version = await newestVersion(coordinator, api)
+  if (version === undefined) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, 'this broker has no share groups')
+  return version
 }
