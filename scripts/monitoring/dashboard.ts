@@ -45,6 +45,15 @@ const rows: Readonly<Record<string, readonly Plot[]>> = {
     ['Lag in time', 's', topTen('max', 'consumergroup', of('consumergroup_lag_seconds'))],
     ['Members', 'short', topTen('max', 'consumergroup', of('consumergroup_members'))]
   ],
+  'Share groups': [
+    ['Deliveries', 'cps', {
+      '{{type}}': `sum by (type) (${rate('share_acknowledged_total')})`,
+      'lock expired': `sum(${rate('share_locks_expired_total')})`,
+      'skipped at the limit': `sum(${rate('share_exhausted_total')})`
+    }],
+    ['Longest failure of a message', 's', byBroker(of('share_failing_seconds'))],
+    ['Partitions stopped by blocked keys', 'short', byBroker(of('share_windows_full'))]
+  ],
   'Delayed messages and transactions': [
     ['Waiting messages', 'short', byBroker(of('pending_messages'))],
     ['Lateness', 's', { ...percentiles('pending_late_seconds'), overdue: `max(${of('pending_overdue_seconds')})` }],

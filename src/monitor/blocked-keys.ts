@@ -1,9 +1,9 @@
 /**
  * Decides whether a key blocks a share group that is ordered by key. A key's *head* is its first unfinished record.
  *
- * A full window alone means nothing, because any backlog fills it. It counts only if half of it waits behind heads that
- * stay the same. The watch times the heads itself, because a new leader knows nothing of earlier failures, and a
- * handler that hangs while its lock is renewed never fails.
+ * A leader reports a full window as soon as a busy key has failed once, so the watch also requires that the heads stay
+ * the same. It times them itself, because a new leader knows nothing of earlier failures, and a handler that hangs
+ * while its lock is renewed never fails.
  */
 import type { BlockedKey, ShareKeysDescribed } from '../actors/share/messages.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
@@ -15,7 +15,7 @@ export interface KeyReading {
   /** The group's first unfinished offset. */
   readonly start: number
   /** Undefined if the leader did not respond, or has not loaded the group's state. */
-  readonly window: Pick<ShareKeysDescribed, 'windowCount' | 'windowMax' | 'keys'> | undefined
+  readonly window: Pick<ShareKeysDescribed, 'isWindowFull' | 'keys'> | undefined
 }
 
 /** The head that blocks a group. Alerts are built from this, so it must hold no message data. */
@@ -70,8 +70,7 @@ export class KeyWatch {
     const stuck = heads.filter(head =>
       head.ageMs >= alertsKeyBlockedMs || (hasFailed(head) && head.ageMs >= alertsForMs)
     )
-    const heldUp = stuck.reduce((sum, head) => sum + head.waitingCount + 1, 0)
-    const fillsWindow = window.windowCount >= window.windowMax && 2 * heldUp >= window.windowMax
+    const fillsWindow = window.isWindowFull && 2 * recordsOf(stuck) >= recordsOf(heads)
     const [head] = fillsWindow
       ? stuck.sort((a, b) => b.waitingCount - a.waitingCount)
       : stuck.filter(head => hasFailed(head) && head.ageMs >= alertsKeyBlockedMs).sort((a, b) => a.offset - b.offset)
@@ -81,6 +80,8 @@ export class KeyWatch {
     }
   }
 }
+
+const recordsOf = (keys: readonly BlockedKey[]): number => keys.reduce((sum, key) => sum + 1 + key.waitingCount, 0)
 
 /** Whether a delivery has ended without finishing the record. Unlike `failingMs`, the count survives an election. */
 const hasFailed = ({ deliveryCount, memberId }: BlockedKey): boolean => deliveryCount > (memberId === null ? 0 : 1)

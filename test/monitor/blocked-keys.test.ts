@@ -9,12 +9,12 @@ import { Sample } from '../../src/monitor/sample.ts'
 
 const config = brokerConfig()
 const minuteMs = 60_000
-const windowMax = 10_000
+const [full, free] = [true, false]
 const locked = { offset: 7, waitingCount: 0, deliveryCount: 1, memberId: 'm', failingMs: -1, remainingMs: 1000 }
 const failed = { deliveryCount: 3, memberId: null, failingMs: 0 }
 
-const holding = (windowCount: number, ...keys: Array<Partial<BlockedKey>>): Partial<KeyReading> => ({
-  window: { windowCount, windowMax, keys: keys.map(key => ({ ...locked, ...key })) }
+const holding = (isWindowFull: boolean, ...keys: Array<Partial<BlockedKey>>): Partial<KeyReading> => ({
+  window: { isWindowFull, keys: keys.map(key => ({ ...locked, ...key })) }
 })
 
 /** Returns what the webhooks get in 20 minutes. A partition without unfinished records has no reading. */
@@ -35,31 +35,35 @@ const allKeys = (minute: number, age: string): string =>
   'which blocks all keys of the partition, because the window is full'
 
 t.test('a healthy group raises no alert', async t => {
-  t.same(alertsOf(offset => holding(windowMax, { offset, waitingCount: 9999 })), [], 'a backlog of one key')
-  t.same(alertsOf(offset => holding(windowMax, { ...failed, offset, waitingCount: 9999 })), [], 'failures that pass')
-  t.same(alertsOf(minute => holding(windowMax, { offset: minute >> 2, waitingCount: 9999 })), [], 'a slow handler')
-  t.same(alertsOf(() => holding(windowMax, { waitingCount: 5 })), [], 'one long task within a backlog')
+  t.same(alertsOf(offset => holding(full, { offset, waitingCount: 9999 })), [], 'a backlog of one key')
+  t.same(alertsOf(offset => holding(full, { ...failed, offset, waitingCount: 9999 })), [], 'failures that pass')
+  t.same(alertsOf(minute => holding(full, { offset: minute >> 2, waitingCount: 9999 })), [], 'a slow handler')
+  t.same(alertsOf(() => holding(free, { waitingCount: 5 })), [], 'one long task within a backlog')
   t.same(
-    alertsOf(() => holding(windowMax, { deliveryCount: 0, memberId: null, waitingCount: 9999 })),
+    alertsOf(() => holding(full, { deliveryCount: 0, memberId: null, waitingCount: 9999 })),
     [],
     'busy members'
   )
 })
 
 t.test('a blocked key raises the alert until it moves', async t => {
-  t.same(alertsOf(minute => minute < 9 ? holding(1, failed) : undefined), [ownKey, '9 resolved'])
-  t.same(alertsOf(() => holding(windowMax, failed)), [ownKey], 'a backlog of other keys fills the window')
-  const filled = holding(windowMax, { ...failed, offset: 3 }, { ...failed, waitingCount: 9998 })
-  t.same(alertsOf(offset => offset < 3 ? filled : holding(windowMax, { offset: 10 + offset, waitingCount: 9999 })), [
+  t.same(alertsOf(minute => minute < 9 ? holding(free, failed) : undefined), [ownKey, '9 resolved'])
+  t.same(
+    alertsOf(minute => holding(full, failed, { ...failed, offset: 10 + minute, waitingCount: 9998 })),
+    [ownKey],
+    'a key that moves fills the window'
+  )
+  const filled = holding(full, { ...failed, offset: 3 }, { ...failed, waitingCount: 9998 })
+  t.same(alertsOf(offset => offset < 3 ? filled : holding(full, { offset: 10 + offset, waitingCount: 9999 })), [
     allKeys(1, '60 s'),
     '3 resolved'
   ])
-  t.same(alertsOf(() => holding(windowMax, { waitingCount: 9999 })), [allKeys(5, '5 min')], 'a handler that hangs')
+  t.same(alertsOf(() => holding(full, { waitingCount: 9999 })), [allKeys(5, '5 min')], 'a handler that hangs')
 })
 
 t.test('an election neither delays nor resolves the alert', async t => {
-  t.same(alertsOf(minute => minute % 4 === 3 ? {} : holding(1, { ...failed, failingMs: -1 })), [ownKey])
-  t.same(alertsOf(minute => minute < 9 ? holding(1, failed) : { start: 8 }), [ownKey, '9 resolved'])
+  t.same(alertsOf(minute => minute % 4 === 3 ? {} : holding(free, { ...failed, failingMs: -1 })), [ownKey])
+  t.same(alertsOf(minute => minute < 9 ? holding(free, failed) : { start: 8 }), [ownKey, '9 resolved'])
 })
 
 t.test('a share group has the rate of its finished records, and the age of its first unfinished one', async t => {

@@ -1,5 +1,5 @@
 /** The schemas of the messages with which the monitor reads the blocked keys of a partition on another broker. */
-import { type Guard, integerOf, isAmount, listOf, objectOf } from '../../base/encoding/guards.ts'
+import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf } from '../../base/encoding/guards.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 import { isErrorCode, remoteKind } from '../../replica/remote-kind.ts'
 import type { BlockedKey, DescribeShareKeys, ShareKeysDescribed } from './messages.ts'
@@ -28,6 +28,7 @@ export const remoteShareKinds: RemoteKinds = new Map(Object.entries({
     errorCode: isErrorCode,
     windowCount: isCount,
     windowMax: isCount,
+    isWindowFull: isBoolean,
     lockCount: isCount,
     waitReason: isTextOrNull,
     keys: listOf(isKey, remoteKeysMax)

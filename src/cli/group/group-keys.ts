@@ -1,5 +1,5 @@
 /** Implements `group keys`. */
-import { type BlockedKey, blockedKeys, readKey } from '../../client/admin/blocked-keys.ts'
+import { type BlockedKey, findHoldups, readKey } from '../../client/admin/blocked-keys.ts'
 import { GroupAdmin } from '../../client/admin/group-admin.ts'
 import type { Session } from '../client-session.ts'
 import { bytesAsJson, bytesAsText, printJson, printLine } from '../terminal/output.ts'
@@ -16,7 +16,7 @@ export async function listKeys (session: Session, flags: GroupFlags): Promise<vo
   const { cluster } = session
   const { id: group, type, state } = await findGroup(session, new GroupAdmin(cluster), oneGroup(flags))
   if (type !== 'share') throw notShared(group)
-  const blocked = await blockedKeys(cluster, group)
+  const { keys: blocked, waits } = await findHoldups(cluster, group)
   const rows: Row[] = []
   for (const one of blocked.slice(0, rowsMax)) {
     rows.push({ ...one, key: await cluster.askLeaders(one.topic, async topic => await readKey(cluster, topic, one)) })
@@ -24,14 +24,16 @@ export async function listKeys (session: Session, flags: GroupFlags): Promise<vo
   const omitted = blocked.length - rows.length
   if (flags.json === true) {
     const keys = rows.map(({ key, ...rest }) => ({ ...key !== undefined && bytesAsJson('key', key), ...rest }))
-    return printJson({ group, keys, omitted })
+    return printJson({ group, keys, omitted, waits })
   }
-  if (rows.length > 0) console.log(asText(rows, omitted))
+  if (rows.length > 0) console.log(asText(rows))
   else if (state === 'Empty') printLine(`group ${group} has no members; its keys are known only while members fetch`)
   else printLine(`no key holds up messages of group ${group}`)
+  if (omitted > 0) printLine(`and at least ${plural(omitted, 'more key')}`)
+  for (const { topic, partition, reason } of waits) printLine(`all keys wait in ${topic}/${partition}: ${reason}`)
 }
 
-function asText (rows: readonly Row[], omitted: number): string {
+function asText (rows: readonly Row[]): string {
   const table = new Table(['key', 'topic', 'partition', 'offset', 'waiting', 'attempts', 'why'])
   for (const { key, topic, partition, offset, waiting, attempts, member, reason } of rows) {
     const text = key === undefined ? '-' : bytesAsText(key)
@@ -46,9 +48,5 @@ function asText (rows: readonly Row[], omitted: number): string {
       member === null ? reason : `${reason}: ${member}`
     ])
   }
-  const lines = [table.toString()]
-  if (omitted > 0) lines.push(`and at least ${plural(omitted, 'more key')}`)
-  const full = new Set(rows.filter(row => row.isWindowFull).map(({ topic, partition }) => `${topic}/${partition}`))
-  if (full.size > 0) lines.push(`the window is full in ${[...full].join(', ')}, so newer messages of all keys wait`)
-  return lines.join('\n')
+  return table.toString()
 }

@@ -282,7 +282,7 @@ export class Admin {
   async listBlockedKeys (group: string): Promise<BlockedKey[]> {
     requireGroup(group)
     return await this.#read(async ({ router }) =>
-      await (await import('./blocked-keys.ts')).blockedKeys(router.cluster, group)
+      (await (await import('./blocked-keys.ts')).findHoldups(router.cluster, group)).keys
     )
   }
 

@@ -11,7 +11,7 @@ import { topicsOf } from '../cluster/topic-ids.ts'
 import { fetchBatches } from '../cluster/wire.ts'
 import { check, checkTopic } from '../errors/broker-error.ts'
 import { messagesIn } from '../reader/topic-reader.ts'
-import { GroupAdmin } from './group-admin.ts'
+import { byPartition, GroupAdmin } from './group-admin.ts'
 
 /** A key whose first unfinished message has failed, or has others waiting for it. See `admin.listBlockedKeys`. */
 export interface BlockedKey {
@@ -27,7 +27,7 @@ export interface BlockedKey {
   readonly member: string | null
   /** How long ago the partition's current leader first saw the message fail, or null if it has not. */
   readonly failingMs: number | null
-  /** Whether the leader tracks as many unfinished messages as it can, so that newer ones of all keys wait. */
+  /** Whether so many messages wait behind blocked keys that the partition's other keys have stopped too. */
   readonly isWindowFull: boolean
   /** Why the message is not finished, in words. */
   readonly reason: string
@@ -36,47 +36,71 @@ export interface BlockedKey {
 const feature = { name: 'order by key', level: groupProtocolsLevel }
 const keysPerPartition = 10
 
-export const worstFirst = (a: BlockedKey, b: BlockedKey): number =>
-  Number(a.failingMs === null) - Number(b.failingMs === null) || b.waiting - a.waiting || a.offset - b.offset
+/** What holds up a share group. */
+export interface Holdups {
+  readonly keys: BlockedKey[]
+  /** The partitions whose leaders hold back the messages of all keys, each with the reason in words. */
+  readonly waits: Array<Pick<BlockedKey, 'topic' | 'partition' | 'reason'>>
+}
 
-/** Returns the blocked keys of all the group's topics. After a leader change it retries until the timeout. */
-export async function blockedKeys (cluster: Cluster, group: string): Promise<BlockedKey[]> {
-  const lists: BlockedKey[][] = []
-  for (const { name } of await cluster.existingTopics(topicsOf(await new GroupAdmin(cluster).offsets(group)))) {
-    const ask = async (topic: TopicInfo): Promise<BlockedKey[][]> =>
-      await Promise.all(leadersOf(topic).map(async leader => await blockedKeysAt(cluster, group, topic, leader)))
-    lists.push(...await cluster.askLeaders(name, ask))
-  }
-  return lists.flat().sort(worstFirst)
+const waitReasons = new Map(Object.entries({
+  'window-full': 'the messages of blocked keys fill the window',
+  'lock-limit': 'the members hold as many messages as share.partition.max.record.locks allows',
+  'inherited-lock': "a lock from the partition's previous leader must end first",
+  unreadable: "the leader cannot read the next messages; see the broker's log",
+  coordinator: "the group's coordinator is not storing its progress",
+  memory: 'the memory for share groups is used up'
+}))
+
+/** Joins the responses of several leaders, with the worst keys first. */
+export const joinHoldups = (parts: readonly Holdups[]): Holdups => ({
+  keys: parts.flatMap(({ keys }) => keys).sort((a, b) =>
+    Number(a.failingMs === null) - Number(b.failingMs === null) || b.waiting - a.waiting || a.offset - b.offset
+  ),
+  waits: parts.flatMap(({ waits }) => waits).sort(byPartition)
+})
+
+/** Asks the leaders of all the group's topics. After a leader change it retries until the timeout. */
+export async function findHoldups (cluster: Cluster, group: string): Promise<Holdups> {
+  const offsets = await new GroupAdmin(cluster).offsets(group, 'share')
+  const ask = async (topic: TopicInfo): Promise<Holdups[]> =>
+    await Promise.all(leadersOf(topic).map(async leader => await holdupsAt(cluster, group, topic, leader)))
+  const parts: Holdups[] = []
+  for (const topic of topicsOf(offsets)) parts.push(...await cluster.askLeaders(topic, ask))
+  return joinHoldups(parts)
 }
 
 export const leadersOf = ({ partitions }: TopicInfo): number[] => [...new Set(partitions.map(({ leader }) => leader))]
 
 /** Asks one leader about its partitions of a topic, without retries. */
-export async function blockedKeysAt (
+export async function holdupsAt (
   cluster: Cluster,
   groupId: string,
   { name, partitions }: TopicInfo,
   leader: number
-): Promise<BlockedKey[]> {
+): Promise<Holdups> {
   const led = partitions.filter(one => one.leader === leader).map(({ index }) => index)
   const request = { groupId, topics: [{ name, partitions: led }], chainsMax: keysPerPartition }
   const response = await requestExtension(await cluster.to(leader), describeShareKeys, request, feature)
   check(response.errorCode, response.errorMessage, { group: ['Describe', groupId] })
-  return response.topics.flatMap(({ partitions }) => partitions).flatMap(one => {
-    checkTopic(name, one.errorCode, one.errorMessage, 'Describe')
-    return one.chains.filter(key => key.failingMs >= 0 || key.length > 1).map(key => ({
-      topic: name,
-      partition: one.index,
-      offset: key.headOffset,
-      waiting: key.length - 1,
-      attempts: key.attempts,
-      member: key.holder,
-      failingMs: key.failingMs < 0 ? null : key.failingMs,
-      isWindowFull: one.windowRecords >= one.windowRecordsMax,
-      reason: reasonOf(key)
-    }))
-  })
+  return joinHoldups(
+    response.topics.flatMap(({ partitions }) => partitions).map(one => {
+      checkTopic(name, one.errorCode, one.errorMessage, 'Describe')
+      const place = { topic: name, partition: one.index }
+      const keys = one.chains.map(key => ({
+        ...place,
+        offset: key.headOffset,
+        waiting: key.length - 1,
+        attempts: key.attempts,
+        member: key.holder,
+        failingMs: key.failingMs < 0 ? null : key.failingMs,
+        isWindowFull: one.waitReason === 'window-full',
+        reason: reasonOf(key)
+      }))
+      const reason = one.waitReason && (waitReasons.get(one.waitReason) ?? one.waitReason)
+      return { keys, waits: reason === null ? [] : [{ ...place, reason }] }
+    })
+  )
 }
 
 function reasonOf (key: Readonly<{ holder: string | null, failingMs: number, remainingMs: number }>): string {

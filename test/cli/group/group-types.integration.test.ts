@@ -117,6 +117,25 @@ t.test('a delivery limit skips the message, and the alert resolves', async t => 
   t.match((await run('group keys accounts')).stdout, /^no key holds up/)
 })
 
+t.test('a full window is named as the reason', async t => {
+  await admin.createTopic({ name: 'flood', partitions: 1 })
+  await client.producer().sendBatch(Array.from({ length: 10_100 }, () => ({ topic: 'flood', key, value: 'x' })))
+  await using consumer = client.shareConsumer({
+    group: 'flooded',
+    topics: ['flood'],
+    orderBy: 'key',
+    onError: () => {}
+  })
+  const running = consumer.run(() => Promise.reject(new Error('the handler fails')))
+  await until(async () =>
+    (await alerts()).some(({ summary }) => /offset 0 of flood\/0 .* window is full/.test(summary))
+  )
+  t.match((await run('group keys flooded')).stdout, /all keys wait in flood\/0: .* fill the window/)
+  t.match((await complete('GET /groups/flooded')).findings, [{ code: 'key-failing' }, { code: 'held-back' }])
+  await consumer.close()
+  await running
+})
+
 t.test('the offsets of a share group change only by a reset or deletion, while it is empty', async t => {
   t.match(await run('group delete accounts --topic payments'), { stderr: /has 1 member/ })
   t.equal((await api('POST /groups/accounts/reset', { to: 'earliest' })).status, 409)

@@ -15,7 +15,7 @@ import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/groups.ts'
 import { showMessage } from '../search/matches.ts'
 import { searchOrWait } from '../search/search.ts'
-import { blockedKeysOf } from '../survey/blocked-keys.ts'
+import { holdupsOf } from '../survey/blocked-keys.ts'
 import { allGroups, groupPositions, type ListedGroup, memberCounts } from '../survey/groups.ts'
 import { isBehind, isHeld, lagFindings } from '../survey/lag-findings.ts'
 import { ageLimits, type Lag, lagsOf, lagTotals, type Logs, logsOf } from '../survey/lags.ts'
@@ -188,7 +188,7 @@ async function describe (door: Door, name: string): Promise<schemas.GroupDetails
     assignor: found?.assignor ?? '',
     members,
     partitions,
-    blockedKeys: isShared && members.length > 0 ? await blockedKeysOf(survey, name, topics) : []
+    ...await holdupsOf(survey, name, isShared && members.length > 0 ? topics : [])
   }
   const open = partitions.some(isHeld) ? await transactionsIn(survey, openStates) : []
   return { ...group, findings: lagFindings(group, open, systemClock.wallMs()), incomplete: survey.gaps }

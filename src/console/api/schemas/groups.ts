@@ -79,6 +79,10 @@ export const groupDetails = v.object({
     isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
   blockedKeys: doc(v.array(blockedKey), 'Up to 20 keys that hold up messages in a share group, failing ones first.'),
+  waits: doc(
+    v.array(v.object({ topic: v.string(), partition: v.number(), reason: v.string() })),
+    'The partitions in which the leader holds back all new messages of a share group.'
+  ),
   findings: doc(v.array(finding), 'Why the group lags, the most likely cause first.'),
   incomplete
 })

@@ -1,5 +1,5 @@
 /** Finds the keys that hold up a share group's messages, and reads them with the caller's rights. */
-import { blockedKeysAt, leadersOf, readKey, worstFirst } from '../../../client/admin/blocked-keys.ts'
+import { holdupsAt, joinHoldups, leadersOf, readKey } from '../../../client/admin/blocked-keys.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { showBytes } from '../bytes.ts'
 import type { GroupDetails } from '../schemas/groups.ts'
@@ -9,22 +9,25 @@ import type { Survey } from './survey.ts'
 const keysMax = 20
 const excerpt = { as: 'text', truncate: 300 } as const
 
-export async function blockedKeysOf (
+export async function holdupsOf (
   survey: Survey,
   group: string,
   topics: readonly TopicInfo[]
-): Promise<GroupDetails['blockedKeys']> {
+): Promise<Pick<GroupDetails, 'blockedKeys' | 'waits'>> {
   const { cluster } = survey.door
   const lists = topics.flatMap(topic =>
     leadersOf(topic).filter(leader => leader >= 0).map(async leader =>
-      await survey.attempt('the blocked keys', () => blockedKeysAt(cluster, group, topic, leader), leader) ?? []
+      await survey.attempt('the blocked keys', () => holdupsAt(cluster, group, topic, leader), leader) ?? []
     )
   )
-  const worst = (await Promise.all(lists)).flat().sort(worstFirst).slice(0, keysMax)
-  return await Promise.all(worst.map(async blocked => {
-    const topic = topics.find(({ name }) => name === blocked.topic)!
-    const { leader } = topic.partitions[blocked.partition]!
-    const key = await survey.attempt('the keys of messages', () => readKey(cluster, topic, blocked), leader)
-    return { ...blocked, key: key && showBytes(key, excerpt) }
-  }))
+  const { keys, waits } = joinHoldups((await Promise.all(lists)).flat())
+  const blockedKeys = await Promise.all(
+    keys.slice(0, keysMax).map(async blocked => {
+      const topic = topics.find(({ name }) => name === blocked.topic)!
+      const { leader } = topic.partitions[blocked.partition]!
+      const key = await survey.attempt('the keys of messages', () => readKey(cluster, topic, blocked), leader)
+      return { ...blocked, key: key && showBytes(key, excerpt) }
+    })
+  )
+  return { blockedKeys, waits }
 }

@@ -17,7 +17,10 @@ export const isBehind = ({ lagSeconds }: Pick<Partition, 'lagSeconds'>): boolean
 export const isHeld = ({ committed, start, stableEnd, end }: Omit<Partition, 'isStuck'>): boolean =>
   stableEnd !== null && end !== null && stableEnd < end && stableEnd <= (committed ?? start ?? 0)
 
-function named (partitions: readonly Partition[], more = (_partition: Partition) => ''): string {
+function named<P extends Pick<Partition, 'topic' | 'partition'>> (
+  partitions: readonly P[],
+  more = (_partition: P) => ''
+): string {
   const first = partitions.slice(0, 3).map(one => `${one.topic}/${one.partition}${more(one)}`).join(', ')
   return partitions.length > 3 ? `${first} and ${partitions.length - 3} more partitions` : first
 }
@@ -56,6 +59,9 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
   })
   const failing = group.blockedKeys.filter(({ failingMs }) => failingMs !== null)
   if (failing.length > 0) add('key-failing', failingFinding(failing[0]!))
+  for (const [reason, some] of Map.groupBy(group.waits, ({ reason }) => reason)) {
+    add('held-back', `All keys wait in ${named(some)}: ${reason}.`)
+  }
   if (state === 'Empty') {
     if (lagging.length > 0) {
       add('no-members', 'The group has no members, so nothing reads its messages. Start a consumer.')
@@ -101,9 +107,8 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
   return findings
 }
 
-function failingFinding ({ topic, partition, offset, waiting, isWindowFull }: Group['blockedKeys'][number]): string {
-  const others = isWindowFull ? ' The window is full, so newer messages of all keys wait too.' : ''
-  const effect = waiting === 0 ? '.' : `, and holds up ${waiting} more of its key.${others}`
+function failingFinding ({ topic, partition, offset, waiting }: Group['blockedKeys'][number]): string {
+  const effect = waiting === 0 ? '.' : `, and holds up ${waiting} more of its key.`
   return `The message at offset ${offset} of ${topic}/${partition} has failed${effect} If it keeps failing, fix the ` +
     'handler, or skip the message with the setting share.delivery.count.limit.'
 }
