@@ -19,7 +19,7 @@ import type {
   MembersDescribed
 } from './assigned/messages.ts'
 import type { GroupChanged } from './group-entry.ts'
-import type { GroupAlteration, GroupQuery, ShareStateRequest } from './share/messages.ts'
+import type { GroupAlteration, GroupQuery, ShareReply, ShareStateRequest } from './share/messages.ts'
 
 export type GroupType = 'classic' | AssignedType
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
@@ -415,6 +415,7 @@ export type GroupReply =
   GroupsListed |
   GroupsDeleted |
   GroupContinued |
+  ShareReply |
   MarkersWritten
 export type GroupMessage = GroupRequest | ForgetTopic | TopicsNamed | GroupTimer
 

@@ -16,11 +16,9 @@ import type {
   DeleteShareOffsets,
   GroupAlteration,
   GroupAltered,
+  GroupQueried,
   GroupQuery,
-  GroupSettingsDescribed,
-  GroupSettingsListed,
-  ResetShareOffsets,
-  ShareOffsetsDescribed
+  ResetShareOffsets
 } from './messages.ts'
 import type { SharePorts } from './ports.ts'
 
@@ -74,7 +72,7 @@ export class GroupAdminRequests {
     return !this.#ports.membership.hasMembers(groupId)
   }
 
-  #describe (request: GroupQuery): ShareOffsetsDescribed | GroupSettingsDescribed | GroupSettingsListed {
+  #describe (request: GroupQuery): GroupQueried {
     const { correlation } = request
     const { settings, groups, shares } = this.#ports.table
     if (request.kind === 'list-group-settings') {

@@ -150,4 +150,6 @@ export interface GroupSettingsListed extends Reply {
 
 export type ShareStateRequest = OpenShareState | SaveShareState | CheckShareState
 export type GroupAlteration = ResetShareOffsets | DeleteShareOffsets | AlterGroupSettings
+export type ShareReply = ShareStateOpened | ShareStateChecked | GroupAltered | GroupQueried
+export type GroupQueried = ShareOffsetsDescribed | GroupSettingsDescribed | GroupSettingsListed
 export type GroupQuery = DescribeShareOffsets | DescribeGroupSettings | ListGroupSettings
