@@ -9,6 +9,7 @@ import type { ShareEvents } from './ports.ts'
 import {
   deliveryCountMax,
   finished,
+  givenBack,
   lapsesMax,
   type RecordState,
   shared,
@@ -164,7 +165,7 @@ export class Locks {
       case AcknowledgeType.renew:
         return state => ({ ...state, until: Math.max(state.until, now + this.#group.settings.lockMs), isRenewed: true })
       case AcknowledgeType.giveBack:
-        return state => ({ ...unlocked(state), deliveryCount: state.deliveryCount - 1 })
+        return givenBack
       case AcknowledgeType.accept:
       case AcknowledgeType.reject:
       case AcknowledgeType.gap:

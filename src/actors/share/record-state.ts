@@ -49,6 +49,9 @@ export const unlocked = (state: RecordState): RecordState => ({
   isRenewed: false
 })
 
+/** Ends a lock as if the record had not been delivered. */
+export const givenBack: Transition = state => ({ ...unlocked(state), deliveryCount: state.deliveryCount - 1 })
+
 export type Transition = (state: RecordState) => RecordState
 
 /** Remembers the last result of a transition, so that neighbours with the same state get the same new one. */

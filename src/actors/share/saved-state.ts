@@ -11,7 +11,15 @@
  */
 import { assert } from '../../base/assert.ts'
 import { decode, encode } from '../../base/encoding/msgpack.ts'
-import { finished, type RecordState, shared, type Transition, undelivered, unlocked } from './record-state.ts'
+import {
+  finished,
+  givenBack,
+  type RecordState,
+  shared,
+  type Transition,
+  undelivered,
+  unlocked
+} from './record-state.ts'
 import { noRow } from './rows.ts'
 import { Window } from './window.ts'
 
@@ -138,8 +146,13 @@ export function windowOf ({ end, records }: SavedState, endMax: number, change: 
   return new Window(Math.min(end, endMax), kept)
 }
 
-/** Returns a whole state for a log that was restored from a backup up to `end`. It has neither locks nor a term. */
-export function clippedState (whole: Uint8Array, changes: Uint8Array, end: number) {
-  const window = windowOf(decodeState(whole, changes, 0), end, shared(unlocked))
-  return { startOffset: window.start, finishedCount: window.finishedCount, bytes: encodeState(window, true, -1, 0) }
+/**
+ * Returns a whole state for a restored log with this end and last term. Locked records are given back uncounted. An
+ * earlier term is kept, because the state may predate a power loss after which the log reused its offsets.
+ */
+export function clippedState (whole: Uint8Array, changes: Uint8Array, end: number, lastTerm: number) {
+  const saved = decodeState(whole, changes, 0)
+  const window = windowOf(saved, end, shared(state => state.memberId === null ? unlocked(state) : givenBack(state)))
+  const bytes = encodeState(window, true, Math.min(saved.term, lastTerm), 0)
+  return { startOffset: window.start, finishedCount: window.finishedCount, bytes }
 }

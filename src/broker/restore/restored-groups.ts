@@ -1,6 +1,8 @@
-/** Adapts a backup's consumer groups to the restored logs. */
+/** Adapts a backup's groups to the restored logs. */
 import type { CommittedOffsets } from '../../actors/groups/committed-offsets.ts'
 import type { GroupTable } from '../../actors/groups/group-table.ts'
+import { noBytes } from '../../actors/groups/member.ts'
+import { clippedState } from '../../actors/share/saved-state.ts'
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { TopicId } from '../../base/ids.ts'
 
@@ -14,8 +16,12 @@ type BoundsOf = (topicId: TopicId, partition: number) => Pick<LogBounds, 'end' |
  * @param at  the time of the backup
  */
 export function rewriteGroups (table: GroupTable, boundsOf: BoundsOf, at: number): void {
-  for (const { changed, offsets } of table.groups.values()) {
-    fitOffsets(offsets, boundsOf)
+  for (const [id, { changed, offsets, roster, type }] of table.groups) {
+    if (type === 'share') fitShareStates(table, id, boundsOf, at)
+    else fitOffsets(offsets, boundsOf)
+    for (const memberId of roster?.members.keys() ?? []) {
+      table.apply({ kind: 'member-gone', id, type: roster!.type, memberId, at })
+    }
     if (changed === undefined || changed.members.length === 0) continue
     const generation = changed.generation + 1
     table.apply({ ...changed, generation, protocolName: null, leader: '', members: [], assigned: false, at })
@@ -32,6 +38,27 @@ function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
       if (log === undefined) offsets.delete(topicId, [partition])
       else if (offset > log.end || leaderEpoch > log.lastTerm) {
         offsets.commit(topicId, [[partition, Math.min(offset, log.visibleEnd), -1, '']], at)
+      }
+    }
+  }
+}
+
+/**
+ * Removes the locks of a share group, and its progress beyond the logs. The leaders cannot do that later, because new
+ * messages may by then have the same offsets and terms. In an empty partition the group starts at 0: without an offset,
+ * it would by default skip the messages that arrive before its first consumer does.
+ */
+function fitShareStates ({ groups, shares }: GroupTable, groupId: string, boundsOf: BoundsOf, at: number): void {
+  const committed = groups.get(groupId)!.offsets
+  for (const { id, offsets } of committed.list()) {
+    for (const [partition, offset] of offsets) {
+      const log = boundsOf(id, partition)
+      const state = shares.get(groupId, id, partition)
+      committed.commit(id, [[partition, Math.min(offset, log?.end ?? 0), -1, '']], at)
+      if (log === undefined) shares.delete(groupId, id, partition)
+      else if (state !== undefined && state.whole.length > 0) {
+        const { bytes, finishedCount } = clippedState(state.whole, state.changes, log.end, log.lastTerm)
+        shares.set(groupId, id, partition, { ...state, finishedCount, whole: bytes, changes: noBytes })
       }
     }
   }
