@@ -159,6 +159,7 @@ const bench: Choices = {
   'timing-wheel': { about: 'the data structure that holds delays', command: 'bench/timing-wheel.ts' },
   sdk: { about: 'what a message costs a program that uses the SDK', command: 'bench/sdk.ts' },
   ordered: { about: 'the cost of order and deduplication', command: 'bench/ordered.ts' },
+  share: { about: 'share groups beside Apache Kafka, and order by key', command: 'bench/share/run.ts' },
   jobs: { about: 'the job queue beside beanstalkd', command: 'bench/jobs.ts' },
   'waiting-jobs': { about: 'the cost of five million jobs that nobody takes', command: 'bench/waiting-jobs.ts' },
   'jobs-library': { about: 'each storage of the job library', command: 'bench/jobs-library.ts' },

@@ -113,7 +113,7 @@ export async function javaConsumer (load: ClientRun): Promise<Driven> {
 }
 
 /** Builds the franz-go load unless it is there and newer than its source. */
-async function franz (): Promise<string> {
+export async function franz (): Promise<string> {
   const source = join(import.meta.dirname, 'franz')
   const program = join(peersRoot, 'bin', 'franz')
   if (!existsSync(program) || statSync(program).mtimeMs < statSync(join(source, 'main.go')).mtimeMs) {

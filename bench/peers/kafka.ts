@@ -71,6 +71,7 @@ export const kafkaTool = {
   consoleConsumer: 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   producerPerformance: 'org.apache.kafka.tools.ProducerPerformance',
   consumerPerformance: 'org.apache.kafka.tools.ConsumerPerformance',
+  shareConsumerPerformance: 'org.apache.kafka.tools.ShareConsumerPerformance',
   storage: 'kafka.tools.StorageTool',
   broker: 'kafka.Kafka'
 } as const

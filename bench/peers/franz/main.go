@@ -1,6 +1,7 @@
 // Command franz produces to and consumes from a topic with franz-go and prints one JSON line.
 //
 //	franz produce|consume --broker HOST:PORT --topic T --records N --value-bytes B
+//	franz share --broker HOST:PORT --topic T --group G --handlers N --span DURATION
 package main
 
 import (
@@ -97,6 +98,29 @@ func consume(ctx context.Context, broker, topic string, records int64) outcome {
 	return got
 }
 
+// share counts the records of 10 ms that share consumers handle within the span, after as long a warm-up.
+func share(ctx context.Context, broker, topic, group string, handlers int, span time.Duration) outcome {
+	var handled atomic.Int64
+	for range handlers {
+		client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumeTopics(topic), kgo.ShareGroup(group))
+		if err != nil {
+			fail(err)
+		}
+		go func() {
+			for ctx.Err() == nil {
+				client.PollFetches(ctx).EachRecord(func(*kgo.Record) {
+					time.Sleep(10 * time.Millisecond)
+					handled.Add(1)
+				})
+			}
+		}()
+	}
+	time.Sleep(span)
+	before := handled.Load()
+	time.Sleep(span)
+	return outcome{Messages: handled.Load() - before, Seconds: span.Seconds()}
+}
+
 func main() {
 	if len(os.Args) < 2 {
 		fail(fmt.Errorf("franz produce|consume --broker HOST:PORT --topic T --records N --value-bytes B"))
@@ -106,6 +130,9 @@ func main() {
 	topic := flags.String("topic", "franz", "a topic that is there")
 	records := flags.Int64("records", 100000, "how many messages")
 	valueBytes := flags.Int("value-bytes", 1024, "bytes of each value")
+	group := flags.String("group", "franz", "the share group")
+	handlers := flags.Int("handlers", 1, "how many share consumers")
+	span := flags.Duration("span", 4*time.Second, "how long share consumers are counted")
 	seconds := flags.Int("seconds", 300, "gives up after that")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		fail(err)
@@ -118,8 +145,10 @@ func main() {
 		result = produce(ctx, *broker, *topic, *records, *valueBytes)
 	case "consume":
 		result = consume(ctx, *broker, *topic, *records)
+	case "share":
+		result = share(ctx, *broker, *topic, *group, *handlers, *span)
 	default:
-		fail(fmt.Errorf("%s is neither produce nor consume", os.Args[1]))
+		fail(fmt.Errorf("%s is none of produce, consume and share", os.Args[1]))
 	}
 	line, err := json.Marshal(result)
 	if err != nil {

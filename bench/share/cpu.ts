@@ -1,0 +1,78 @@
+/**
+ * The broker's CPU time for each record that Kafka's share performance tool reads with four threads. Neither server
+ * syncs. They take turns, and in each turn a new group reads the same backlog of 10,000 keys. Two turns warm them up,
+ * and the time of Kafka's compiler threads is not counted.
+ */
+import { RingMQ } from '../../src/client/index.ts'
+import { type BenchOptions, figure, median, settleDisk, wants } from '../harness.ts'
+import { type KafkaNode, startKafka } from '../peers/kafka.ts'
+import { runWarmTool } from '../peers/warm-tools.ts'
+import { answersKafka, dataFolder, startRingmq } from '../subjects.ts'
+import { watchUsage } from '../usage.ts'
+import { type Backlog, fill, newGroup, randomKeys } from './backlog.ts'
+
+const rows: ReadonlyArray<Omit<Backlog, 'keyOf'>> = [
+  { topic: '100B', records: 2_000_000 },
+  { topic: '100B-lz4', records: 1_000_000, compression: 'lz4' },
+  { topic: '1KiB', records: 400_000, valueBytes: 1024 }
+]
+const kafkaSettings = [
+  'share.coordinator.state.topic.replication.factor=1',
+  'share.coordinator.state.topic.min.isr=1',
+  // A new member gets its partitions with its second heartbeat, and the idle time until then would count.
+  'group.share.min.heartbeat.interval.ms=500',
+  'group.share.heartbeat.interval.ms=500'
+]
+
+interface Contestant extends KafkaNode {
+  readonly name: string
+  readonly client: RingMQ
+  readonly isOrdered: boolean
+}
+
+export async function measureCpu (options: BenchOptions): Promise<void> {
+  const contestant = (name: string, node: KafkaNode): Contestant => (
+    { ...node, name, client: new RingMQ({ brokers: `127.0.0.1:${node.port}` }), isOrdered: false }
+  )
+  const own = contestant('RingMQ', await startRingmq({ flush: 'os', flags: ['--log-internal-flush', 'os'] }))
+  const servers = [own]
+  if (wants(options.servers, 'kafka')) {
+    const node = await startKafka(dataFolder('kafka'), { answers: answersKafka, settings: kafkaSettings })
+    servers.push(contestant('Kafka', node))
+  }
+  const contestants = [...servers, { ...own, name: 'RingMQ, ordered', isOrdered: true }]
+  console.log('| records | server | CPU µs per record | ÷ RingMQ |\n|---|---|---|---|')
+  for (const row of rows.filter(({ topic }) => wants(options.rows, topic))) {
+    const records = options.smoke ? 2000 : row.records
+    for (const { client } of servers) await fill(client, { ...row, records, keyOf: randomKeys(10_000) })
+    if (!options.smoke) settleDisk()
+    const rounds: number[][] = []
+    for (let round = options.smoke ? 0 : -2; round < options.rounds; round++) {
+      const costs: number[] = []
+      for (const one of contestants) costs.push(await turn(one, row.topic, records))
+      console.error(`${row.topic}, ${round < 0 ? 'warm-up' : `round ${round + 1}`}: ${costs.map(figure).join(', ')}`)
+      if (round >= 0) rounds.push(costs)
+    }
+    for (const [index, { name }] of contestants.entries()) {
+      const cost = median(rounds.map(costs => costs[index]!))
+      const ratio = median(rounds.map(costs => costs[index]! / costs[0]!))
+      console.log(`| ${row.topic} | ${name} | ${figure(cost)} | ${figure(ratio)} |`)
+    }
+  }
+  for (const { client, server } of servers) {
+    await client.close()
+    await server.stop()
+  }
+}
+
+/** Returns the server's CPU time per record in microseconds. */
+async function turn ({ name, client, server, port, isOrdered }: Contestant, topic: string, records: number) {
+  const group = await newGroup(client, isOrdered)
+  const flags = `--bootstrap-server 127.0.0.1:${port} --topic ${topic} --group ${group} --num-records ${records}`
+  const used = watchUsage([server.pid])
+  const args = `${flags} --threads 4 --timeout 120000 --hide-header`.split(' ')
+  const { stdout } = await runWarmTool('shareConsumerPerformance', args, { withinMs: 300_000 })
+  const { ranSeconds, compilingSeconds } = used()
+  if (Number(stdout.split(', ').at(-2)) !== records) throw new Error(`${name} has ${records} records: ${stdout}`)
+  return 1e6 * (ranSeconds - compilingSeconds) / records
+}

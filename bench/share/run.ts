@@ -1,0 +1,16 @@
+/**
+ * `npm run bench share -- [cpu|handlers|failing-key …] [--rows R,… --servers S,… --rounds N --smoke]`: share groups on
+ * one partition. The file of each part describes its method.
+ */
+import { benchOptions, wants } from '../harness.ts'
+import { measureCpu } from './cpu.ts'
+import { measureFailingKey } from './failing-key.ts'
+import { measureHandlers } from './handlers.ts'
+
+const parts = { cpu: measureCpu, handlers: measureHandlers, 'failing-key': measureFailingKey }
+const options = benchOptions()
+for (const name of options.names) {
+  if (!(name in parts)) throw new Error(`${name} is none of ${Object.keys(parts).join(', ')}`)
+}
+for (const [name, measure] of Object.entries(parts)) if (wants(options.names, name)) await measure(options)
+process.exit(0)
