@@ -1,6 +1,6 @@
 /**
- * Sends acknowledgements and renewals, and repeats them at the next leader. Those of one event loop turn share a request
- * to each leader. They do not use the connections of the fetches, where they would queue behind a fetch that waits.
+ * Sends acknowledgements and renewals, and repeats them at the next leader. Those of one event loop turn share a
+ * request to each leader. They have their own connections, so that they do not queue behind a fetch that waits.
  */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -28,7 +28,7 @@ export interface Acknowledgement {
   isWithdrawn: boolean
 }
 
-/** The leader's confirmation or refusal. It is undefined after a withdrawal, a topic's deletion or the consumer's end. */
+/** The leader's confirmation or refusal, or undefined after a withdrawal, a topic's deletion or the consumer's end. */
 type Outcome = Lease | Error | undefined
 
 /** Any epoch that neither opens nor closes a share session. RingMQ needs no session for acknowledgements. */

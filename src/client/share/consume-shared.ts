@@ -49,7 +49,7 @@ class ShareRun {
   readonly #acknowledger: Acknowledger
   readonly #work: ShareWork
   readonly #fetching: FetcherOptions
-  readonly #fetchers = new Map<number, Promise<void>>()
+  readonly #fetchers = new Map<number, { readonly fetcher: LeaderFetcher, readonly ended: Promise<void> }>()
   readonly #fail = (error: unknown): void => this.#failed.abort(error)
 
   constructor (client: OpenClient, options: RunOptions, policy: CheckedPolicy, signals: RunSignals) {
@@ -82,6 +82,8 @@ class ShareRun {
     }
     const left = this.#leave()
     await untilAborted(left, this.#expired)
+    // No time is left to await a fetch, which would acquire the messages that this consumer gives back.
+    for (const { fetcher } of this.#fetchers.values()) fetcher.disconnect()
     await endsWithin(left, lastRequestsMs)
     cluster.close()
     this.#heartbeats.close()
@@ -92,11 +94,12 @@ class ShareRun {
     const { partitions, stop } = this.#fetching
     for (const { leader } of partitions.assigned) {
       if (stop.aborted || leader === noLeader || this.#fetchers.has(leader)) continue
-      const ended = new LeaderFetcher(leader, this.#fetching).run().catch(this.#fail).then(() => {
+      const fetcher = new LeaderFetcher(leader, this.#fetching)
+      const ended = fetcher.run().catch(this.#fail).then(() => {
         this.#fetchers.delete(leader)
         this.#startFetchers()
       })
-      this.#fetchers.set(leader, ended)
+      this.#fetchers.set(leader, { fetcher, ended })
     }
   }
 
@@ -104,7 +107,7 @@ class ShareRun {
   async #leave (): Promise<void> {
     const { cluster, onError } = this.#fetching
     // A fetch in flight may still acquire messages, which have to be given back too.
-    const fetched = endsWithin(Promise.all(this.#fetchers.values()), courtesyMs)
+    const fetched = endsWithin(Promise.all(this.#fetchers.values().map(({ ended }) => ended)), courtesyMs)
     if (await endsWithin(this.#work.settleAll(), cluster.timeoutMs) && !cluster.closed.aborted) {
       await fetched
       await endsWithin(this.#work.settleAll().then(() => this.#acknowledger.releaseUnknown()), courtesyMs)

@@ -37,11 +37,8 @@ export interface FetcherOptions {
   readonly onError: (error: unknown) => void
 }
 
-/**
- * How long a fetch waits for messages. A stopping consumer awaits the response, to give back what it has acquired, and
- * has only half a second for that if `close` times out.
- */
-const waitMs = 400
+/** How long a fetch waits for messages. A stopping consumer awaits the response, to give back what it has acquired. */
+const waitMs = 500
 /** A leader that responds to waiting fetches at once, and without messages, is asked at most this often. */
 const emptyMsMin = 20
 /** A leader that has not responded after this time may be frozen, so other leaders get its slots. */
@@ -72,11 +69,17 @@ export class LeaderFetcher {
         await this.#takeTurn()
         failures.succeeded()
       } catch (error) {
-        this.#connection?.close()
+        this.disconnect()
+        if (stop.aborted) return
         if (isRetriable(error)) partitions.suspend(this.#led(), error)
-        else if (!stop.aborted) await failures.after(error, stop)
+        else await failures.after(error, stop)
       }
     }
+    this.disconnect()
+  }
+
+  /** Cancels a fetch that waits. */
+  disconnect (): void {
     this.#connection?.close()
   }
 

@@ -1,4 +1,4 @@
-/** A consumer's lock on one message. It renews itself until it is settled, and aborts its signals if it may have ended. */
+/** A consumer's lock on one message. It renews itself until it is settled, and tells the handler if it may have ended. */
 import { systemClock } from '../../base/clock.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -22,6 +22,8 @@ export class MessageLock {
   #state: 'held' | 'lost' | 'settling' = 'held'
   /** Undefined until a handler starts. */
   #controllers: Record<keyof ShareContext, AbortController> | undefined
+  /** Whether the lock has certainly ended. Releasing it could then only end a newer lock on the same message. */
+  #hasEnded = false
   #endMs = 0
   #timer: NodeJS.Timeout | undefined
   #renewal: Acknowledgement | undefined
@@ -70,20 +72,26 @@ export class MessageLock {
     this.#controllers?.abandoned.abort()
   }
 
+  /** Abandons the message because the leader has refused a renewal, or has delivered the message again. */
+  expire (cause?: Error): void {
+    this.#hasEnded = true
+    this.#lose(cause)
+  }
+
   /** Abandons the message because the lock may have ended, and reports that if a handler has started. */
-  lose (cause?: Error): void {
+  #lose (cause?: Error): void {
     if (this.#state === 'held' && this.#controllers !== undefined) this.#report(cause)
     this.abandon()
   }
 
   async renew (): Promise<void> {
-    if (!this.isHeld) return this.lose()
+    if (!this.isHeld) return this.#lose()
     this.#stopRenewing()
-    this.#at(this.#endMs, () => this.lose())
+    this.#at(this.#endMs, () => this.#lose())
     const renewal = this.#renewal = this.#acknowledgement(AcknowledgeType.renew)
     const outcome = await this.#owner.acknowledger.send(renewal)
     if (renewal.isWithdrawn) return
-    if (outcome === undefined || outcome instanceof Error) this.lose(outcome)
+    if (outcome === undefined || outcome instanceof Error) this.expire(outcome)
     else this.#extend(outcome)
   }
 
@@ -93,11 +101,12 @@ export class MessageLock {
     const isReported = this.#state === 'lost'
     this.#state = 'settling'
     this.#stopRenewing()
+    const finishes = type === AcknowledgeType.accept || type === AcknowledgeType.reject
+    if (this.#hasEnded && !finishes) return this.#settled.resolve()
     const acknowledgement = this.#acknowledgement(type)
     const outcome = await this.#owner.acknowledger.send(acknowledgement)
     const nowMs = systemClock.monotonicMs()
     if (acknowledgement.isRepeated || isReported || nowMs >= this.#endMs) this.#partition.lateAcknowledgementMs = nowMs
-    const finishes = type === AcknowledgeType.accept || type === AcknowledgeType.reject
     if (outcome instanceof Error && finishes && !isReported) this.#report(outcome)
     this.#settled.resolve()
   }

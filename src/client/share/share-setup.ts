@@ -57,7 +57,8 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
       if (!(error instanceof BrokerError) || error.canRetry || error.isDenied) throw error
       const list = differences.map(([name, value]) => `${name}=${value}`).join(', ')
       const message = `this consumer needs ${list} in group ${shown(group)}, and cannot set that: ${error.message}`
-      throw new RingMQError('INVALID_CONFIG', message, { cause: error })
+      const hint = error.code === 'NON_EMPTY_GROUP' ? ' If that is a consumer group, choose another name.' : ''
+      throw new RingMQError('INVALID_CONFIG', message + hint, { cause: error })
     })
   }
   for (const topic of topics) await openRetryTopics(router, retryNames(topic, group))

@@ -104,7 +104,7 @@ export class ShareWork {
     slots.take(1)
     if (previous !== undefined || sentAtMs <= partition.lateAcknowledgementMs) {
       // An acknowledgement names no delivery, so one that was meant for an earlier delivery can end this lock.
-      previous?.lose()
+      previous?.expire()
       await previous?.settled
       await lock.renew()
     }
