@@ -12,7 +12,7 @@ export interface SubscribedTopic {
   readonly id: TopicId
   readonly name: string
   readonly partitionCount: number
-  /** At least one member. All topics list their subscribers in the same order. */
+  /** At least one member. Topics with the same subscribers should share this list, which saves work. */
   readonly subscribers: readonly Subscriber[]
 }
 
@@ -40,12 +40,13 @@ export function assign (assignor: AssignorName, topics: readonly SubscribedTopic
 function* range (topics: readonly SubscribedTopic[]): Generator<Pair> {
   const keyOf = ({ instanceId, memberId }: Subscriber): string =>
     instanceId === null ? `1${memberId}` : `0${instanceId}`
-  for (const topic of topics) {
-    const members = topic.subscribers.toSorted((a, b) => keyOf(a) < keyOf(b) ? -1 : 1)
-    let partition = 0
-    for (const [index, member] of members.entries()) {
-      const end = partition + Math.ceil((topic.partitionCount - partition) / (members.length - index))
-      while (partition < end) yield [topic, partition++, member]
+  for (const [subscribers, same] of bySubscribers(topics)) {
+    const members = subscribers.toSorted((a, b) => keyOf(a) < keyOf(b) ? -1 : 1)
+    for (const topic of same) {
+      for (let partition = 0, index = 0; partition < topic.partitionCount; index++) {
+        const end = partition + Math.ceil((topic.partitionCount - partition) / (members.length - index))
+        while (partition < end) yield [topic, partition++, members[index]!]
+      }
     }
   }
 }
@@ -56,13 +57,8 @@ type Partition = readonly [topic: SubscribedTopic, partition: number]
 
 /** The partitions that `uniform` has given to a member so far. */
 class Load {
-  readonly id: number
   readonly byPool = new Map<Pool, Partition[]>()
   count = 0
-
-  constructor (id: number) {
-    this.id = id
-  }
 
   push (pool: Pool, partition: Partition): void {
     if (!this.byPool.has(pool)) this.byPool.set(pool, [])
@@ -80,10 +76,10 @@ class Load {
 
 /** Evens out the members' numbers of partitions, and moves a partition only if that improves the balance. */
 function* uniform (topics: readonly SubscribedTopic[]): Generator<Pair> {
-  const loads = new Map(Array.from(membersOf(topics), (member, id) => [member, new Load(id)]))
+  const loads = new Map(Array.from(membersOf(topics), member => [member, new Load()]))
   const pools = new Map<SubscribedTopic, Pool>()
-  for (const same of Map.groupBy(topics, topic => topic.subscribers.map(one => loads.get(one)!.id).join()).values()) {
-    const pool = same[0]!.subscribers.map(member => loads.get(member)!)
+  for (const [subscribers, same] of bySubscribers(topics)) {
+    const pool = subscribers.map(member => loads.get(member)!)
     for (const topic of same) pools.set(topic, pool)
   }
   const current = currentPairs(topics)
@@ -180,8 +176,12 @@ function currentPairs (topics: readonly SubscribedTopic[]): Map<SubscribedTopic,
   ]))
 }
 
+function bySubscribers (topics: readonly SubscribedTopic[]): Map<readonly Subscriber[], SubscribedTopic[]> {
+  return Map.groupBy(topics, ({ subscribers }) => subscribers)
+}
+
 function membersOf (topics: readonly SubscribedTopic[]): Set<Subscriber> {
-  return new Set(topics.values().flatMap(({ subscribers }) => subscribers))
+  return new Set([...bySubscribers(topics).keys()].flat())
 }
 
 function partitionsOf ({ partitionCount }: SubscribedTopic): number[] {

@@ -8,6 +8,7 @@ import type { AssignedType, RosterMember } from './entries.ts'
 import type { AssignedState } from './messages.ts'
 import { areSame, type NamedPartitions } from './partitions.ts'
 import { heldBy } from './roster.ts'
+import { subscribersByTopic } from './subscriptions.ts'
 import type { KnownTopic, TopicIndex } from './topic-index.ts'
 
 export const targetTimes = {
@@ -107,26 +108,11 @@ export class Target {
   }
 
   #subscribedTopics (members: readonly RosterMember[]): SubscribedTopic[] {
-    const byName = new Map<string, RosterMember[]>()
-    for (const member of members) {
-      for (const name of this.#namesOf(member)) {
-        if (byName.has(name)) byName.get(name)!.push(member)
-        else byName.set(name, [member])
-      }
-    }
     const held = Map.groupBy(members.flatMap(heldBy).filter(({ id }) => !this.#deleted.has(id)), ({ name }) => name)
-    return [...byName].flatMap(([name, subscribers]) => {
+    return subscribersByTopic(members, this.#index).flatMap(([name, subscribers]) => {
       const topic = this.resolve(this.#index.byName(name), held.get(name) ?? [])
       return topic === undefined || this.#deleted.has(topic.id) ? [] : [{ ...topic, subscribers }]
     })
-  }
-
-  /** Returns the subscribed topics that the member may describe. A pattern must not reveal the others. */
-  #namesOf ({ topics, pattern, assigned, caller }: RosterMember): Iterable<string> {
-    const index = this.#index
-    const matchedEarlier = assigned.map(({ name }) => name).filter(name => !index.hasTried(pattern, name))
-    return new Set([...topics, ...index.matching(pattern)!, ...matchedEarlier]).values()
-      .filter(name => caller === null || index.catalog.mayDescribe(caller, name))
   }
 }
 

@@ -127,7 +127,7 @@ for (const fields of [{}, { topics: null, pattern: 't.*' }, share]) {
     const members = [kit.join('a', fields), kit.join('b', fields)]
     const before = kit.run(...members)
     t.same(before.join(' ').split(' ').sort().join(' '), all)
-    for (const topics of [{}, { t: 1 }, { "t'": 2 }]) {
+    for (const topics of [{}, { t: 1 }, { "t'": 2 }] as Array<Record<string, number>>) {
       kit.world.topics = topics
       kit.takeOver()
       t.same(kit.run(...members), before)
