@@ -41,7 +41,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   console: ['base', 'domain', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']
 }
 /** What actors say to the network and hear from brokers that join, as types and constants. */
-const messageFile = /^src\/(actors\/[a-z-]+\/messages|replica\/link-messages)\.ts$/
+const messageFile = /^src\/(actors\/[a-z/-]+\/messages|replica\/link-messages)\.ts$/
 /** What Raft groups say to each other, and how that looks in a frame: the links between brokers carry it. */
 const raftMessageFile = /^src\/raft\/(messages|wire)\.ts$/
 
