@@ -13,6 +13,7 @@ const { accept, release, reject, renew } = AcknowledgeType
 const memberId = 'AAAAAAAAAAAAAAAAAAAAAg'
 /** The name of the group, and of its topic. */
 const shared = ({ topic }: Facts): string => `${topic}-shared`
+const limits = { maxWaitMs: 500, maxRecords: 4, batchSize: 4 }
 /** For a request that changes records, and so cannot be repeated in each version. */
 const once = { versions: [2, 2] } as const
 
@@ -29,7 +30,7 @@ function request (facts: Facts, fields: Partial<Fetch> = {}): Fetch {
   const shareSessionEpoch: number = fields.shareSessionEpoch ?? facts.kept.get('session epoch') ?? 0
   if (fields.shareSessionEpoch === undefined) facts.kept.set('session epoch', shareSessionEpoch + 1)
   const topics = [{ topicId: facts.kept.get('shared id'), partitions: [{ index: 0 }] }]
-  return { groupId: shared(facts), memberId, shareSessionEpoch, maxWaitMs: 200, maxRecords: 4, topics, ...fields }
+  return { groupId: shared(facts), memberId, shareSessionEpoch, ...limits, topics, ...fields }
 }
 
 function acknowledging (facts: Facts, batches: number[][], fields: Partial<Fetch> = {}): Fetch {
@@ -40,8 +41,8 @@ function acknowledging (facts: Facts, batches: number[][], fields: Partial<Fetch
   return request(facts, { topics, ...fields })
 }
 
-function unknownPartitions (facts: Facts, acknowledges: boolean): Fetch {
-  const acknowledgementBatches = acknowledges ? [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [accept] }] : []
+function unknownPartitions (facts: Facts): Fetch {
+  const acknowledgementBatches = [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [accept] }]
   const partitions = [{ index: 9, acknowledgementBatches }]
   return request(facts, { topics: [unknownId, facts.topicId].map(topicId => ({ topicId, partitions })) })
 }
@@ -104,7 +105,7 @@ const recordProbes = [
     'a renewal that waits': [facts => request(facts, { isRenewAck: true, shareSessionEpoch: 0 }), once],
     'two batches': [facts => request(facts), {
       versions: [1, 1],
-      until: ({ topics }) => topics[0]?.partitions[0]!.acquiredRecords.length === 1
+      until: ({ topics }) => topics.some(({ partitions }) => partitions[0]!.records.length > 0)
     }],
     'a renewal': [
       facts => acknowledging(facts, [[0, 0, renew]], { isRenewAck: true, maxWaitMs: 0, maxBytes: 0, maxRecords: 0 }),
@@ -121,7 +122,7 @@ const recordProbes = [
     'an unknown type': facts => acknowledging(facts, [[2, 2, 5]]),
     'an undeclared renewal': facts => acknowledging(facts, [[2, 2, renew]]),
     'beyond the log': facts => acknowledging(facts, [[99, 99, accept]]),
-    'unknown partitions': facts => unknownPartitions(facts, true),
+    'unknown partitions': facts => unknownPartitions(facts),
     'a renewal': [facts => acknowledging(facts, [[2, 3, renew]], { isRenewAck: true }), once],
     'a release': [facts => acknowledging(facts, [[2, 3, release], [4, 4, accept]]), once],
     'a released record': facts => acknowledging(facts, [[2, 2, accept]]),
@@ -130,7 +131,9 @@ const recordProbes = [
   ...of('shareFetch', {
     'a redelivery': [facts => request(facts), once],
     'a wrong epoch': facts => request(facts, { shareSessionEpoch: 9999 }),
-    'unknown partitions': facts => unknownPartitions(facts, false)
+    'an unknown partition': facts =>
+      request(facts, { topics: [{ topicId: facts.topicId, partitions: [{ index: 9 }] }] }),
+    'an unknown topic id': facts => request(facts, { topics: [{ topicId: unknownId, partitions: [{ index: 0 }] }] })
   }),
   ...of('shareAcknowledge', {
     'a close': [facts => acknowledging(facts, [[2, 2, accept]], { shareSessionEpoch: -1 }), once]

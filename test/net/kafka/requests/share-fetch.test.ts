@@ -1,7 +1,9 @@
 /** ShareFetch and ShareAcknowledge, between a client's socket and the partitions. */
 import t from 'tap'
 import { metrics } from '../../../../src/base/metrics/metrics.ts'
+import { groupProtocolsLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { shareAcknowledge } from '../../../../src/protocol/apis/share-acknowledge.ts'
 import { AcknowledgeType } from '../../../../src/protocol/group-fields.ts'
 import { until } from '../../../until.ts'
@@ -150,6 +152,18 @@ t.test('both responses name the leader of a partition that is elsewhere', async 
   t.has(rowsOf(await kit.fetch()), [moved, unknown], 'errors are repeated')
   const request = { ...member, shareSessionEpoch: 1, topics: acknowledging(0, [0, 0, accept]) }
   t.has(await kit.client.call(shareAcknowledge, 1, request), { nodeEndpoints, topics: [{ partitions: [moved] }] })
+})
+
+t.test("a thread's own port redirects fetches for another thread, but applies their acknowledgements", async t => {
+  const threads = new ThreadAddresses(0, () => 1)
+  const cluster = clusterImage([brokerImage(1, { threadPorts: [7000, 7001] })], { featureLevel: groupProtocolsLevel })
+  const kit = await ShareKit.open(t, { cluster, network: { threads } })
+  await kit.fetch({ maxRecords: 0 })
+  for (const session of kit.network.kafka.connections.sessions) session.thread = threads
+  const response = await kit.fetch({ topics: acknowledging(0, [0, 0, accept]) })
+  t.has(rowsOf(response)[0], { errorCode: NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2_000_001 } })
+  t.has(response.nodeEndpoints, [{ nodeId: 2_000_001, port: 7001 }])
+  t.equal(kit.received('share-acknowledge').length, 1)
 })
 
 t.test('a waiting fetch ends when a partition loses its leader', async t => {

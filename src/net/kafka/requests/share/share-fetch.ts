@@ -16,6 +16,8 @@ import { type Failure, invalid, problemOf } from './share-request.ts'
 export function handleShareFetch (exchange: Exchange, request: ShareFetchRequest, context: RequestContext): boolean {
   const { session } = exchange
   if (!session.beginFetch()) return false
+  // This refreshes `gateway.now`, which can be seconds old on an idle thread and would then cut the wait short.
+  context.gateway.turnEnd()
   const found = problemOf(request, context) ?? contradictionIn(request) ??
     sessionFor(request, session, context.gateway.now)
   if ('errorCode' in found) {

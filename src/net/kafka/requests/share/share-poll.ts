@@ -77,7 +77,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     this.#context = context
     this.#acknowledgements = new Acknowledgements(request, context, () => this.#advance())
     this.#acquired = new AcquiredRecords(session, request.maxBytes, context)
-    this.#endsAt = context.gateway.now + Math.min(request.maxWaitMs, maxWaitMsMax)
+    this.#endsAt = context.gateway.now + Math.min(Math.max(0, request.maxWaitMs), maxWaitMsMax)
     exchange.work = this
   }
 
@@ -125,7 +125,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
   /** Whether a fetch that does not wait has found nothing, but its limits have kept it from asking every partition. */
   get #searches (): boolean {
     return this.#request.maxWaitMs <= 0 && this.#mayAcquire && this.#acquired.isEmpty &&
-      this.#context.gateway.now - this.#exchange.startedAt < searchMsMax && this.#parts.some(isPromising)
+      this.#context.gateway.now < this.#endsAt + searchMsMax && this.#parts.some(isPromising)
   }
 
   /** Takes the next step, unless acquisitions are in flight. */
