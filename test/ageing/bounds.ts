@@ -10,8 +10,9 @@ const MiB = 1024 * KiB
 const lagWeeks = 8
 
 export async function checkYear (t: Test, brokers: number): Promise<void> {
-  const { weeks, waiting } = await fromLoop(() => liveYear({ brokers }))
+  const { weeks, waiting, idleWrites } = await fromLoop(() => liveYear({ brokers }))
   t.strictSame(waiting.found.toSorted(), waiting.stored.toSorted(), 'what has waited all year arrives once')
+  t.equal(idleWrites, 0, 'idle groups write nothing while their members poll')
 
   for (const { number, missing, files, diskBytes, descriptors, memoryBytes, start } of weeks) {
     const aliveBytes = Math.max(...weeks.slice(Math.max(0, number - lagWeeks), number).map(week => week.aliveBytes))

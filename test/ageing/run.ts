@@ -13,7 +13,7 @@ const { values } = parseArgs({ options: { brokers: text, 'segment-bytes': text, 
 const print = (...cells: unknown[]): void => console.log(cells.map(cell => String(cell).padStart(11)).join(''))
 
 print('week', 'load', 'alive', 'disk', 'files', 'open', 'memory', 'start ms', 'operations', 'read', 'missing')
-const { waiting } = await fromLoop(() => liveYear({
+const { waiting, idleWrites } = await fromLoop(() => liveYear({
   brokers: Number(values.brokers ?? 1),
   config: values['segment-bytes'] === undefined ? {} : { logSegmentBytes: Number(values['segment-bytes']) },
   trace: values.trace === undefined ? undefined : new Trace(console.log, Number(values.trace) * 1e6),
@@ -39,3 +39,4 @@ const { waiting } = await fromLoop(() => liveYear({
   }
 }))
 console.log(`${waiting.found.length} of ${waiting.stored.length} messages and jobs that waited all year have arrived`)
+console.log(`idle groups have written ${idleWrites} batches`)

@@ -26,6 +26,7 @@ import { type BatchInput, buildBatch, type RecordInput } from '../../src/record/
 import { recordsIn } from '../broker/requests.ts'
 import { CoordinatorKey } from '../sim/clients/coordinator.ts'
 import { BlockingClient } from './client.ts'
+import { Groups } from './groups.ts'
 import type { Machines } from './machines.ts'
 
 export const dayMs = 86_400_000
@@ -58,6 +59,7 @@ export const partitionCount = Object.keys(topics).length + 1 + 16 + 16 + 1
 export class Workload {
   readonly #machines: Machines
   readonly #client: BlockingClient
+  readonly #groups: Groups
   /** When each batch of messages became visible to consumers. */
   readonly #stored: Array<{ readonly atMs: number, readonly bytes: number }> = []
   readonly #positions = new Map<string, number>()
@@ -69,6 +71,7 @@ export class Workload {
     this.#client = new BlockingClient(machines)
     for (const [name, config] of Object.entries(topics)) this.#createTopic(name, config)
     this.#schedule('nightly')
+    this.#groups = new Groups(machines, this.#client)
   }
 
   /** The bytes of messages and results within their retention of a week, of delayed ones, and of what waits all along. */
@@ -97,8 +100,9 @@ export class Workload {
   round (batches: number): void {
     const name = `n${this.#serial++}`
     const producer = this.#identity(null)
+    const events = Array.from({ length: batches }, () => this.#values())
     for (let i = 0; i < batches; i++) {
-      this.#produce('events', this.#values(), { ...producer, baseSequence: i * batchRecords })
+      this.#produce('events', events[i]!, { ...producer, baseSequence: i * batchRecords })
       this.#produce('payments', this.#values())
       this.#delay(this.#values(), dayMs)
       this.#prepare(this.#values())()
@@ -117,7 +121,10 @@ export class Workload {
       this.#client.call(this.#client.leader(topic || jobsTopic.name), scheduleDelete, 0, { topic, name })
     }
     this.#createTopic(name, {})
-    this.#produce(name, this.#values(1))
+    this.#produce(name, [name])
+    this.#groups.share(name, [name])
+    this.#groups.share('events', events.flat())
+    this.#groups.visit(name, 'events')
     this.#client.call(this.#client.anyBroker, deleteTopics, 6, { topics: [{ name }], timeoutMs: 10_000 })
   }
 
@@ -128,7 +135,12 @@ export class Workload {
   catchUp (): number {
     const silent = [this.#read('reports'), this.#work('nightly')].filter(runs => runs.length === 0)
     for (const name of Object.keys(topics)) this.#read(name)
-    return this.#unread.size + silent.length
+    return this.#unread.size + silent.length + this.#groups.missing
+  }
+
+  /** Returns how many batches the coordinators append while members poll an idle topic. */
+  pollIdly (): number {
+    return this.#groups.idle('events')
   }
 
   #values (count = batchRecords): string[] {
@@ -157,7 +169,8 @@ export class Workload {
     more: Partial<BatchInput> = {},
     transactionalId: string | null = null
   ): void {
-    const batch = this.#batch(name, values.map(value => ({ value })), more)
+    // Two messages share each key.
+    const batch = this.#batch(name, values.map((value, at) => ({ key: serialOf(values[at & ~1]!), value })), more)
     this.#client.call(this.#client.leader(name), produce, 9, { acks: -1, transactionalId, ...batch })
     if (name in topics) this.#expect(values)
   }

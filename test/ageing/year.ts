@@ -37,6 +37,8 @@ export interface Year {
   readonly weeks: readonly Week[]
   /** The messages and jobs that waited all year, and those of them that consumers and workers got at its end. */
   readonly waiting: { readonly stored: readonly string[], readonly found: readonly string[] }
+  /** The batches that coordinators appended while the members of idle groups polled. */
+  readonly idleWrites: number
 }
 
 /** Each quarter has a burst, a single idle week, and ends with three idle weeks. */
@@ -65,7 +67,7 @@ export function liveYear ({ brokers, config = {}, trace, onWeek }: YearOptions):
     onWeek?.(weeks.at(-1)!, machines)
   }
   machines.skip(weekMs / 2)
-  return { weeks, waiting: collect() }
+  return { weeks, waiting: collect(), idleWrites: workload.pollIdly() }
 }
 
 setFlagsFromString('--expose-gc')

@@ -21,7 +21,7 @@ export const copyMessageBytes = 256
 export function paceCompaction (
   world: World,
   brokers: readonly SimBroker[],
-  shape: CompactionShape | undefined
+  shape: Pick<CompactionShape, 'mapKeysMax'> | undefined
 ): () => void {
   if (shape === undefined) return () => {}
   return undoAll(

@@ -4,6 +4,7 @@ import type { SimBroker } from './sim-broker.ts'
 import type { World } from './world.ts'
 import { compactionFaults } from './faults/compaction-faults.ts'
 import { dateFaults } from './faults/date-faults.ts'
+import { groupFaults } from './faults/group-faults.ts'
 import { machineFaults } from './faults/machine-faults.ts'
 import { networkFaults } from './faults/network-faults.ts'
 
@@ -13,7 +14,7 @@ export const faultKinds: readonly FaultKind[] = [...machineFaults, ...networkFau
 
 /** @throws Error  there is no fault of that name */
 export function faultKindOf (name: string): FaultKind {
-  const kind = [...faultKinds, ...compactionFaults, ...dateFaults].find(kind => kind.name === name)
+  const kind = [...faultKinds, ...compactionFaults, ...dateFaults, ...groupFaults].find(kind => kind.name === name)
   if (kind === undefined) throw new Error(`there is no fault ${name}`)
   return kind
 }

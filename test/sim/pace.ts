@@ -9,6 +9,7 @@ import { gatheringPace } from '../../src/replica/gathering.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
 import { paceBackups } from './backups/backup-pace.ts'
 import { paceCompaction } from './compaction-pace.ts'
+import { paceGroups } from './groups/group-pace.ts'
 import { pacePending } from './pending-pace.ts'
 import type { SimBroker } from './sim-broker.ts'
 import type { Shape } from './swarm.ts'
@@ -32,8 +33,9 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(gatheringPace, world.random('gathering-pace').next() < 0.5 ? { bytesPerMsMin: 0, bytesMax: 1024 } : {}),
     adjust(paddingPace, world.random('padding').next() < 0.5 ? { unitBytes: 512, unitMsMax: 5000 } : {}),
     paceBackups(shape.backups),
+    paceGroups(world, brokers, shape.groupProtocols),
     pacePending(world, shape),
     paceTransactions(shape.transactions),
-    paceCompaction(world, brokers, shape.compaction)
+    paceCompaction(world, brokers, shape.groupProtocols?.isCompacted ? { mapKeysMax: Infinity } : shape.compaction)
   )
 }

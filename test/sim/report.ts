@@ -4,13 +4,8 @@ import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
 import { journalLine } from './journal-shape.ts'
 import type { SeedResult } from './run-seed.ts'
-import {
-  type CompactionCounts,
-  type Outcome,
-  type ShapeName,
-  shapeNameOf,
-  type SimulationOptions
-} from './simulation.ts'
+import { shapeNameOf, type ShapeOptions } from './shapes.ts'
+import type { CompactionCounts, Outcome } from './simulation.ts'
 import { Violation } from './world.ts'
 import type { Shape } from './swarm.ts'
 
@@ -39,7 +34,7 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
 }
 
 /** Returns the flag that selects the shape of a run, if it has one. */
-export function shapeFlagsOf (options: Pick<SimulationOptions, ShapeName>): string[] {
+export function shapeFlagsOf (options: ShapeOptions): string[] {
   const name = shapeNameOf(options)
   return name === undefined ? [] : [`--${name}`]
 }
@@ -75,8 +70,8 @@ export function shapeLine (shape: Shape): string {
         : `compaction ${inspect(shape.compaction, { breakLength: Infinity, compact: true })}, `
     }${shape.workflows === undefined ? '' : `workflows ${JSON.stringify(shape.workflows)}, `}${
       shape.sparse === undefined ? '' : `sparse ${inspect(shape.sparse, { breakLength: Infinity, compact: true })}, `
-    }${
-      shape.backups === undefined ? '' : `backups ${JSON.stringify(shape.backups)}, `
+    }${shape.backups === undefined ? '' : `backups ${JSON.stringify(shape.backups)}, `}${
+      shape.groupProtocols === undefined ? '' : `${JSON.stringify(shape.groupProtocols)}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 

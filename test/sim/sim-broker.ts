@@ -98,6 +98,8 @@ export class SimBroker {
   readonly faults: DiskFaults
   /** The number of faults that delay its cleaner, and the share of a compacted log at which its copies stall. */
   readonly compactionFaults = { lateCleaners: 0, copyShareMax: Infinity }
+  /** The number of faults that lose all Raft messages from and to it. */
+  raftCuts = 0
   disk: FaultyDisk
   incarnation: Incarnation | undefined
   accept: ((handle: unknown, remote: string) => void) | undefined

@@ -9,9 +9,8 @@ import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/base/versions.ts'
 import { check } from '../cluster/checker.ts'
-import { backupShapeOf } from './backups/backup-shape.ts'
 import { Backups } from './backups/backups.ts'
-import { outputTopic } from './backups/caller.ts'
+import { outputTopic } from './clients/caller.ts'
 import { skewMsOf } from './broker-clock.ts'
 import { Admin, type TopicWish } from './clients/admin.ts'
 import { Compacted, compactedTopic, compactionSettings } from './clients/compacted.ts'
@@ -32,19 +31,20 @@ import { conditionsTopic, Workflows } from './clients/workflows.ts'
 import { ClientNetwork } from './client-network.ts'
 import { copyMessageBytes } from './compaction-pace.ts'
 import { awaitRest } from './compaction-rest.ts'
-import { compactedShapeOf, playPrelude } from './compaction-shape.ts'
-import { denseShapeOf } from './dense-shape.ts'
+import { playPrelude } from './compaction-shape.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
 import type { GroupView } from './group-view.ts'
+import { runGroups } from './groups/group-run.ts'
+import { Stage } from './groups/stage.ts'
 import { IdleWeek } from './idle-week.ts'
-import { type JournalCounts, journalShapeOf, paceJournals } from './journal-shape.ts'
+import { type JournalCounts, paceJournals } from './journal-shape.ts'
 import type { Mutation } from './mutations/mutation.ts'
 import { Nemesis } from './nemesis.ts'
-import { offsetsShapeOf } from './offsets-shape.ts'
 import { pace } from './pace.ts'
 import { PeerNetwork } from './peer-network.ts'
 import { Player } from './scenarios/player.ts'
 import { type Scenario, shapeOfScenario, type Subject } from './scenarios/scenario.ts'
+import { shapeNameOf, type ShapeOptions, shapes } from './shapes.ts'
 import { SimBroker } from './sim-broker.ts'
 import { type DelaysShape, type Shape, shapeOf } from './swarm.ts'
 import type { Trace } from './trace.ts'
@@ -68,41 +68,19 @@ export interface Outcome {
   readonly records: number
   readonly compaction: CompactionCounts
   readonly journal: JournalCounts
-  /** How often each feature of workflows or of backups was used. It is empty in a run without them. */
+  /** How often each feature of workflows, backups or groups was used. It is empty in a run without them. */
   readonly counts: ReadonlyMap<string, number>
   readonly events: number
   readonly digest: string
 }
 
-export interface SimulationOptions {
+export interface SimulationOptions extends ShapeOptions {
   readonly trace?: Trace | undefined
   /** A bug that is planted while the seed runs. */
   readonly mutation?: Mutation | undefined
   /** Replaces the cluster and the faults that the seed would draw. */
   readonly scenario?: Scenario | undefined
-  /** Whether the seed's clients use a compacted topic instead of the features that it would draw. */
-  readonly compaction?: boolean | undefined
-  /** Whether the seed is a short one that concentrates on journals. */
-  readonly journal?: boolean | undefined
-  /** Whether the seed is a short one with all of schedules, conditions and flows. */
-  readonly workflows?: boolean | undefined
-  /** Whether the seed is a short one that concentrates on the offsets that clients see. */
-  readonly offsets?: boolean | undefined
-  /** Whether the seed is a short one that makes backups and restores one. */
-  readonly backups?: boolean | undefined
 }
-
-/** The shapes that an option selects in place of the general one. */
-const shapes = {
-  compaction: compactedShapeOf,
-  journal: journalShapeOf,
-  workflows: denseShapeOf,
-  offsets: offsetsShapeOf,
-  backups: backupShapeOf
-}
-export type ShapeName = keyof typeof shapes
-export const shapeNameOf = (options: Pick<SimulationOptions, ShapeName>): ShapeName | undefined =>
-  (Object.keys(shapes) as ShapeName[]).find(name => options[name])
 
 /**
  * Longest time from the first start to a topic with leaders: a frame that is lost before there is a cluster costs five
@@ -152,7 +130,7 @@ export class Simulation {
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers
-    const hasDate = shape.ages || (shape.sparse ?? shape.backups) !== undefined ||
+    const hasDate = shape.ages || (shape.sparse ?? shape.backups ?? shape.groupProtocols) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
       number,
@@ -198,7 +176,8 @@ export class Simulation {
     )
     this.#watch.begin()
     try {
-      return this.#run()
+      for (const broker of this.brokers) broker.start()
+      return this.shape.groupProtocols === undefined ? this.#run() : this.#runGroups()
     } finally {
       this.#watch.end()
       restorePace()
@@ -207,7 +186,6 @@ export class Simulation {
 
   #run (): Outcome {
     const { world, shape, brokers } = this
-    for (const broker of brokers) broker.start()
     const parts = (shape.apart ? brokers.map(broker => [broker]) : [brokers]).map((members, i) =>
       this.#populate(members, i)
     )
@@ -275,6 +253,17 @@ export class Simulation {
     return this.#outcome(parts, report.records)
   }
 
+  #runGroups (): Outcome {
+    const stage = new Stage(this.#field('stage'), this.shape, this.#watch, this.#nemesis)
+    runGroups(stage, this.#ledger, target => this.#haveFaults(undefined, target))
+    return { ...this.#outcome([], 0), counts: stage.counts }
+  }
+
+  #field (name: string): Battlefield {
+    const { world, brokers } = this
+    return { world, brokers, clients: this.#clients, peers: this.#peers, random: world.random(name) }
+  }
+
   #outcome (parts: readonly Part[], records: number): Outcome {
     const { world, brokers } = this
     const { ok, failed, unknown } = this.#ledger.counts
@@ -296,10 +285,10 @@ export class Simulation {
     }
   }
 
-  #haveFaults (compacted: GroupView | undefined, target: Workflows | Sparse | undefined): void {
-    const { world, shape, brokers } = this
+  #haveFaults (compacted: GroupView | undefined, target: Pick<Sparse, 'drawLeader'> | undefined): void {
+    const { world, shape } = this
     const { faults: kinds, faultCount: count, faultsMs: withinMs, faultMsMax } = shape
-    const field = { world, brokers, clients: this.#clients, peers: this.#peers, random: world.random('nemesis') }
+    const field = this.#field('nemesis')
     const hasPrelude = compacted !== undefined && (this.#scenario ?? shape.backups) === undefined
     if (hasPrelude) playPrelude(field, this.#nemesis, compacted, shape)
     const endMs = world.nowMs + withinMs

@@ -7,6 +7,7 @@ import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/vers
 import type { BackupsShape } from './backups/backup-shape.ts'
 import type { CompactionShape } from './compaction-shape.ts'
 import { dateFaults } from './faults/date-faults.ts'
+import type { GroupProtocolsShape } from './groups/group-shape.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
 import type { SparseShape } from './offsets-shape.ts'
 import type { Weather } from './peer-network.ts'
@@ -161,6 +162,8 @@ export interface Shape extends Schedule {
   readonly sparse?: SparseShape
   /** Left out if no backups are made. */
   readonly backups?: BackupsShape
+  /** KIP-848 groups and share groups. Their clients replace all others. */
+  readonly groupProtocols?: GroupProtocolsShape
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>

@@ -60,7 +60,8 @@ export class Watch {
     this.#world = world
     this.#brokers = brokers
     this.#apart = shape.apart
-    this.#keepsBatches = (shape.compaction ?? shape.workflows ?? shape.sparse ?? shape.backups) !== undefined
+    this.#keepsBatches =
+      (shape.compaction ?? shape.workflows ?? shape.sparse ?? shape.backups ?? shape.groupProtocols) !== undefined
     this.#steps = shape.workflows && new CommittedSteps(() => world.nowMs, (group, step) => {
       world.tell('step', 0, () => `${group.name} ${describeStep(step)}`)
       for (const invariant of this.#observed.stepped) invariant.stepped(group, step)

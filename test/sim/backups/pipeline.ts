@@ -1,7 +1,7 @@
 /** A *pipeline* is a client whose writes to several logs depend on each other, so that a bad cut separates them. */
 import type { GroupView } from '../group-view.ts'
 import type { Violate } from '../invariant.ts'
-import type { Caller } from './caller.ts'
+import type { Caller } from '../clients/caller.ts'
 
 /** Returns a new client of a cluster. Its topic is the output topic by default. */
 export type Connect = (name: string, topic?: string) => Caller

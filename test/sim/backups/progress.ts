@@ -8,7 +8,7 @@ import { jobFinish, jobPut, jobReserve, jobTubes } from '../../../src/protocol/a
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { to } from '../clients/job-calls.ts'
 import { PlainRows } from '../pending-view.ts'
-import { type Caller, outputTopic } from './caller.ts'
+import { type Caller, outputTopic } from '../clients/caller.ts'
 import type { Connect, Pipeline, RestoredCluster } from './pipeline.ts'
 
 /** Commits an offset after each message. */

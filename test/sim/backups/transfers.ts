@@ -14,7 +14,7 @@ import { buildBatch } from '../../../src/record/records.ts'
 import { beginningMs } from '../broker-clock.ts'
 import { compactedTimeoutMs } from '../clients/compacted.ts'
 import { transactional } from '../clients/transaction-batches.ts'
-import { type Caller, outputTopic } from './caller.ts'
+import { type Caller, outputTopic } from '../clients/caller.ts'
 import type { Connect, Pipeline, RestoredCluster } from './pipeline.ts'
 
 interface Producer {

@@ -32,6 +32,10 @@ export class Coordinator {
     this.#key = key
   }
 
+  get server (): Server | undefined {
+    return this.#server
+  }
+
   /** Asks when it has found the coordinator, however long that takes. `done` may be told that there is no answer. */
   ask<A extends AnyApi> (
     api: A,

@@ -149,5 +149,5 @@ export class GroupClient {
 /** The coordinator has looked at the commit and does not want it. All other errors leave open what became of it. */
 function isRejection (errorCode: number): boolean {
   return errorCode === ErrorCode.ILLEGAL_GENERATION || errorCode === ErrorCode.UNKNOWN_MEMBER_ID ||
-    errorCode === ErrorCode.REBALANCE_IN_PROGRESS
+    errorCode === ErrorCode.REBALANCE_IN_PROGRESS || errorCode === ErrorCode.STALE_MEMBER_EPOCH
 }

@@ -16,6 +16,7 @@ import { forgetTruncatedProducers, forgetTruncatedTerms } from './forget-truncat
 import { keepCutProducers, keepCutTermAtStart, keepCutTerms } from './forget-on-disk.ts'
 import { endReservationsEarly, forgetNumbers } from './jobs.ts'
 import { diskFailures } from './disk-failures.ts'
+import { groups } from './groups.ts'
 import { journal } from './journal.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
@@ -108,7 +109,8 @@ export const mutations: readonly Mutation[] = [
   ...diskFailures,
   ...offsets,
   ...workflows,
-  ...backups
+  ...backups,
+  ...groups
 ]
 
 /** @throws Error  there is none of that name */

@@ -3,6 +3,7 @@ import { backups } from './backups.ts'
 import { compaction } from './compaction.ts'
 import { diskFailures } from './disk-failures.ts'
 import { drills } from './drills.ts'
+import { groups } from './groups.ts'
 import { normalOperation } from './normal-operation.ts'
 import { offsets } from './offsets.ts'
 import { regressions } from './regressions.ts'
@@ -14,6 +15,7 @@ export type ScenarioName =
   keyof typeof compaction |
   keyof typeof diskFailures |
   keyof typeof drills |
+  keyof typeof groups |
   keyof typeof normalOperation |
   keyof typeof offsets |
   keyof typeof regressions |
@@ -27,7 +29,8 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...compaction,
   ...offsets,
   ...workflows,
-  ...backups
+  ...backups,
+  ...groups
 }
 
 /** @throws Error  there is none of that name */

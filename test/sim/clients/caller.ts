@@ -1,4 +1,4 @@
-/** The requests of the clients whose work a restore is checked against. They use promises, as each is a sequence. */
+/** Requests as promises, for the clients whose work is a sequence of steps. */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
@@ -6,15 +6,16 @@ import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import { beginningMs } from '../broker-clock.ts'
-import { Coordinator, CoordinatorKey } from '../clients/coordinator.ts'
-import { readTexts } from '../clients/fetched.ts'
-import type { Response, SimClient } from '../clients/sim-client.ts'
+import type { Server } from '../client-network.ts'
+import { Coordinator, CoordinatorKey } from './coordinator.ts'
+import { readTexts } from './fetched.ts'
+import type { Response, SimClient } from './sim-client.ts'
 
-/** The topic to which all pipelines write. It has two partitions, and deletes nothing. */
+/** The topic to which all callers write. */
 export const outputTopic = 'output'
 
-/** A partition's leader, or the coordinator of the group or transactional id that has the caller's name. */
-export type Target = number | keyof typeof CoordinatorKey
+/** A broker, a partition's leader, or the coordinator of the group or transactional id that has the caller's name. */
+export type Target = Server | 'any' | number | keyof typeof CoordinatorKey
 
 const retryMs = 20
 const patienceMs = 1000
@@ -28,6 +29,8 @@ const retriable = new Set<number>([
 export class Caller {
   readonly client: SimClient
   readonly name: string
+  /** The number of requests that got no response. */
+  unanswered = 0
   readonly #coordinators: Readonly<Record<keyof typeof CoordinatorKey, Coordinator>>
 
   constructor (client: SimClient, name: string) {
@@ -44,6 +47,31 @@ export class Caller {
     return this.client.world.nowMs
   }
 
+  /** The broker that it takes for its group's coordinator. */
+  get coordinator (): Server | undefined {
+    return this.#coordinators.group.server
+  }
+
+  refresh (): Promise<void> {
+    return new Promise(resolve => this.client.refresh(resolve))
+  }
+
+  /** Sends a request once. */
+  send<A extends AnyApi> (to: Target, api: A, version: number, request: RequestToWrite<A>): Promise<Response<A>> {
+    const { client } = this
+    return new Promise(resolve => {
+      const done = (response: Response<A>): void => {
+        if (response === undefined) this.unanswered++
+        resolve(response)
+      }
+      if (to === 'group' || to === 'transaction') this.#coordinators[to].ask(api, version, () => request, errorIn, done)
+      else {
+        const server = typeof to === 'number' ? client.leaderOf(to) : to === 'any' ? undefined : to
+        client.call(server ?? client.anyServer(), api, version, request, done)
+      }
+    })
+  }
+
   async pause (meanMs: number): Promise<void> {
     await new Promise<void>(resolve => this.client.later(2 * meanMs * this.client.random.next(), resolve))
   }
@@ -51,21 +79,16 @@ export class Caller {
   /** Returns a response without errors, or undefined if the request has failed or its outcome is unknown. */
   async attempt<A extends AnyApi> (to: Target, api: A, version: number, request: RequestToWrite<A>) {
     const { client } = this
-    const refresh = (): Promise<void> => new Promise(resolve => client.refresh(resolve))
-    if (client.topicId === '') await refresh()
+    if (client.topicId === '') await this.refresh()
     for (;;) {
-      const response = await new Promise<Response<A>>(resolve => {
-        if (typeof to === 'number') {
-          client.call(client.leaderOf(to) ?? client.anyServer(), api, version, request, resolve)
-        } else this.#coordinators[to].ask(api, version, () => request, errorIn, resolve)
-      })
+      const response = await this.send(to, api, version, request)
       const errorCode = response === undefined ? ErrorCode.REQUEST_TIMED_OUT : errorIn(response)
-      client.world.tell(api.name, 0, () => `${client.name} to ${to}: ${errorCode}`)
+      client.world.tell(api.name, 0, () => `${client.name} to ${typeof to === 'object' ? to.number : to}: ${errorCode}`)
       if (errorCode === ErrorCode.NONE) return response
       if (!retriable.has(errorCode)) break
       await this.pause(retryMs)
     }
-    await refresh()
+    await this.refresh()
     return undefined
   }
 
@@ -117,6 +140,8 @@ export class Caller {
 
 /** Returns the first error code at any depth of a response. */
 function errorIn (response: unknown): number {
-  const { errorCode, groups, topics, partitions, jobs } = response as { errorCode?: number } & Record<string, object[]>
-  return errorCode || (groups ?? topics ?? partitions ?? jobs)?.map(errorIn).find(Boolean) || ErrorCode.NONE
+  const { errorCode } = response as { errorCode?: number }
+  const { groups, topics, partitions, jobs, resources, results } = response as Record<string, object[]>
+  const parts = groups ?? topics ?? partitions ?? jobs ?? resources ?? results
+  return errorCode || parts?.map(errorIn).find(Boolean) || ErrorCode.NONE
 }

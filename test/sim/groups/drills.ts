@@ -1,0 +1,114 @@
+/**
+ * Sequences of requests and faults that chance seldom produces. They assert nothing: the judges of every run watch
+ * them. Their topic has one partition.
+ */
+import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
+import { recordsOf } from '../compaction-view.ts'
+import type { SimBroker } from '../sim-broker.ts'
+import type { ShareConsumer } from './share-consumer.ts'
+import type { Delivery } from './share-judge.ts'
+import type { ShareTeam } from './share-team.ts'
+import type { Stage } from './stage.ts'
+import { writeKeys } from './writers.ts'
+
+export async function renewBeforeLeaderChange (stage: Stage, team: ShareTeam): Promise<void> {
+  const [slow, other] = await Promise.all([team.join(), team.join()])
+  await writeKeys(stage, 'a', 'a')
+  const held = await take(stage, slow)
+  await stage.sleep(0.7 * stage.load.share!.lockMs)
+  // The save of this record also says that little is left of the first lock.
+  await pass(stage, other, 'b')
+  await slow.acknowledge(stage.leader, held, AcknowledgeType.renew)
+  await stage.handOver(bystander(stage))
+  await take(stage, other)
+}
+
+export async function fetchFromDeposedLeader (stage: Stage, team: ShareTeam): Promise<void> {
+  const [stale, current] = await Promise.all([team.join(), team.join()])
+  const deposed = bystander(stage)
+  await stage.handOver(deposed)
+  // Its saves get higher sequence numbers than its successor's.
+  for (let left = 4 + stage.admin.client.below(4); left > 0; left--) await pass(stage, stale, 'b')
+  await writeKeys(stage, 'a', 'a')
+  const mend = stage.strike('lost-raft-messages', deposed)
+  await stage.until(() => stage.leader !== deposed)
+  await accept(stage, current)
+  await accept(stage, current)
+  await pass(stage, current, 'c')
+  for (let fetches = 0; fetches < 3; fetches++) await stale.fetch(deposed)
+  await pass(stage, current, 'd')
+  mend()
+}
+
+export async function compactLockedRecord (stage: Stage, team: ShareTeam): Promise<void> {
+  const [slow, other] = await Promise.all([team.join(), team.join()])
+  await writeKeys(stage, 'a')
+  await take(stage, slow)
+  await writeKeys(stage, 'a')
+  const next = bystander(stage)
+  await compacted(stage, next)
+  await stage.handOver(next)
+  await take(stage, other)
+}
+
+export async function electUncompactedReplica (stage: Stage, team: ShareTeam): Promise<void> {
+  const consumer = await team.join()
+  const next = bystander(stage)
+  const resume = stage.strike('late-cleaner', next)
+  await writeKeys(stage, 'a', 'a')
+  await compacted(stage, stage.leader)
+  await accept(stage, consumer)
+  await stage.handOver(next)
+  await pass(stage, consumer, 'b')
+  resume()
+}
+
+export async function compactDuringRead (stage: Stage, team: ShareTeam): Promise<void> {
+  const resume = stage.strike('late-cleaner', stage.leader)
+  await writeKeys(stage, 'a', 'a')
+  // After a restart, the records are only in a file.
+  stage.strike('kill', stage.leader)()
+  const consumer = await team.join()
+  await consumer.fetch(stage.leader)
+  resume()
+}
+
+export async function restartBeforeFirstRecord (stage: Stage): Promise<void> {
+  stage.strike('kill', stage.leader)()
+  await writeKeys(stage, 'a')
+}
+
+export async function loseAcceptedRecords (stage: Stage, team: ShareTeam): Promise<void> {
+  const consumer = await team.join()
+  for (const key of 'abcde') await pass(stage, consumer, key)
+  await team.intervene('power-loss')
+}
+
+/** Returns a broker that neither leads the partition nor coordinates the group. */
+function bystander ({ brokers, leader, coordinator }: Stage): SimBroker {
+  return brokers.find(broker => broker !== leader && broker !== coordinator)!
+}
+
+/** Waits until a broker's log has only one record left. */
+async function compacted (stage: Stage, { number }: SimBroker): Promise<void> {
+  const { stored, entries } = stage.logOf(0)!.replicas.get(number)!
+  await stage.until(() => entries.flatMap(recordsOf).length > 1 && stored.flatMap(recordsOf).length === 1)
+}
+
+async function take (stage: Stage, consumer: ShareConsumer): Promise<Delivery> {
+  for (;;) {
+    const [delivery] = await consumer.fetch(stage.leader)
+    if (delivery !== undefined) return delivery
+  }
+}
+
+async function accept (stage: Stage, consumer: ShareConsumer): Promise<void> {
+  const delivery = await take(stage, consumer)
+  await consumer.acknowledge(stage.leader, delivery, AcknowledgeType.accept)
+}
+
+/** Writes a record, and has the consumer accept it. */
+async function pass (stage: Stage, consumer: ShareConsumer, key: string): Promise<void> {
+  await writeKeys(stage, key)
+  await accept(stage, consumer)
+}

@@ -1,0 +1,158 @@
+/** A short shape with a consumer group of the KIP-848 protocol, a share group, or both. */
+import type { shareLimits } from '../../../src/actors/share/limits.ts'
+import { faultKindOf } from '../nemesis.ts'
+import { shapeOfScenario } from '../scenarios/scenario.ts'
+import type { Shape } from '../swarm.ts'
+import type { World } from '../world.ts'
+import type { ShareTeam } from './share-team.ts'
+import { sessionMs, type Stage } from './stage.ts'
+
+/** What an operator does to a share group, after stopping its consumers. `power-loss` loses unsynced messages. */
+export type Intervention = 'reset' | 'delete-offsets' | 'change-order' | 'power-loss'
+
+export interface ShareShape {
+  readonly consumers: number
+  readonly isOrdered: boolean
+  readonly inheritsLocks: boolean
+  readonly start: 'earliest' | 'latest'
+  readonly isolation: 'read_committed' | 'read_uncommitted'
+  readonly lockMs: number
+  readonly locksMax: number
+  /** 0 means no limit. */
+  readonly deliveriesMax: number
+  readonly limits: Partial<typeof shareLimits>
+  /** The time between the plan of a read from a file and the read. */
+  readonly readMs: number
+  /** The share of the saves that are followed by a copy of an earlier one. */
+  readonly repeatedShare: number
+  /** The shares of the deliveries whose work fails, and whose work takes about as long as a lock. */
+  readonly failingShare: number
+  readonly slowShare: number
+  readonly intervention?: Intervention | undefined
+  /** A scenario's own sequence of requests and faults. The usual consumers start after it, and finish the rest. */
+  readonly drill?: (stage: Stage, team: ShareTeam) => Promise<void>
+}
+
+export interface MembersShape {
+  readonly count: number
+  readonly assignor: 'uniform' | 'range'
+  /** The mean time that a member needs to give up partitions. */
+  readonly revokeMs: number
+  /** Whether the group changes to the classic protocol and back. */
+  readonly changesProtocol: boolean
+  /** Whether the settled group gets a new coordinator, whose metadata lacks the newest partition. */
+  readonly changesCoordinator: boolean
+}
+
+/** All pauses are means, and Infinity leaves that client out. */
+export interface GroupProtocolsShape {
+  readonly share?: ShareShape | undefined
+  readonly members?: MembersShape | undefined
+  readonly isCompacted: boolean
+  readonly keys: number
+  readonly writePauseMs: number
+  readonly transactionPauseMs: number
+  readonly deletePauseMs: number
+  readonly delayedShare: number
+  readonly addsPartition: boolean
+  /** The mean time until a consumer leaves or dies, and another replaces it. */
+  readonly lifeMs: number
+  /** The share of the responses that consumers lose. */
+  readonly lostShare: number
+}
+
+export const groupConfig = { raftHeartbeatRtt: 4, groupSessionMsMin: sessionMs }
+
+type Picker = <const T>(...items: readonly T[]) => T
+
+export function groupShapeOf (world: World): Shape {
+  const random = world.random('group-shape')
+  const pick: Picker = (...items) => items[Math.floor(random.next() * items.length)]!
+  const apart = pick(true, false, false)
+  const kind = pick('share', 'share', 'share', 'share', 'share', 'members', 'members', 'both')
+  const losesWrites = apart && kind === 'share' && pick(true, false, false, false)
+  const feature = kind === 'members' || losesWrites
+    ? 'none'
+    : pick('none', 'compaction', 'compaction', 'transactions', 'delays', 'deletions')
+  const faults = [
+    losesWrites ? 'kill' : pick('crash', 'crash', 'kill', 'stop', apart ? 'crash' : 'blackout'),
+    apart ? pick('pause', 'clients-cut-off') : pick('isolated', 'isolated', 'mute', 'deaf', 'link-cut', 'pause'),
+    losesWrites ? 'slow-disk' : pick('failed-sync', 'failed-io', 'full-disk', 'slow-disk', 'stalled-disk'),
+    pick('clock-drift', 'clock-jump', 'clients-cut-off', apart ? 'stop' : 'bad-network'),
+    ...apart ? [] : pick([], ['lost-raft-messages']),
+    ...feature === 'compaction' ? ['late-cleaner'] : []
+  ]
+  const hasTransactions = feature === 'transactions' || (feature !== 'none' && pick(true, false, false, false))
+  return shapeOfScenario({
+    shape: {
+      apart,
+      brokers: apart ? 1 : 3,
+      replicas: apart ? 1 : kind === 'members' ? 1 : pick(1, 3, 3, 3),
+      partitions: kind === 'share' ? pick(1, 1, 2) : kind === 'both' ? 2 : pick(2, 3, 5),
+      flush: losesWrites ? 'os' : 'always',
+      isBrief: true,
+      faultsMs: kind === 'members' ? 8000 : 5000,
+      faultMsMax: apart ? 1000 : 3500,
+      faults: faults.map(faultKindOf),
+      faultCount: faults.length,
+      snapshotBytesMin: pick(2048, 256 << 10),
+      config: {
+        ...groupConfig,
+        logSegmentBytes: losesWrites ? 1 << 20 : pick(4096, 32_768),
+        raftCheckQuorum: pick(true, true, false)
+      },
+      diskMs: pick(0.1, 1),
+      recordsMax: pick(1, 3, 6),
+      changePauseMs: apart ? Infinity : pick(Infinity, 1200),
+      groupProtocols: {
+        share: kind === 'members' ? undefined : drawShare(pick, losesWrites),
+        members: kind === 'share' ? undefined : drawMembers(pick),
+        isCompacted: feature === 'compaction',
+        keys: pick(1, 3, 3, 10),
+        writePauseMs: kind === 'members' ? Infinity : pick(200, 400),
+        transactionPauseMs: hasTransactions ? 500 : Infinity,
+        deletePauseMs: feature === 'deletions' ? 1000 : Infinity,
+        delayedShare: feature === 'delays' ? 0.5 : 0,
+        addsPartition: pick(true, false, false, false),
+        lifeMs: pick(2000, 6000),
+        lostShare: pick(0, 0.03, 0.1)
+      }
+    }
+  })
+}
+
+function drawShare (pick: Picker, losesWrites: boolean): ShareShape {
+  return {
+    consumers: pick(2, 2, 3),
+    isOrdered: pick(true, true, false),
+    inheritsLocks: pick(true, false),
+    start: losesWrites ? 'earliest' : pick('earliest', 'earliest', 'latest'),
+    isolation: pick('read_committed', 'read_committed', 'read_uncommitted'),
+    lockMs: pick(1000, 1000, 2500),
+    deliveriesMax: pick(0, 0, 0, 0, 3),
+    locksMax: pick(2, 2000, 2000),
+    limits: {
+      ...pick({}, { windowMax: 6 }),
+      ...pick({}, { scanBytes: 200, rereadBytes: 100, readsMax: 2 }),
+      ...pick({}, {}, { cacheBytesMax: 4000 }),
+      ...pick({}, {}, { idleMs: 500 })
+    },
+    readMs: pick(0, 0, 50),
+    repeatedShare: pick(0, 0.1),
+    failingShare: pick(0, 0.1, 0.3),
+    slowShare: pick(0, 0.1, 0.3),
+    intervention: losesWrites
+      ? 'power-loss'
+      : pick(undefined, undefined, pick('reset', 'reset', 'delete-offsets', 'change-order'))
+  }
+}
+
+function drawMembers (pick: Picker): MembersShape {
+  return {
+    count: pick(2, 3, 4),
+    assignor: pick('uniform', 'uniform', 'range'),
+    revokeMs: pick(10, 300, 1000),
+    changesProtocol: pick(true, false, false, false),
+    changesCoordinator: pick(true, false, false)
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * The members of a KIP-848 consumer group, which come and go.
+ *
+ * GroupSettles: after the faults, the members own all partitions in equal shares, and a new coordinator revokes none.
+ */
+import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
+import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
+import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
+import { leaveGroup } from '../../../src/protocol/apis/leave-group.ts'
+import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
+import { type Caller, outputTopic } from '../clients/caller.ts'
+import { override } from '../mutations/mutation.ts'
+import { Member, offsetClientOf } from './member.ts'
+import { consumerGroup, Owners } from './owners.ts'
+import { heartbeatMs, progressMsMax, reliableShare, sessionMs, type Stage } from './stage.ts'
+
+/** A subscription of the classic protocol that names no topics. */
+const emptySubscription = new Uint8Array(10)
+
+export class MemberTeam {
+  readonly #stage: Stage
+  readonly #owners: Owners
+  readonly #operator: Caller
+  #members: Member[] = []
+
+  constructor (stage: Stage) {
+    this.#stage = stage
+    this.#owners = new Owners(stage)
+    this.#operator = stage.connect('operator', consumerGroup)
+  }
+
+  async prepare (): Promise<void> {
+    const settings = { 'consumer.session.timeout.ms': sessionMs, 'consumer.heartbeat.interval.ms': heartbeatMs }
+    await this.#stage.configure(this.#operator, settings)
+  }
+
+  /** Works until the faults have ended. */
+  async work (): Promise<void> {
+    const stage = this.#stage
+    const { count, changesProtocol } = stage.load.members!
+    const { client } = this.#operator
+    let changeAtMs = changesProtocol ? stage.world.nowMs + client.below(4000) : Infinity
+    for (this.#fill(); !stage.isCalm; await this.#operator.pause(stage.load.lifeMs / count)) {
+      if (stage.world.nowMs > changeAtMs) {
+        changeAtMs = Infinity
+        await this.#changeProtocol()
+      }
+      const at = client.below(count)
+      const member = this.#members[at]!
+      if (stage.mishap(0.3)) member.die()
+      else await member.leave(member.instanceId !== null && client.pick(true, true, false))
+      await this.#operator.pause(client.pick(0, 500))
+      this.#members[at] = new Member(stage, this.#owners, member.instanceId)
+    }
+  }
+
+  finish (): void {
+    const { world, load } = this.#stage
+    this.#settle(heartbeatMs)
+    if (load.members!.changesCoordinator) this.#changeCoordinator()
+    world.complete('the offsets are read', progressMsMax, async () => {
+      const offsets = offsetClientOf(this.#stage)
+      while (!await new Promise(resolve => offsets.fetch(this.#stage.partitions, resolve))) await this.#stage.sleep(100)
+    })
+  }
+
+  #fill (): void {
+    this.#members = Array.from(
+      { length: this.#stage.load.members!.count },
+      (_, at) => new Member(this.#stage, this.#owners, this.#operator.client.pick(null, null, `instance-${at}`))
+    )
+  }
+
+  /** Runs until the group has been settled for `forMs`. */
+  #settle (forMs: number): void {
+    const { world, partitions } = this.#stage
+    const untilMs = world.nowMs + progressMsMax
+    for (let sinceMs = world.nowMs; world.nowMs < sinceMs + forMs; world.run(world.nowMs + 20)) {
+      const sizes = this.#members.map(({ owned }) => owned.size)
+      const isEven = Math.max(...sizes) - Math.min(...sizes) <= 1 && sizes.reduce((a, b) => a + b) === partitions.length
+      if (!isEven || !this.#members.every(({ isSettled }) => isSettled)) sinceMs = world.nowMs
+      if (sinceMs > untilMs) {
+        world.violate('GroupSettles', `the members own ${String(sizes)} of ${partitions.length} partitions`)
+      }
+    }
+  }
+
+  /** Adds a partition of which only the coordinator's broker learns, and then restarts that broker. */
+  #changeCoordinator (): void {
+    const stage = this.#stage
+    const { world, counts } = stage
+    // A change of coordinator may still be under way.
+    this.#settle(sessionMs)
+    const informed = stage.coordinator
+    const undo = override(MetadataCache.prototype, 'change', change =>
+      function (this: MetadataCache, news) {
+        const lags = world.incarnation?.broker !== informed.number
+        change.call(this, { ...news, topics: news.topics.filter(({ name }) => !lags || name !== outputTopic) })
+      })
+    try {
+      world.complete('a partition is added', progressMsMax, () => stage.addPartition())
+      // Members that have died must have expired.
+      this.#settle(sessionMs + 1000)
+      const before = counts.get('revocations')
+      world.complete('the coordinator restarts', progressMsMax, async () => stage.strike('stop', informed)())
+      this.#settle(sessionMs)
+      if (counts.get('revocations') !== before) {
+        world.violate('GroupSettles', 'a new coordinator has revoked partitions')
+      }
+      stage.count('calm-coordinator-changes')
+    } finally {
+      undo()
+    }
+  }
+
+  /** Two rolling deployments: a member of the classic protocol replaces all others, and they replace it again. */
+  async #changeProtocol (): Promise<void> {
+    const stage = this.#stage
+    const caller = stage.connect('classic', consumerGroup)
+    const leaving = async (member: Member): Promise<void> => {
+      await caller.pause(300)
+      await member.leave(false)
+    }
+    const [{ memberId, generationId }] = await Promise.all([
+      caller.insist('group', joinGroup, 3, {
+        groupId: consumerGroup,
+        memberId: '',
+        sessionTimeoutMs: sessionMs,
+        rebalanceTimeoutMs: 500,
+        protocolType: 'consumer',
+        protocols: [{ name: 'range', metadata: emptySubscription }]
+      }),
+      ...this.#members.map(leaving)
+    ])
+    const ids = { groupId: consumerGroup, memberId, generationId }
+    const owner = { name: caller.client.name, owned: new Map(stage.partitions.entries()), leaseEndMs: 0 }
+    await caller.attempt('group', syncGroup, 3, { ...ids, assignments: [{ memberId, assignment: emptySubscription }] })
+    this.#fill()
+    for (let beat = 0; beat < 4; beat++, await stage.sleep(200)) {
+      const sentMs = caller.nowMs
+      if (!await caller.attempt('group', heartbeat, 3, ids) || caller.coordinator !== stage.coordinator) break
+      owner.leaseEndMs = sentMs + reliableShare * 500
+      this.#owners.check(owner)
+    }
+    owner.owned.clear()
+    await caller.attempt('group', leaveGroup, 2, ids)
+    stage.count('protocol-changes')
+  }
+}

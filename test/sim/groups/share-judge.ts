@@ -1,0 +1,182 @@
+/**
+ * Judges a share group in one partition, from what its consumers send and receive and from the committed log.
+ *
+ * - NothingSkipped: the start offset passes only records that a consumer has accepted or rejected, that have used up
+ *   their attempts, or that the log no longer has.
+ * - AcceptStays: a fetch gets no record whose acceptance or rejection was confirmed before the fetch was sent.
+ * - AbortedNeverRead: under `read_committed`, every delivered record of a transaction has its commit marker.
+ * - OneOfKey: in an ordered group, no two records of a key are held at once. In any group that inherits locks, no
+ *   record is held twice.
+ * - KeyOrder: in an ordered group, a record is held only after all earlier ones of its key, and before all later ones.
+ *
+ * A consumer *holds* a record from its arrival until the consumer sends its verdict or the lock may have ended.
+ */
+import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
+import { committedRecords, type KeyedRecord, markersOf, recordsOf } from '../compaction-view.ts'
+import { reliableShare, type Stage } from './stage.ts'
+
+export interface Delivery extends KeyedRecord {
+  readonly member: string
+  readonly partition: number
+  readonly deliveryCount: number
+  /** When its fetch was sent. */
+  readonly sentMs: number
+  heldUntilMs: number
+}
+
+export interface Acknowledgement {
+  readonly delivery: Delivery
+  readonly type: AcknowledgeType
+}
+
+/** Takes the outcome of an acknowledgement. It is never called if the response is lost. */
+export type Answered = (isConfirmed: boolean, isInFetch: boolean) => void
+
+interface History {
+  readonly deliveries: Delivery[]
+  /** The members that have sent verdicts, and until when each verdict may have been on its way. */
+  readonly verdicts: Array<{ readonly member: string, untilMs: number }>
+  mayBeFinished: boolean
+  confirmedMs: number
+}
+
+export class ShareJudge {
+  /** The group must get all records from this offset on. It is Infinity until the group has certainly begun. */
+  dueFrom: number
+  /** The fetches that may have acquired records which no consumer has seen. */
+  doubtfulFetches = 0
+  readonly #stage: Stage
+  readonly #partition: number
+  readonly #resetTo: number
+  /** By value, which is unique even if a power loss gives an offset to another record. */
+  readonly #histories = new Map<string | undefined, History>()
+  /** Undefined in an unordered group. */
+  #byKey: Map<string, Delivery[]> | undefined
+
+  constructor (stage: Stage, partition: number, dueFrom: number, isOrdered: boolean) {
+    this.#stage = stage
+    this.#partition = partition
+    this.dueFrom = dueFrom
+    this.#resetTo = dueFrom === Infinity ? 0 : dueFrom
+    this.restartOrder(isOrdered)
+  }
+
+  restartOrder (isOrdered: boolean): void {
+    this.#byKey = isOrdered ? new Map() : undefined
+  }
+
+  delivered (delivery: Delivery): void {
+    const { offset, member, sentMs, key } = delivery
+    const { deliveries, verdicts, confirmedMs } = this.#historyOf(delivery)
+    const records = this.#records()
+    this.dueFrom = Math.min(this.dueFrom, offset)
+    if (!records.some(record => record.offset === offset && record.value === delivery.value && record.key === key)) {
+      this.#violate('AbortedNeverRead', `${member} got offset ${offset}, which is no committed record`)
+    }
+    // A verdict names no attempt, so one that the member has sent for an earlier delivery may end this one.
+    if (verdicts.some(verdict => verdict.member === member && verdict.untilMs > sentMs)) delivery.heldUntilMs = 0
+    const ofKey = key === undefined ? undefined : this.#byKey?.get(key) ?? this.#byKey?.set(key, []).get(key)
+    if (this.#isHeld(delivery)) {
+      const inheritsLocks = this.#byKey !== undefined || this.#stage.load.share!.inheritsLocks
+      if (inheritsLocks) this.#checkAlone(delivery, ofKey ?? deliveries)
+      if (ofKey !== undefined) this.#checkOrder(delivery, ofKey, records)
+    }
+    if (confirmedMs <= sentMs || offset < this.#resetTo) {
+      this.#violate('AcceptStays', `${member} got offset ${offset}, which was finished before its fetch`)
+    }
+    ofKey?.push(delivery)
+    this.#stage.count(deliveries.push(delivery) === 1 ? 'deliveries' : 'redeliveries')
+  }
+
+  /** Call it when the acknowledgement is sent. */
+  acknowledges ({ delivery, type }: Acknowledgement): Answered {
+    if (type === AcknowledgeType.renew) return this.#renews(delivery)
+    const { world } = this.#stage
+    const history = this.#historyOf(delivery)
+    const verdict = { member: delivery.member, untilMs: Infinity }
+    const finishes = type === AcknowledgeType.accept || type === AcknowledgeType.reject
+    history.verdicts.push(verdict)
+    history.mayBeFinished ||= finishes
+    for (const one of history.deliveries) if (one.member === delivery.member) one.heldUntilMs = 0
+    const sentMs = world.nowMs
+    return (isConfirmed, isInFetch) => {
+      // A fetch applies its acknowledgements before it acquires.
+      verdict.untilMs = isInFetch ? sentMs : world.nowMs
+      if (isConfirmed && finishes) history.confirmedMs = Math.min(history.confirmedMs, world.nowMs)
+    }
+  }
+
+  /** Takes the start offset that the coordinator reports. */
+  startSeen (startOffset: number): void {
+    this.dueFrom = Math.min(this.dueFrom, startOffset)
+    const first = this.firstDue()
+    if (first !== undefined && first.offset < startOffset) {
+      this.#violate('NothingSkipped', `the group is at ${startOffset}, but no consumer has finished ${first.offset}`)
+    }
+  }
+
+  /** Returns the first record that the group must still get. */
+  firstDue (records = this.#records()): KeyedRecord | undefined {
+    const { removedEnd = 0, cleanTo = 0, committed = [] } = this.#stage.logOf(this.#partition) ?? {}
+    const { deliveriesMax } = this.#stage.load.share!
+    const survivesCompaction = (record: KeyedRecord): boolean =>
+      committedRecords(committed, markersOf(committed))
+        .findLast(({ key, offset }) => key === record.key && offset < cleanTo) === record
+    return records.find(record => {
+      const { mayBeFinished, deliveries } = this.#historyOf(record)
+      if (mayBeFinished || record.offset < Math.max(this.dueFrom, removedEnd)) return false
+      if (deliveriesMax > 0 && deliveries.length + this.doubtfulFetches >= deliveriesMax) return false
+      return record.offset >= cleanTo || survivesCompaction(record)
+    })
+  }
+
+  #renews (delivery: Delivery): Answered {
+    const untilMs = this.#stage.world.nowMs + reliableShare * this.#stage.load.share!.lockMs
+    return isConfirmed => {
+      if (!isConfirmed || !this.#isHeld(delivery)) return
+      delivery.heldUntilMs = untilMs
+      this.#stage.count('renewals')
+    }
+  }
+
+  #checkAlone ({ member, offset }: Delivery, others: readonly Delivery[]): void {
+    const held = others.find(other => this.#isHeld(other))
+    if (held !== undefined) this.#violate('OneOfKey', `${member} got ${offset} while ${held.member} has ${held.offset}`)
+  }
+
+  #checkOrder ({ member, offset, key }: Delivery, others: readonly Delivery[], records: readonly KeyedRecord[]): void {
+    const got = `${member} got offset ${offset} of key ${key}`
+    const later = others.find(other => other.offset > offset)
+    const first = this.firstDue(records.filter(record => record.key === key && record.offset < offset))
+    if (later !== undefined) this.#violate('KeyOrder', `${got} after ${later.member} got ${later.offset}`)
+    if (first !== undefined) this.#violate('KeyOrder', `${got} before ${first.offset} is finished`)
+    this.#stage.count('ordered-deliveries')
+  }
+
+  #isHeld ({ heldUntilMs }: Delivery): boolean {
+    return this.#stage.world.nowMs < heldUntilMs
+  }
+
+  /** Returns the records that the group may read, as they were first committed. */
+  #records (): KeyedRecord[] {
+    const entries = this.#stage.logOf(this.#partition)?.committed ?? []
+    return this.#stage.load.share!.isolation === 'read_committed'
+      ? committedRecords(entries, markersOf(entries))
+      : entries.flatMap(recordsOf)
+  }
+
+  #historyOf ({ value }: KeyedRecord): History {
+    let history = this.#histories.get(value)
+    if (history === undefined) {
+      this.#histories.set(
+        value,
+        history = { deliveries: [], verdicts: [], mayBeFinished: false, confirmedMs: Infinity }
+      )
+    }
+    return history
+  }
+
+  #violate (invariant: string, message: string): void {
+    this.#stage.world.violate(invariant, `partition ${this.#partition}: ${message}`)
+  }
+}

@@ -1,0 +1,179 @@
+/** A share group's consumers, which come and go, and its operator. */
+import { alterShareGroupOffsets } from '../../../src/protocol/apis/alter-share-group-offsets.ts'
+import { deleteShareGroupOffsets } from '../../../src/protocol/apis/delete-share-group-offsets.ts'
+import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
+import { type Caller, outputTopic } from '../clients/caller.ts'
+import { visibleEndOf } from '../offset-view.ts'
+import type { Intervention, ShareShape } from './group-shape.ts'
+import { ShareConsumer, shareGroup } from './share-consumer.ts'
+import { ShareJudge } from './share-judge.ts'
+import { ShareWorker } from './share-worker.ts'
+import { heartbeatMs, progressMsMax, sessionMs, type Stage } from './stage.ts'
+import { writeKeys } from './writers.ts'
+
+export class ShareTeam {
+  readonly #stage: Stage
+  readonly #shape: ShareShape
+  readonly #operator: Caller
+  readonly #consumers = new Set<ShareConsumer>()
+  /** By partition. A reset replaces the list, and earlier consumers keep theirs. */
+  #judges: readonly ShareJudge[]
+  #starts: readonly number[] = []
+
+  constructor (stage: Stage) {
+    const { start, isOrdered } = this.#shape = stage.load.share!
+    const { length } = stage.partitions
+    this.#stage = stage
+    this.#operator = stage.connect('operator', shareGroup)
+    this.#judges = Array.from(
+      { length: length + Number(stage.load.addsPartition) },
+      (_, index) => new ShareJudge(stage, index, start === 'latest' && index < length ? Infinity : 0, isOrdered)
+    )
+  }
+
+  /** Sets the group up before any fault. */
+  async prepare (): Promise<void> {
+    const { isOrdered, inheritsLocks, start, isolation, lockMs, locksMax, deliveriesMax } = this.#shape
+    const stage = this.#stage
+    await stage.configure(this.#operator, {
+      'ringmq.share.order': isOrdered ? 'key' : 'none',
+      'ringmq.share.backoff.ms': 100,
+      'ringmq.share.inherit.locks': String(inheritsLocks),
+      'share.partition.max.record.locks': locksMax,
+      'share.auto.offset.reset': start,
+      'share.isolation.level': isolation,
+      'share.record.lock.duration.ms': lockMs,
+      'share.delivery.count.limit': deliveriesMax,
+      'share.session.timeout.ms': sessionMs,
+      'share.heartbeat.interval.ms': heartbeatMs
+    })
+    if (start === 'earliest') return
+    // After these fetches, the first partition must deliver all later records. The others begin during the faults.
+    await writeKeys(stage, 'old')
+    const first = await this.join()
+    for (let fetches = 0; fetches < 2; fetches++) await first.fetch(stage.leader)
+    this.#judges[0]!.dueFrom = stage.logOf(0)!.committedEnd
+    first.die()
+  }
+
+  /** Returns a member that fetches nothing by itself. */
+  async join (): Promise<ShareConsumer> {
+    const consumer = new ShareConsumer(this.#stage, this.#judges)
+    this.#consumers.add(consumer)
+    await this.#stage.until(() => consumer.assigned.length > 0)
+    return consumer
+  }
+
+  /** Works until the faults have ended. */
+  async work (): Promise<void> {
+    const stage = this.#stage
+    const { intervention, drill } = this.#shape
+    await drill?.(stage, this)
+    await this.#closeAll()
+    this.#fill()
+    if (intervention !== undefined) {
+      const atMs = stage.world.nowMs + 1000 + this.#operator.client.below(3000)
+      await this.#churn(() => stage.world.nowMs > atMs)
+      await this.intervene(intervention)
+      this.#fill()
+    }
+    await this.#churn(() => stage.isCalm)
+  }
+
+  /** Progress: after the faults, the group finishes all records, and its start offsets reach the ends. */
+  finish (): void {
+    const stage = this.#stage
+    const untilMs = stage.world.nowMs + progressMsMax
+    const endOf = (index: number): number => visibleEndOf(stage.logOf(index)!, Infinity)
+    const isBehind = (index: number): boolean =>
+      !(this.#starts[index]! >= endOf(index)) || this.#judges[index]!.firstDue() !== undefined
+    stage.world.complete('the start offsets are read', 2 * progressMsMax, async () => {
+      do await this.#observe(100)
+      while (stage.partitions.some(isBehind) && stage.world.nowMs < untilMs)
+      this.#judgeStarts()
+      for (const index of stage.partitions.filter(isBehind)) {
+        stage.world.violate('Progress', `partition ${index} stays at ${this.#starts[index]} of ${endOf(index)}`)
+      }
+      await this.#closeAll()
+    })
+  }
+
+  async intervene (what: Intervention): Promise<void> {
+    const stage = this.#stage
+    const { isOrdered, start } = this.#shape
+    const operator = this.#operator
+    await this.#closeAll()
+    const lostBefore = operator.unanswered
+    if (what === 'power-loss') await this.#loseWrites()
+    else if (what === 'change-order') {
+      await stage.configure(operator, { 'ringmq.share.order': isOrdered ? 'none' : 'key' })
+      for (const judge of this.#judges) judge.restartOrder(!isOrdered)
+    } else if (what === 'reset') {
+      const startOffset = operator.client.below(visibleEndOf(stage.logOf(0)!, Infinity) + 1)
+      const topics = [{ name: outputTopic, partitions: [{ index: 0, startOffset }] }]
+      await operator.insist('group', alterShareGroupOffsets, 0, { groupId: shareGroup, topics })
+      this.#judges = this.#judges.with(0, new ShareJudge(stage, 0, startOffset, isOrdered))
+    } else {
+      await operator.insist('group', deleteShareGroupOffsets, 0, {
+        groupId: shareGroup,
+        topics: [{ name: outputTopic }]
+      })
+      const dueFrom = start === 'latest' ? Infinity : 0
+      this.#judges = this.#judges.map((_, index) => new ShareJudge(stage, index, dueFrom, isOrdered))
+    }
+    // A request that is still on its way could reset the group again.
+    if (operator.unanswered > lostBefore) await stage.until(() => stage.isCalm)
+    stage.world.note(what, 0, () => `from ${this.#judges[0]!.dueFrom}`)
+    stage.count(what)
+  }
+
+  /** The only broker loses its power. Other records take the lost offsets, sometimes before the next fetch. */
+  async #loseWrites (): Promise<void> {
+    const stage = this.#stage
+    const restart = stage.strike('crash', stage.leader)
+    stage.watch.forget()
+    restart()
+    for (const judge of this.#judges) judge.restartOrder(this.#shape.isOrdered)
+    await writeKeys(stage, ...Array<string>(this.#operator.client.pick(1, 20)).fill('k0'))
+  }
+
+  async #churn (isOver: () => boolean): Promise<void> {
+    const stage = this.#stage
+    for (const stepMs = 300; !isOver(); await this.#observe(stepMs)) {
+      for (const consumer of this.#consumers) {
+        if (!stage.mishap(stepMs / stage.load.lifeMs)) continue
+        this.#consumers.delete(consumer)
+        if (stage.mishap(0.5)) consumer.die()
+        else stage.world.spawn(() => consumer.close())
+        stage.count('replaced-consumers')
+      }
+      this.#fill()
+    }
+  }
+
+  #fill (): void {
+    while (this.#consumers.size < this.#shape.consumers) {
+      const consumer = new ShareConsumer(this.#stage, this.#judges)
+      this.#consumers.add(consumer)
+      new ShareWorker(this.#stage, consumer).start()
+    }
+  }
+
+  async #closeAll (): Promise<void> {
+    await Promise.all(Array.from(this.#consumers, consumer => consumer.close()))
+    this.#consumers.clear()
+  }
+
+  async #observe (afterMs: number): Promise<void> {
+    await this.#operator.pause(afterMs)
+    const groups = [{ groupId: shareGroup, topics: [{ name: outputTopic, partitionIndexes: this.#stage.partitions }] }]
+    const response = await this.#operator.attempt('group', offsetFetch, 9, { groups })
+    this.#starts = response?.groups[0]!.topics[0]!.partitions.map(({ committedOffset }) => committedOffset) ?? []
+    // After a power loss, the stored offset is too high until the leader has corrected it.
+    if (!this.#stage.counts.has('power-loss')) this.#judgeStarts()
+  }
+
+  #judgeStarts (): void {
+    for (const [index, offset] of this.#starts.entries()) if (offset >= 0) this.#judges[index]!.startSeen(offset)
+  }
+}

@@ -1,0 +1,121 @@
+/** KIP-848 groups and share groups. */
+import * as drills from '../groups/drills.ts'
+import { groupConfig, type GroupProtocolsShape, type MembersShape, type ShareShape } from '../groups/group-shape.ts'
+import type { Shape } from '../swarm.ts'
+import { alone } from './clients.ts'
+import { type Scenario, times } from './scenario.ts'
+
+type Setting = Omit<Scenario, 'story'>
+type Load = Partial<GroupProtocolsShape>
+
+function setting (load: Load, more: Partial<Shape>): Setting {
+  const groupProtocols: GroupProtocolsShape = {
+    keys: 3,
+    isCompacted: false,
+    writePauseMs: Infinity,
+    transactionPauseMs: Infinity,
+    deletePauseMs: Infinity,
+    delayedShare: 0,
+    addsPartition: false,
+    lifeMs: 3000,
+    lostShare: 0,
+    ...load
+  }
+  const config = { ...groupConfig, logSegmentBytes: 1 << 20, raftCheckQuorum: false }
+  return { subject: 'groups', script: [], shape: { isBrief: true, config, ...more, groupProtocols } }
+}
+
+function members (changes: Partial<MembersShape>, load: Load, more: Partial<Shape>): Setting {
+  const usual = {
+    count: 3,
+    assignor: 'uniform',
+    revokeMs: 800,
+    changesProtocol: false,
+    changesCoordinator: false
+  } as const
+  return setting({ ...load, members: { ...usual, ...changes } }, { partitions: 4, replicas: 1, ...more })
+}
+
+function shared (changes: Partial<ShareShape>, load: Load = {}, more: Partial<Shape> = {}): Setting {
+  const share: ShareShape = {
+    consumers: 2,
+    isOrdered: true,
+    inheritsLocks: false,
+    start: 'earliest',
+    isolation: 'read_committed',
+    lockMs: 3000,
+    locksMax: 2000,
+    deliveriesMax: 0,
+    limits: {},
+    readMs: 0,
+    repeatedShare: 0,
+    failingShare: 0,
+    slowShare: 0,
+    ...changes
+  }
+  return setting({ ...load, share }, more)
+}
+
+export const groups = {
+  'restless-members': {
+    story: 'members of a KIP-848 group come and go, revoke slowly, lose responses, and change the protocol',
+    ...members({ changesProtocol: true }, { lostShare: 0.15 }, alone),
+    script: [{ waitMs: 25_000 }]
+  },
+  'lost-assignments': {
+    story: 'the members of a KIP-848 group lose half of their responses',
+    ...members({ revokeMs: 10 }, { lostShare: 0.5, lifeMs: 20_000 }, alone),
+    script: [{ waitMs: 1000 }]
+  },
+  'coordinator-loses-power': {
+    story: 'the coordinator of a KIP-848 group loses its power again and again while its disk is slow',
+    ...members({ revokeMs: 10 }, { lifeMs: 1500 }, alone),
+    script: times(
+      8,
+      { waitMs: 700 },
+      { fault: 'stalled-disk', on: 'first', forMs: 300 },
+      { fault: 'crash', on: 'first' }
+    )
+  },
+  'uninformed-coordinator': {
+    story: 'a settled group moves to a coordinator that does not know the newest partition',
+    ...members({ changesCoordinator: true }, {}, { partitions: 2 })
+  },
+  'shared-transactions': {
+    story: 'a share group reads transactions, while its coordinator gets old saves again',
+    ...shared({ isOrdered: false, repeatedShare: 0.5 }, { writePauseMs: 100, transactionPauseMs: 200 }, alone),
+    script: [{ waitMs: 1000 }]
+  },
+  'renewal-before-leader-change': {
+    story: 'a slow consumer renews its lock just before the leader changes',
+    ...shared({ drill: drills.renewBeforeLeaderChange })
+  },
+  'deposed-share-leader': {
+    story: 'a consumer fetches from a deposed leader that still reaches the coordinator',
+    ...shared({ drill: drills.fetchFromDeposedLeader, isOrdered: false })
+  },
+  'deposed-ordered-leader': {
+    story: 'a deposed leader still has a key that its successor has finished',
+    ...shared({ drill: drills.fetchFromDeposedLeader })
+  },
+  'locked-record-compacted': {
+    story: 'compaction removes a locked record from the log of the next leader',
+    ...shared({ drill: drills.compactLockedRecord, lockMs: 5000 }, { isCompacted: true })
+  },
+  'uncompacted-share-leader': {
+    story: 'the next leader still has a record that its predecessor has skipped as compacted',
+    ...shared({ drill: drills.electUncompactedReplica }, { isCompacted: true })
+  },
+  'compaction-during-share-read': {
+    story: 'compaction replaces a segment that a share group is about to read',
+    ...shared({ drill: drills.compactDuringRead, readMs: 2000 }, { isCompacted: true }, alone)
+  },
+  'restart-at-latest': {
+    story: 'a broker restarts between the first fetch of a group at `latest` and its first record',
+    ...shared({ drill: drills.restartBeforeFirstRecord, start: 'latest' }, {}, alone)
+  },
+  'accepted-records-lost': {
+    story: 'a power loss takes accepted records, and others get their offsets',
+    ...shared({ drill: drills.loseAcceptedRecords, isOrdered: false }, {}, { ...alone, flush: 'os' })
+  }
+} as const satisfies Record<string, Scenario>

@@ -1,0 +1,34 @@
+/** The shapes that an option selects in place of the general one. */
+import { backupShapeOf } from './backups/backup-shape.ts'
+import { compactedShapeOf } from './compaction-shape.ts'
+import { denseShapeOf } from './dense-shape.ts'
+import { groupShapeOf } from './groups/group-shape.ts'
+import { journalShapeOf } from './journal-shape.ts'
+import { offsetsShapeOf } from './offsets-shape.ts'
+
+export interface ShapeOptions {
+  /** Whether the seed's clients use a compacted topic instead of the features that it would draw. */
+  readonly compaction?: boolean | undefined
+  /** Whether the seed is a short one that concentrates on journals. */
+  readonly journal?: boolean | undefined
+  /** Whether the seed is a short one with all of schedules, conditions and flows. */
+  readonly workflows?: boolean | undefined
+  /** Whether the seed is a short one that concentrates on the offsets that clients see. */
+  readonly offsets?: boolean | undefined
+  /** Whether the seed is a short one that makes backups and restores one. */
+  readonly backups?: boolean | undefined
+  /** Whether the seed is a short one with KIP-848 groups and share groups. */
+  readonly groups?: boolean | undefined
+}
+
+export const shapes = {
+  compaction: compactedShapeOf,
+  journal: journalShapeOf,
+  workflows: denseShapeOf,
+  offsets: offsetsShapeOf,
+  backups: backupShapeOf,
+  groups: groupShapeOf
+}
+type ShapeName = keyof typeof shapes
+export const shapeNameOf = (options: ShapeOptions): ShapeName | undefined =>
+  (Object.keys(shapes) as ShapeName[]).find(name => options[name])
