@@ -9,7 +9,7 @@ import type { ShareMemory } from './memory.ts'
 export interface ShareReplica
   extends Pick<Replica, 'role' | 'established' | 'highWatermark' | 'confirmedRound' | 'readIndex' | 'cannotRead'>
 {
-  readonly log: Pick<Log, 'termAt' | 'epochEndOffset' | 'skipHidden'>
+  readonly log: Pick<Log, 'firstOffset' | 'termAt' | 'epochEndOffset' | 'skipHidden'>
 }
 
 /** The log as clients see it. */

@@ -105,7 +105,9 @@ export class StateStore implements GroupFacts {
   /** Returns how far this log has the records that a state describes. After a power loss, others take their offsets. */
   survivingEnd ({ term }: SavedState): number {
     const { log, highWatermark } = this.#ports.replica
-    return Math.min(highWatermark, log.epochEndOffset(term as Term)?.endOffset ?? Infinity)
+    if (term < 0) return highWatermark
+    // If the log has only later terms, the state describes none of its records.
+    return Math.min(highWatermark, log.epochEndOffset(term as Term)?.endOffset ?? log.firstOffset)
   }
 
   /** Returns the state in which this leader takes over a record. */

@@ -117,6 +117,9 @@ t.test('records that took the offsets of lost ones are delivered', async t => {
   leader.compact(2)
   leader.termEnd = leader.visible.visibleEnd = 2
   t.same(leader.append('xyz').take('A'), [2, 3, 4])
+  leader.changeLeader()
+  leader.termEnd = leader.visible.visibleEnd = leader.batches.length = 0
+  t.same(leader.append('uv').take('A'), [0, 1], 'also if the whole term was lost')
 })
 
 t.test('a failed read skips nothing, and a damaged batch is reported instead of delivered', async t => {

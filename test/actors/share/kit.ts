@@ -54,8 +54,9 @@ export class Leader {
     readIndex: () => 1,
     cannotRead: (offset: number) => this.reports.push(`damaged ${offset}`),
     log: {
+      firstOffset: 0,
       termAt: () => 1,
-      epochEndOffset: () => ({ endOffset: this.termEnd }),
+      epochEndOffset: () => this.termEnd === 0 ? undefined : { endOffset: this.termEnd },
       skipHidden: (offset: number) => offset
     }
   }
