@@ -243,7 +243,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       condition: `A key of an ordered share group has failed for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
         'or is stuck and holds up all other keys',
       remedy: '"ringmq group keys" shows the key. Fix its handler, or skip the message with the group setting ' +
-        'share.delivery.count.limit.',
+        'share.delivery.count.limit, which applies to all keys.',
       forMs: 0,
       promql: 'max by (job, consumergroup, topic, partition) (ringmq_consumergroup_blocked_offset)',
       template: 'A key of a share group is blocked at offset {{ $value | printf "%.0f" }}',

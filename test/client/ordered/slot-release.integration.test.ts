@@ -67,6 +67,17 @@ t.test('a running producer follows the release, and keeps the order of what it h
   }
 })
 
+t.test('a share group holds up a release until it has finished all messages', async t => {
+  const { admin, commit } = await open(t, 'shared')
+  const startAt = async (offset: number): Promise<void> =>
+    await new GroupAdmin(cluster).commit('workers', [{ topic: 'shared', partition: 0, offset }], 'share')
+  await commit('shared', 4)
+  await startAt(3)
+  await t.rejects(admin.releaseSlots('shared', { deleteMessages }), refusal(/group workers has not committed all/))
+  await startAt(4)
+  t.same(await admin.releaseSlots('shared', { deleteMessages }), { freed: 4, kept: 0 })
+})
+
 t.test('delayed messages hold up a release, and follow one', async t => {
   const { client, admin, producer, commit } = await open(t, 'delays')
   const sendLater = async (messageGroup: string) =>

@@ -41,6 +41,7 @@ t.test('GET creates nothing', async t => {
     'transactions/a'
   ]
   for (const path of absent) t.equal((await api(`GET /${path}`)).status, 404, path)
+  await ok('GET /groups/a/settings')
   t.same(await cluster.topics(null), [])
 })
 

@@ -65,33 +65,6 @@ const tasks: Record<string, Task> = {
     await tab.control('Close').click()
   },
 
-  async 'finds a blocked key, and skips its message' (t, { tab, client, browser, origin }) {
-    const admin = client.admin()
-    await blockGroup(t, client, hostile('anna'))
-    const keysIn = ({ page }: Tab): Locator => page.getByRole('table', { name: 'Blocked keys' })
-    await tab.go('Consumer groups', 'accounts')
-    await checkText(t, keysIn(tab), shown('anna'), 'payments/0 at 1', 'Failing for')
-    await tab.audit()
-
-    const right = { principal: 'User:watcher', operation: 'Describe' } as const
-    await admin.setUser('watcher', { password: 'a long password' })
-    await admin.createAcls([
-      { ...right, resourceType: 'Group', resourceName: 'accounts' },
-      { ...right, resourceType: 'Topic', resourceName: 'payments' }
-    ])
-    const watcher = await Tab.open(t, browser, origin)
-    watcher.expectError(/status of 403/)
-    await watcher.logIn('watcher', 'a long password', '/ui/groups/accounts')
-    await checkText(t, keysIn(watcher), 'Not readable', 'payments/0 at 1')
-    t.notMatch(await watcher.page.content(), 'anna')
-
-    await tab.control('Settings').click()
-    await tab.control('Edit share.delivery.count.limit').click()
-    await tab.fill({ Value: '1' })
-    await tab.submit('Save')
-    await until(async () => (await admin.getGroupInfo('accounts'))!.offsets.every(({ unfinished }) => unfinished === 0))
-  },
-
   async 'resets a group, after a preview' (t, { tab, client, createTopic }) {
     const committed = async () => (await client.admin().getGroupInfo('mailer'))?.offsets[0]?.offset
     await createTopic('mails')
@@ -422,6 +395,33 @@ const tasks: Record<string, Task> = {
     await tab.page.getByText('No messages yet').waitFor()
     await tab.audit()
     await until(async () => (await topicNames()).includes('typed'))
+  },
+
+  async 'finds a blocked key, and skips its message' (t, { tab, client, browser, origin }) {
+    const admin = client.admin()
+    await blockGroup(t, client, hostile('anna'))
+    const keysIn = ({ page }: Tab): Locator => page.getByRole('table', { name: 'Blocked keys' })
+    await tab.go('Consumer groups', 'accounts')
+    await checkText(t, keysIn(tab), shown('anna'), 'payments/0 at 1', 'Failing for')
+    await tab.audit()
+
+    const right = { principal: 'User:watcher', operation: 'Describe' } as const
+    await admin.setUser('watcher', { password: 'a long password' })
+    await admin.createAcls([
+      { ...right, resourceType: 'Group', resourceName: 'accounts' },
+      { ...right, resourceType: 'Topic', resourceName: 'payments' }
+    ])
+    const watcher = await Tab.open(t, browser, origin)
+    watcher.expectError(/status of 403/)
+    await watcher.logIn('watcher', 'a long password', '/ui/groups/accounts')
+    await checkText(t, keysIn(watcher), 'Not readable', 'payments/0 at 1')
+    t.notMatch(await watcher.page.content(), 'anna')
+
+    await tab.control('Settings').click()
+    await tab.control('Edit share.delivery.count.limit').click()
+    await tab.fill({ Value: '1' })
+    await tab.submit('Save')
+    await until(async () => (await admin.getGroupInfo('accounts'))!.offsets.every(({ unfinished }) => unfinished === 0))
   },
 
   async 'works on a phone' (t, { browser, origin, folder, queue, buryJob }) {

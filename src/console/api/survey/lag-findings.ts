@@ -110,7 +110,7 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
 function failingFinding ({ topic, partition, offset, waiting }: Group['blockedKeys'][number]): string {
   const effect = waiting === 0 ? '.' : `, and holds up ${waiting} more of its key.`
   return `The message at offset ${offset} of ${topic}/${partition} has failed${effect} If it keeps failing, fix the ` +
-    'handler, or skip the message with the setting share.delivery.count.limit.'
+    'handler, or skip the message with the setting share.delivery.count.limit, which applies to all keys.'
 }
 
 function speedFinding (inRate: number, outRate: number | null, group: Group): [code: string, detail: string] {

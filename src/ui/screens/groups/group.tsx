@@ -115,7 +115,7 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
           cell: row => readerOf(row) ?? <span class='muted'>No member</span>
         },
         { title: 'Progress', width: 132, isMinor: true, cell: row => <Progress partition={row} /> },
-        numberColumn(group.type === 'share' ? 'Done up to' : 'Committed', row => row.committed, { isMinor: true }),
+        numberColumn(group.type === 'share' ? 'Start offset' : 'Committed', row => row.committed, { isMinor: true }),
         numberColumn('End', row => row.end, { width: 100, isMinor: true }),
         ...lagColumns<Partition>(),
         actionsColumn(
