@@ -140,6 +140,14 @@ groups:
         annotations:
           summary: The lag of a consumer group that was active within 24 h keeps rising, and exceeds 60 s
           description: The consumers are gone, stuck or too slow. Check them, or add more. Delete a group that is not needed.
+      - alert: RingMQKeyBlocked
+        expr: max by (job, consumergroup, topic, partition) (ringmq_consumergroup_blocked_offset)
+        labels:
+          severity: warning
+        annotations:
+          summary: A key of a share group is blocked at offset {{ $value | printf "%.0f" }}
+          description: '"ringmq group keys" shows the key. Fix its handler, or skip the message with the group setting
+            share.delivery.count.limit, which applies to all keys.'
       - alert: RingMQJobsWaiting
         expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0 unless ringmq_tube_limited
           == 1)
