@@ -96,7 +96,7 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
 
   await until(async () => (await active()).includes('RingMQKeyBlocked'))
   t.match((await rules()).find(({ name }) => name === 'RingMQKeyBlocked').alerts, [{
-    labels: { consumergroup: 'accounts', topic: 'payments', partition: '0' },
+    labels: { consumergroup: 'accounts', topic: 'transfers', partition: '0' },
     annotations: { summary: /at offset 1$/ }
   }])
   await stopBlocked()

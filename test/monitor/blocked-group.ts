@@ -4,12 +4,12 @@ import type { RingMQ } from '../../src/index.ts'
 import { until } from '../until.ts'
 
 /**
- * Creates the topic `payments`. In each partition, `key` has the offsets 1 to 3, and the group `accounts` fails at the
+ * Creates the topic `transfers`. In each partition, `key` has the offsets 1 to 3, and the group `accounts` fails at the
  * first of them. It finishes the offsets 0, 4 and 5.
  * @returns a function that stops the consumer
  */
 export async function blockGroup (t: Test, client: RingMQ, key: string, partitions = 1): Promise<() => Promise<void>> {
-  const [admin, producer, topic] = [client.admin(), client.producer(), 'payments']
+  const [admin, producer, topic] = [client.admin(), client.producer(), 'transfers']
   await admin.createTopic({ name: topic, partitions })
   for (let partition = 0; partition < partitions; partition++) {
     await Promise.all(['a', key, key, key, 'b', 'c'].map(key => producer.send({ topic, partition, key, value: 'x' })))

@@ -43,11 +43,11 @@ t.test('each group shows its type and members', async t => {
   await new Coordinator(cluster, 'group', 'billing').request(async connection => {
     const response = await connection.request(consumerGroupHeartbeat, 1, {
       ...join,
-      subscribedTopicNames: ['payments']
+      subscribedTopicNames: ['transfers']
     })
     check(response.errorCode)
   })
-  await run('group reset-offsets copies --topic payments --to-latest --execute')
+  await run('group reset-offsets copies --topic transfers --to-latest --execute')
   const expected = [{ type: 'share', members: 1 }, { type: 'consumer', members: 1 }, { type: 'classic', members: 0 }]
   t.match(await json('group list'), expected)
   t.match((await complete('GET /groups')).items, expected)
@@ -60,7 +60,7 @@ t.test('each group shows its type and members', async t => {
   await new Coordinator(cluster, 'group', 'billing').request(async connection => {
     check((await connection.request(consumerGroupHeartbeat, 1, { ...join, memberEpoch: -1 })).errorCode)
   })
-  t.match(await run('group reset-offsets billing --topic payments --to-offset 5 --execute'), { code: 0 })
+  t.match(await run('group reset-offsets billing --topic transfers --to-offset 5 --execute'), { code: 0 })
   t.match(await json('group describe billing'), [{ lag: 3 }])
   t.match(await run('group delete billing'), { code: 0 })
 })
@@ -68,33 +68,33 @@ t.test('each group shows its type and members', async t => {
 t.test('the lag of a share group leaves out finished messages', async t => {
   await until(async () => (await json('group describe accounts'))[0].lag === 9)
   await until(async () => (await complete('GET /groups')).items[0].lag === 9)
-  await until(async () => (await complete('GET /topics/payments')).lag === 9)
+  await until(async () => (await complete('GET /topics/transfers')).lag === 9)
   t.match(await run('group describe accounts'), { stdout: /first unfinished/, stderr: /group keys accounts/ })
   await until(async () => {
     const pages = await Promise.all(addresses.map(async one => await (await fetch(`http://${one}/metrics`)).text()))
     return pages.some(page =>
       page.includes('lag_sum{consumergroup="accounts"} 9\n') &&
-      /blocked_offset\{consumergroup="accounts",topic="payments",partition="\d"\} 1\n/.test(page)
+      /blocked_offset\{consumergroup="accounts",topic="transfers",partition="\d"\} 1\n/.test(page)
     )
   })
 })
 
 t.test('the blocked key is shown as text, and the alert names only its offset', async t => {
-  const blocked = { topic: 'payments', offset: 1, waiting: 2, isWindowFull: false, reason: /^failing for / }
+  const blocked = { topic: 'transfers', offset: 1, waiting: 2, isWindowFull: false, reason: /^failing for / }
   t.match(await json('group keys accounts'), { keys: Array(3).fill({ ...blocked, key }) })
   t.match((await run('group keys accounts')).stdout, String.raw`"anna\u001b[2J"`)
   t.match(await complete('GET /groups/accounts'), {
     blockedKeys: Array(3).fill({ ...blocked, key: { text: key } }),
     findings: [{ code: 'key-failing' }]
   })
-  t.match(await alerts(), { length: 1, 0: { subject: 'accounts', summary: /offset 1 of payments\/\d/ } })
+  t.match(await alerts(), { length: 1, 0: { subject: 'accounts', summary: /offset 1 of transfers\/\d/ } })
   t.notMatch(JSON.stringify(await alerts()), 'anna')
 })
 
 t.test('the alert sees partitions that other brokers lead', async t => {
   const { coordinator } = (await admin.getGroupInfo('accounts'))!
-  const local = (await admin.getTopicInfo('payments')).partitions.find(({ leader }) => leader === coordinator.id)
-  if (local !== undefined) await admin.deleteRecords('payments', { [local.index]: 6 })
+  const local = (await admin.getTopicInfo('transfers')).partitions.find(({ leader }) => leader === coordinator.id)
+  if (local !== undefined) await admin.deleteRecords('transfers', { [local.index]: 6 })
   await t.resolves(until(async () => (await alerts()).some(({ summary }) => !summary.includes(`/${local?.index} `))))
 })
 
@@ -137,7 +137,7 @@ t.test('a full window is named as the reason', async t => {
 })
 
 t.test('the offsets of a share group change only by a reset or deletion, while it is empty', async t => {
-  t.match(await run('group delete accounts --topic payments'), { stderr: /has 1 member/ })
+  t.match(await run('group delete accounts --topic transfers'), { stderr: /has 1 member/ })
   t.equal((await api('POST /groups/accounts/reset', { to: 'earliest' })).status, 409)
   await stop()
   await admin.createTopic({ name: 'refunds', partitions: 1 })
@@ -154,8 +154,8 @@ t.test('the offsets of a share group change only by a reset or deletion, while i
   t.match((await api('PUT /groups/accounts/offsets', commit)).json, { status: 409, detail: /a share group/ })
   t.equal((await api('POST /groups/accounts/read', { topic: 'refunds' })).status, 409)
   t.match(await run('consume refunds --group accounts'), { stderr: /is a share group/ })
-  t.match(await run('group delete accounts --topic payments:0'), { stderr: /only for a whole topic/ })
-  t.match(await run('group delete accounts --topic payments'), { stdout: /deleted 3/ })
+  t.match(await run('group delete accounts --topic transfers:0'), { stderr: /only for a whole topic/ })
+  t.match(await run('group delete accounts --topic transfers'), { stdout: /deleted 3/ })
   await ok('DELETE /groups/accounts/offsets/refunds')
   t.same(await offsets(), [])
   t.match(await run('group delete accounts'), { code: 0 })

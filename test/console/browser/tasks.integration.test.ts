@@ -402,19 +402,19 @@ const tasks: Record<string, Task> = {
     await blockGroup(t, client, hostile('anna'))
     const keysIn = ({ page }: Tab): Locator => page.getByRole('table', { name: 'Blocked keys' })
     await tab.go('Consumer groups', 'accounts')
-    await checkText(t, keysIn(tab), shown('anna'), 'payments/0 at 1', 'Failing for')
+    await checkText(t, keysIn(tab), shown('anna'), 'transfers/0 at 1', 'Failing for')
     await tab.audit()
 
     const right = { principal: 'User:watcher', operation: 'Describe' } as const
     await admin.setUser('watcher', { password: 'a long password' })
     await admin.createAcls([
       { ...right, resourceType: 'Group', resourceName: 'accounts' },
-      { ...right, resourceType: 'Topic', resourceName: 'payments' }
+      { ...right, resourceType: 'Topic', resourceName: 'transfers' }
     ])
     const watcher = await Tab.open(t, browser, origin)
     watcher.expectError(/status of 403/)
     await watcher.logIn('watcher', 'a long password', '/ui/groups/accounts')
-    await checkText(t, keysIn(watcher), 'Not readable', 'payments/0 at 1')
+    await checkText(t, keysIn(watcher), 'Not readable', 'transfers/0 at 1')
     t.notMatch(await watcher.page.content(), 'anna')
 
     await tab.control('Settings').click()
