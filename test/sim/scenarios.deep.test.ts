@@ -23,6 +23,14 @@ t.test('a seed with workflows violates nothing, and gives the same run each time
   t.equal((await run()).outcome?.digest, outcome?.digest)
 })
 
+t.test('seeds with the new group protocols violate nothing, and give the same run each time', async t => {
+  for (let seed = firstSeed; seed < firstSeed + 10; seed++) {
+    const { outcome, error } = await runSeed(seed, { groups: true })
+    t.same(error === undefined ? [] : failureLines(seed, error, ' --groups'), [])
+    if (seed < firstSeed + 3) t.equal((await runSeed(seed, { groups: true })).outcome?.digest, outcome?.digest)
+  }
+})
+
 t.test('a seed with backups violates nothing, and gives the same run each time', async t => {
   const run = async () => await runSeed(firstSeed, { backups: true })
   const { outcome, error } = await run()

@@ -28,7 +28,11 @@ export async function fetchFromDeposedLeader (stage: Stage, team: ShareTeam): Pr
   const deposed = bystander(stage)
   await stage.handOver(deposed)
   // Its saves get higher sequence numbers than its successor's.
-  for (let left = 4 + stage.admin.client.below(4); left > 0; left--) await pass(stage, stale, 'b')
+  await writeKeys(stage, 'b')
+  const held = await take(stage, stale)
+  for (let left = 8 + stage.admin.client.below(6); left > 0; left--) {
+    await stale.acknowledge(deposed, held, left > 1 ? AcknowledgeType.renew : AcknowledgeType.accept)
+  }
   await writeKeys(stage, 'a', 'a')
   const mend = stage.strike('lost-raft-messages', deposed)
   await stage.until(() => stage.leader !== deposed)
@@ -69,13 +73,16 @@ export async function compactDuringRead (stage: Stage, team: ShareTeam): Promise
   // After a restart, the records are only in a file.
   stage.strike('kill', stage.leader)()
   const consumer = await team.join()
+  await stage.until(() => stage.world.noted('round-waits', stage.leader.number) > 0)
   await consumer.fetch(stage.leader)
   resume()
 }
 
-export async function restartBeforeFirstRecord (stage: Stage): Promise<void> {
+export async function restartBeforeFirstRecord (stage: Stage, team: ShareTeam): Promise<void> {
   stage.strike('kill', stage.leader)()
   await writeKeys(stage, 'a')
+  await (await team.join()).fetch(stage.leader)
+  await writeKeys(stage, 'b')
 }
 
 export async function loseAcceptedRecords (stage: Stage, team: ShareTeam): Promise<void> {

@@ -82,6 +82,8 @@ export function groupShapeOf (world: World): Shape {
     ...apart ? [] : pick([], ['lost-raft-messages']),
     ...feature === 'compaction' ? ['late-cleaner'] : []
   ]
+  // A window renumbers its rows only after 64 records.
+  const isBulky = apart && pick(true, false, false, false)
   const hasTransactions = feature === 'transactions' || (feature !== 'none' && pick(true, false, false, false))
   return shapeOfScenario({
     shape: {
@@ -102,13 +104,13 @@ export function groupShapeOf (world: World): Shape {
         raftCheckQuorum: pick(true, true, false)
       },
       diskMs: pick(0.1, 1),
-      recordsMax: pick(1, 3, 6),
+      recordsMax: isBulky ? 16 : pick(1, 3, 6),
       changePauseMs: apart ? Infinity : pick(Infinity, 1200),
       groupProtocols: {
         share: kind === 'members' ? undefined : drawShare(pick, losesWrites),
         members: kind === 'share' ? undefined : drawMembers(pick),
         isCompacted: feature === 'compaction',
-        keys: pick(1, 3, 3, 10),
+        keys: isBulky ? 20 : pick(1, 3, 3, 10),
         writePauseMs: kind === 'members' ? Infinity : pick(200, 400),
         transactionPauseMs: hasTransactions ? 500 : Infinity,
         deletePauseMs: feature === 'deletions' ? 1000 : Infinity,

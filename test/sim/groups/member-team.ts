@@ -2,6 +2,7 @@
  * The members of a KIP-848 consumer group, which come and go.
  *
  * GroupSettles: after the faults, the members own all partitions in equal shares, and a new coordinator revokes none.
+ * At no time is a member fenced that has met its deadlines.
  */
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'

@@ -44,6 +44,8 @@ export class Member implements Owner {
   /** The partitions that the coordinator was last told of. Undefined if the next request must have all fields. */
   #reported: string | undefined
   #revokedAtMs = Infinity
+  /** A join that arrives late changes the member's epoch behind its back. */
+  #mayJoinLate = false
   #isAlive = true
 
   constructor (stage: Stage, owners: Owners, instanceId: string | null) {
@@ -102,6 +104,7 @@ export class Member implements Owner {
         `-> ${response?.errorCode} at ${response?.memberEpoch} [${String(assigned)}]`
     )
     this.#reported = undefined
+    this.#mayJoinLate ||= response === undefined && request.memberEpoch === 0
     if (fencing.has(response?.errorCode)) this.#loseAll()
     if (response?.errorCode !== ErrorCode.NONE || !this.#isAlive) return retryMs
     this.#reported = String(partitions)
@@ -163,6 +166,9 @@ export class Member implements Owner {
   }
 
   #loseAll (): void {
+    if (this.#isAlive && this.#caller.nowMs < this.leaseEndMs && !this.#mayJoinLate) {
+      this.#stage.world.violate('GroupSettles', `${this.name} is fenced although it has met every deadline`)
+    }
     this.#epoch = 0
     this.#assigned = []
     this.#tenures = []

@@ -112,7 +112,7 @@ export const groups = {
   },
   'restart-at-latest': {
     story: 'a broker restarts between the first fetch of a group at `latest` and its first record',
-    ...shared({ drill: drills.restartBeforeFirstRecord, start: 'latest' }, {}, alone)
+    ...shared({ drill: drills.restartBeforeFirstRecord, start: 'latest', lockMs: 1000 }, {}, alone)
   },
   'accepted-records-lost': {
     story: 'a power loss takes accepted records, and others get their offsets',
