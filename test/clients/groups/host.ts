@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { compileJava, startJava } from '../../ecosystem/java.ts'
 import { Program } from '../../ecosystem/program.ts'
 import type { Rig } from '../../ecosystem/rig.ts'
-import { buildGoProgram, goProgram } from '../go.ts'
+import { goClients, goProgram } from '../go.ts'
 import { javaSettings, librdkafkaSettings } from '../login-settings.ts'
 import { type Login, loginVariable } from '../login.ts'
 import { security } from '../platformatic.ts'
@@ -52,7 +52,7 @@ export class Host {
   /** Installs and compiles what the hosts of these clients need. */
   static async prepare (rig: Rig, clients: readonly ClientName[]): Promise<void> {
     if (clients.includes('java')) await compileJava(rig, join(sources, 'java', 'Host.java'), 'ecosystem')
-    if (clients.includes('franz-go')) await buildGoProgram('franz')
+    if (clients.includes('franz-go')) await goClients.find(({ name }) => name === 'franz-go')!.prepare!()
     if (clients.includes('confluent-kafka')) await preparePython()
   }
 

@@ -10,6 +10,7 @@ const commitIntervalMs = 500
 const open = new Set()
 
 const report = (...words) => writeSync(1, `${Date.now()} ${words.join(' ')}\n`)
+const causesOf = error => [...new Set([error.message, ...error.errors?.flatMap(causesOf) ?? []])]
 
 /** One consumer, from its start until its first error. */
 class Attempt {
@@ -37,7 +38,7 @@ class Attempt {
   }
 
   async run () {
-    const log = error => console.error(Date.now(), this.#name, error)
+    const log = error => console.error(Date.now(), this.#name, causesOf(error))
     await Promise.race([this.#consume(), this.#failure.promise]).catch(log)
     this.#isOver = true
     this.#own(new Set())

@@ -34,12 +34,15 @@ export class Service {
     await this.settles(protocol)
   }
 
-  /** Replaces each consumer in turn. An old one closes when its successor has read a record. */
+  /** Replaces the consumers, one or two at a time. An old one closes when its successor has read a record. */
   async deploy (): Promise<void> {
-    for (let i = 0; i < instances; i++) {
-      const name = this.#host.open('consumer')
-      await this.#rig.eventually(() => assert.ok(this.history.readers.has(name), `${name} has read nothing`))
-      await this.#host.close(1)
+    for (let left = instances; left > 0;) {
+      const names = Array.from({ length: Math.min(left, 1 + this.#rig.below(2)) }, () => this.#host.open('consumer'))
+      for (const name of names) {
+        await this.#rig.eventually(() => assert.ok(this.history.readers.has(name), `${name} has read nothing`))
+      }
+      await this.#host.close(names.length)
+      left -= names.length
     }
   }
 

@@ -33,13 +33,9 @@ export async function survivesKills (rig: Rig, size: KillsSize): Promise<void> {
     lockMs: size.lockMs
   })
   const { history, hosts } = queue
-  const fill = async (host: Host): Promise<void> => {
-    for (let i = 0; i < size.consumersPerJvm; i++) host.open(i % 2 === 0 ? 'explicit' : 'confirming')
-    await rig.eventually(() => assert.deepEqual(host.consumers.filter(name => !history.workers.has(name)), []))
-  }
-  for (let i = 0; i < size.jvms; i++) await queue.addHost('java')
+  for (let i = 0; i < size.jvms; i++) await openConsumers(rig, queue, await queue.addHost('java'), size)
   const stopFeed = feed(rig, async index => await queue.send(batch(rig, index, size.keys)))
-  await Promise.all(hosts.map(fill))
+  await allHaveWorked(rig, queue)
 
   const sentBeforeKills: number[] = []
   for (let kill = 0; kill < size.kills; kill++) {
@@ -51,7 +47,8 @@ export async function survivesKills (rig: Rig, size: KillsSize): Promise<void> {
     } else {
       const host = hosts[rig.below(hosts.length)]!
       await host.kill()
-      await Promise.all([fill(host), progresses(rig, queue)])
+      await Promise.all([openConsumers(rig, queue, host, size), progresses(rig, queue)])
+      await allHaveWorked(rig, queue)
     }
     await rig.eventually(() => history.assertFinished(sentBeforeKills.at(-killsPerRecordMax) ?? 0))
     console.log(listCounts({ kills: kill + 1, sent: history.counts.records, finished: history.finishedAfter(0) }))
@@ -59,6 +56,23 @@ export async function survivesKills (rig: Rig, size: KillsSize): Promise<void> {
   while (history.counts.keys < size.keys) await progresses(rig, queue)
   await stopFeed()
   await queue.drain()
+}
+
+/** Java's consumer spins until it has joined, so opening all at once would starve the brokers on the same machine. */
+async function openConsumers (rig: Rig, queue: Queue, host: Host, { consumersPerJvm }: KillsSize): Promise<void> {
+  for (let i = 0; i < consumersPerJvm; i++) {
+    const name = host.open(i % 2 === 0 ? 'explicit' : 'confirming')
+    await rig.eventually(async () => {
+      const group = await rig.client.admin().getGroupInfo(queue.name)
+      assert.ok(group?.members.some(({ clientId }) => clientId === name), `${name} has not joined`)
+    })
+  }
+}
+
+async function allHaveWorked (rig: Rig, { hosts, history }: Queue): Promise<void> {
+  for (const name of hosts.flatMap(({ consumers }) => consumers)) {
+    await rig.eventually(() => assert.ok(history.workers.has(name), `${name} has received no record`))
+  }
 }
 
 /** Each key comes twice in a batch, and a few keys come often. Otherwise no record would wait for its predecessor. */
