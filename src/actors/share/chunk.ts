@@ -41,9 +41,9 @@ export interface Batch {
 }
 
 export class Chunk {
-  start: number
+  start = 0
   /** Equals the requested offset if the first batch is damaged. */
-  end: number
+  end = 0
   count = 0
   bytes: number
   /** Whether the chunk is one intact batch whose records cannot be read. Each of its offsets counts as a record. */

@@ -106,7 +106,7 @@ export class Dispatcher {
     let chunk: Chunk | undefined
     let index = 0
     for (let row = available.next(firstRow); row !== noRow && rows.length < countMax; row = available.next(row + 1)) {
-      const offset = window.offsetAt(row)
+      const offset = window.offsets[row]!
       const isAlone = locks.isDeliveredAlone(window.stateAt(row))
       if (isAlone && rows.length > 0) return
       if (chunk === undefined || offset >= chunk.end) chunk = chunkAt(offset)

@@ -74,7 +74,7 @@ export class Locks {
     const lapses: number[] = []
     let previous = finished
     for (const row of rows) {
-      const offset = window.offsetAt(row)
+      const offset = window.offsets[row]!
       const state = lock(window.stateAt(row))
       window.set(row, state)
       const isAlike = state.deliveryCount === previous.deliveryCount && state.lapses === previous.lapses
@@ -111,7 +111,7 @@ export class Locks {
     const before = rows.length
     let lacksLock = last >= window.end
     let held: RecordState | undefined
-    for (let row = window.rowFrom(first); row < window.rowEnd && window.offsetAt(row) <= last; row++) {
+    for (let row = window.rowFrom(first); row < window.rowEnd && window.offsets[row]! <= last; row++) {
       const state = window.stateAt(row)
       // Comparing the states first saves a comparison of strings for most records.
       if (state === held || state.memberId === memberId) {

@@ -21,6 +21,8 @@ export interface RecordState {
   /** Whether an earlier leader granted the lock. */
   readonly isInherited: boolean
   readonly isRenewed: boolean
+  /** No part of the state: the encoder's note of where it last listed this object, which saves a lookup per run. */
+  savedIndex: number
 }
 
 /** The protocol has 16 signed bits for the count. */
@@ -35,11 +37,12 @@ export const undelivered: RecordState = {
   until: 0,
   failedAt: Infinity,
   isInherited: false,
-  isRenewed: false
+  isRenewed: false,
+  savedIndex: 2
 }
 
 /** Recognized by its identity. */
-export const finished: RecordState = { ...undelivered }
+export const finished: RecordState = { ...undelivered, savedIndex: 1 }
 
 export const unlocked = (state: RecordState): RecordState => ({
   ...state,

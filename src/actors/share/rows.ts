@@ -2,9 +2,13 @@
 
 export const noRow = -1
 
-/** Returns the first row from `low` on whose value is at least `value`, or `high`. The column must ascend. */
+/** Returns the first row from `low` on whose value is at least `value`, or `high`. Values are distinct offsets. */
 export function lowerBound (column: Float64Array, value: number, low: number, high: number): number {
-  while (low < high) {
+  if (low >= high || value > column[high - 1]!) return high
+  // Most offsets are consecutive, and the distance from the last one then gives the row.
+  const guess = Math.max(low, high - 1 - (column[high - 1]! - value)) | 0
+  if (column[guess]! >= value) return guess
+  for (low = guess + 1; low < high;) {
     const middle = (low + high) >>> 1
     if (column[middle]! < value) low = middle + 1
     else high = middle

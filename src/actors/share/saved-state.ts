@@ -4,8 +4,7 @@
  * ```
  *  [form, start, term, members, states, runs]
  *  states   four numbers each: delivery count, lapses, index of the member or -1, remaining ms
- *  runs     two numbers each, from `start` on: number of offsets, and 0 unchanged | 1 finished | 2 undelivered |
- *           3 + index of the state
+ *  runs     the states of the offsets from `start` on; see runs.ts
  * ```
  * A whole state has no unchanged runs. In a save of changes, they refer to the last whole state.
  */
@@ -20,14 +19,11 @@ import {
   undelivered,
   unlocked
 } from './record-state.ts'
-import { noRow } from './rows.ts'
+import { encodeRuns, fixedStates, readRuns, unchanged } from './runs.ts'
 import { Window } from './window.ts'
 
 const form = 1
-type Encoded = [form: number, start: number, term: number, members: string[], states: number[], runs: number[]]
-
-const unchanged: RecordState = { ...undelivered }
-const fixedStates = [unchanged, finished, undelivered]
+type Encoded = [form: number, start: number, term: number, members: string[], states: number[], runs: Uint8Array]
 
 export interface SavedState {
   /** Offsets from here on are undelivered. */
@@ -38,65 +34,17 @@ export interface SavedState {
   readonly records: ReadonlyMap<number, RecordState>
 }
 
-class Runs {
-  readonly numbers: number[] = []
-  readonly states = new Map(fixedStates.map((state, index) => [state, index]))
-  #end: number
-  #last: RecordState | undefined
-
-  constructor (start: number) {
-    this.#end = start
-  }
-
-  /** Gives a state to the offsets from the end of the last run up to `end`. */
-  extend (end: number, state: RecordState): void {
-    if (end <= this.#end) return
-    if (state === this.#last) this.numbers[this.numbers.length - 2]! += end - this.#end
-    else this.numbers.push(end - this.#end, indexIn(this.states, state))
-    this.#end = end
-    this.#last = state
-  }
-}
-
-function indexIn<Key> (indexes: Map<Key, number>, key: Key): number {
-  let index = indexes.get(key)
-  if (index === undefined) indexes.set(key, index = indexes.size)
-  return index
-}
-
-/** Below `trackedEnd`, the runs describe only the rows that have changed. */
-function runsOf (window: Window, trackedEnd: number): Runs {
-  const { changed, firstRow, touchedEnd } = window
-  const runs = new Runs(window.start)
-  const untracked = window.rowFrom(trackedEnd)
-  for (let row = changed.next(firstRow); row !== noRow && row < untracked; row = changed.next(row + 1)) {
-    const offset = window.offsetAt(row)
-    runs.extend(offset, unchanged)
-    runs.extend(offset + 1, window.stateAt(row))
-  }
-  runs.extend(trackedEnd, unchanged)
-  for (let row = untracked; row < touchedEnd; row++) {
-    const state = window.stateAt(row)
-    if (state === finished) continue
-    const offset = window.offsetAt(row)
-    runs.extend(offset, finished)
-    runs.extend(offset + 1, state)
-  }
-  runs.extend(window.progressEnd, finished)
-  return runs
-}
-
 /** Encodes the whole window, or its changes since {@link Window.trackChanges}. */
 export function encodeState (window: Window, isWhole: boolean, term: number, now: number): Uint8Array {
-  const runs = runsOf(window, isWhole ? -1 : window.trackedEnd)
+  const runs = encodeRuns(window, isWhole ? -1 : window.trackedEnd)
   const members = new Map<string, number>()
   const states: number[] = []
-  for (const [{ deliveryCount, lapses, memberId, until }, index] of runs.states) {
-    if (index < fixedStates.length) continue
+  for (const { deliveryCount, lapses, memberId, until } of runs.states.slice(fixedStates.length)) {
+    if (memberId !== null && !members.has(memberId)) members.set(memberId, members.size)
     const remainingMs = until === 0 ? 0 : Math.max(1, Math.ceil(until - now))
-    states.push(deliveryCount, lapses, memberId === null ? -1 : indexIn(members, memberId), remainingMs)
+    states.push(deliveryCount, lapses, memberId === null ? -1 : members.get(memberId)!, remainingMs)
   }
-  return encode([form, window.start, term, [...members.keys()], states, runs.numbers] satisfies Encoded)
+  return encode([form, window.start, term, [...members.keys()], states, runs.bytes] satisfies Encoded)
 }
 
 /** Decodes a whole state and the changes to it, which may be empty. Remaining times count from `now`. */
@@ -112,10 +60,11 @@ function apply (bytes: Uint8Array, before: ReadonlyArray<[number, RecordState]>,
   for (let at = 0; at < numbers.length; at += 4) states.push(decodeRecord(numbers.slice(at, at + 4), members, now))
   const records = new Map<number, RecordState>()
   let end = start
-  for (let at = 0, next = 0; at < runs.length; at += 2) {
+  let next = 0
+  for (const [length, index] of readRuns(runs)) {
     const first = end
-    const state = states[runs[at + 1]!]!
-    end += runs[at]!
+    const state = states[index]!
+    end += length
     for (; next < before.length && before[next]![0] < end; next++) {
       if (state === unchanged && before[next]![0] >= first) records.set(...before[next]!)
     }

@@ -97,10 +97,11 @@ export class Scan {
     const window = this.#window
     for (let index = chunk.indexFrom(window.scanOffset); index < chunk.count;) {
       const offset = chunk.offsetAt(index)
-      if (offset > window.scanOffset && !this.skipTo(offset)) return
-      if (this.isFull) return
-      if (offset === window.scanOffset) window.add(chunk.keyAt(index++))
-      else index = chunk.indexFrom(window.scanOffset)
+      if (offset === window.scanOffset) {
+        if (this.isFull) return
+        window.add(chunk.keyAt(index++))
+      } else if (this.skipTo(offset)) index = chunk.indexFrom(window.scanOffset)
+      else return
     }
     this.skipTo(chunk.end)
   }

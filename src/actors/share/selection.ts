@@ -71,10 +71,13 @@ export class Selection {
 }
 
 function writeThinned ({ batch, runs, count, bytes }: Part, into: Uint8Array, start: number): void {
-  into.set(batch.stored.subarray(0, batchHeaderBytes), start)
+  const { stored, payload } = batch
+  for (let i = 0; i < batchHeaderBytes; i++) into[start + i] = stored[i]!
+  const { buffer, byteOffset } = payload
   for (let i = 0, at = start + batchHeaderBytes; i < runs.length; i += 2) {
-    into.set(batch.payload.subarray(runs[i], runs[i + 1]), at)
-    at += runs[i + 1]! - runs[i]!
+    const length = runs[i + 1]! - runs[i]!
+    into.set(new Uint8Array(buffer, byteOffset + runs[i]!, length), at)
+    at += length
   }
   into[start + 22]! &= ~0x07 // no codec
   setInt32(into, start + 8, bytes - batchPrefixBytes)

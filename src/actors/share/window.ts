@@ -23,7 +23,7 @@ const capacityFor = (count: number): number => Math.max(capacityMin, 2 ** Math.c
 
 export class Window {
   /** The first offset that has never been scanned. */
-  end: number
+  end = 0
   /** The number of unfinished records, and of the scanned ones among them. */
   count = 0
   scannedCount = 0
@@ -40,8 +40,9 @@ export class Window {
   /** The heads that are neither locked nor backing off. */
   available!: RowSet
   chains!: KeyChains
-  #offsets!: Float64Array
-  #states!: RecordState[]
+  /** The columns, which only this class writes. Hot loops read them directly. */
+  offsets!: Float64Array
+  states!: RecordState[]
   #unscannedRow = 0
 
   /** @param records  the unfinished records below `end`, by ascending offset */
@@ -72,30 +73,30 @@ export class Window {
   }
 
   get bytes (): number {
-    return this.#offsets.length * rowBytes
+    return this.offsets.length * rowBytes
   }
 
   offsetAt (row: number): number {
-    return row < this.rowEnd ? this.#offsets[row]! : this.end
+    return row < this.rowEnd ? this.offsets[row]! : this.end
   }
 
   stateAt (row: number): RecordState {
-    return this.#states[row]!
+    return this.states[row]!
   }
 
   /** Returns the first row whose offset is at least `offset`, or {@link rowEnd}. */
   rowFrom (offset: number): number {
-    return lowerBound(this.#offsets, offset, this.firstRow, this.rowEnd)
+    return lowerBound(this.offsets, offset, this.firstRow, this.rowEnd)
   }
 
   isHead (row: number): boolean {
-    return row < this.#unscannedRow && this.#states[row] !== finished && this.chains.isHead(row)
+    return row < this.#unscannedRow && this.states[row] !== finished && this.chains.isHead(row)
   }
 
   /** Adds the record that the scan found at {@link scanOffset}. */
   add (key: number): void {
     if (this.#unscannedRow === this.rowEnd) {
-      if (this.rowEnd === this.#offsets.length) this.#compact(Math.max(this.rowEnd, capacityFor(this.count)))
+      if (this.rowEnd === this.offsets.length) this.#compact(Math.max(this.rowEnd, capacityFor(this.count)))
       this.#append(this.end++, undelivered)
     }
     const row = this.#unscannedRow
@@ -114,7 +115,7 @@ export class Window {
 
   /** Changes the state of an unfinished record. */
   set (row: number, state: RecordState): void {
-    this.#states[row] = state
+    this.states[row] = state
     this.changed.put(row, true)
     this.isUnsaved = true
     if (row >= this.touchedEnd) this.touchedEnd = row + 1
@@ -131,17 +132,17 @@ export class Window {
   /** Frees the memory that an earlier backlog needed. */
   shrink (): void {
     const capacity = capacityFor(this.count)
-    if (4 * capacity <= this.#offsets.length) this.#compact(capacity)
+    if (4 * capacity <= this.offsets.length) this.#compact(capacity)
   }
 
   #append (offset: number, state: RecordState): void {
-    this.#offsets[this.rowEnd] = offset
-    this.#states[this.rowEnd++] = state
+    this.offsets[this.rowEnd] = offset
+    this.states[this.rowEnd++] = state
     this.count++
   }
 
   #offer (row: number): void {
-    this.available.put(row, this.#states[row]!.until === 0 && this.chains.isHead(row))
+    this.available.put(row, this.states[row]!.until === 0 && this.chains.isHead(row))
   }
 
   #remove (row: number): void {
@@ -157,13 +158,13 @@ export class Window {
   }
 
   #unfinishedFrom (row: number): number {
-    while (row < this.rowEnd && this.#states[row] === finished) row++
+    while (row < this.rowEnd && this.states[row] === finished) row++
     return row
   }
 
   #allocate (capacity: number): void {
-    this.#offsets = new Float64Array(capacity)
-    this.#states = new Array<RecordState>(capacity).fill(finished)
+    this.offsets = new Float64Array(capacity)
+    this.states = new Array<RecordState>(capacity).fill(finished)
     this.chains = new KeyChains(capacity)
     this.available = new RowSet(capacity)
     this.changed = new RowSet(capacity)
@@ -171,9 +172,7 @@ export class Window {
 
   /** Drops the finished rows, in place unless the capacity changes. */
   #compact (capacity: number): void {
-    const { firstRow, rowEnd, touchedEnd, chains } = this
-    const offsets = this.#offsets
-    const states = this.#states
+    const { firstRow, rowEnd, touchedEnd, chains, offsets, states } = this
     if (capacity !== offsets.length) this.#allocate(capacity)
     this.chains.clear()
     this.available.clear()
