@@ -76,6 +76,24 @@ export const ways = {
     })
     return consuming(consumer, consumer.run(handle, { signal }))
   },
+  share (client, { group, topics, retries, onError, sessionTimeout }, handle, signal) {
+    const consumer = client.shareConsumer({
+      group,
+      topics,
+      orderBy: 'key',
+      maxRetries: retries,
+      retryDelay: 10,
+      onError
+    })
+    const run = async (): Promise<void> => {
+      // A share consumer keeps its messages by their locks, so they get the time of the session.
+      const ms = String(sessionTimeout)
+      const settings = { 'share.session.timeout.ms': ms, 'share.record.lock.duration.ms': ms }
+      if (sessionTimeout !== undefined) await client.admin().alterGroup(group, settings)
+      await consumer.run(handle, { signal })
+    }
+    return consuming(consumer, run())
+  },
   reader (client, { topics, onError }, handle) {
     const reader = client.reader({ topic: topics[0]!, onError })
     return consuming(
@@ -92,7 +110,7 @@ export type WayName = keyof typeof ways
 export const allWays = Object.keys(ways) as WayName[]
 export const groupWays = allWays.filter(way => way !== 'reader')
 /** Those that call a handler, and so can give it signals and catch its errors. */
-export const handlerWays: readonly WayName[] = ['run', 'forEach', 'transactional', 'retrying']
+export const handlerWays: readonly WayName[] = ['run', 'forEach', 'transactional', 'retrying', 'share']
 
 /** A topic with messages, and a group that consumes it. By default any failure of a handler is final. */
 export class Scene {
@@ -126,7 +144,8 @@ export class Scene {
   }
 
   async fill (values: readonly string[] = ['a', 'b', 'c']): Promise<void> {
-    await this.observer.producer().sendBatch(values.map(value => ({ topic: this.name, value })))
+    const key = this.way === 'share' ? 'one' : null
+    await this.observer.producer().sendBatch(values.map(value => ({ topic: this.name, key, value })))
   }
 
   /** @param sends  each handler ends with a send through its own client or transaction */

@@ -182,7 +182,8 @@ t.test('waits', async t => {
     t.same(scene.errors, [])
   })
 
-  row(t, 'rebalance, and a handler that outlasts it: reported, and no failure', handlerWays, async (t, scene) => {
+  const revoking = handlerWays.filter(way => way !== 'share')
+  row(t, 'rebalance, and a handler that outlasts it: reported, and no failure', revoking, async (t, scene) => {
     scene.hold = async (_message, context) => {
       scene.hold = async () => {}
       await once(context!.abandoned, 'abort')
@@ -263,11 +264,8 @@ t.test('waits', async t => {
         await Promise.all([close(), ended])
         t.same(await scene.outcome(), allDone)
         const isReported = handlerWays.includes(way) && way !== 'retrying'
-        t.same(scene.errors.map(({ message }) => message), [
-          'onAssigned',
-          ...isReported ? ['handler'] : [],
-          'onRevoked'
-        ])
+        const expected = way === 'share' ? ['handler'] : ['onAssigned', ...isReported ? ['handler'] : [], 'onRevoked']
+        t.same(scene.errors.map(({ message }) => message), expected)
         t.ok(printed.calls.some(({ args }) => (args[1] as Error).message === `onError of ${way}`))
       })
     }
@@ -403,7 +401,8 @@ t.test('an event loop that is blocked for longer than the session: reported, and
   blockEventLoop(sessionMs + 1500)
   await Promise.all(all.map(async (scene, i) => {
     if (scene.way !== 'reader') {
-      await until(() => scene.errors.some(({ code }) => code === 'UNKNOWN_MEMBER_ID'), 'it is reported')
+      const lost = scene.way === 'share' ? 'INVALID_RECORD_STATE' : 'UNKNOWN_MEMBER_ID'
+      await until(() => scene.errors.some(({ code }) => code === lost), 'it is reported')
     }
     scene.release()
     await finishAll(scene)

@@ -32,6 +32,7 @@ t.test('flags that would grant something else than was meant are rejected', asyn
       [{ role: 'producer', topic: 'a', deny: true }, /--deny needs --operation/],
       [{ role: 'producer', topic: 'a', operation: ['Read'] }, /either/],
       [{ role: 'retrying-consumer', topic: 'a*', group: ['g'] }, /whole names/],
+      [{ role: 'share-consumer', topic: 'a', group: ['g*'] }, /whole names/],
       [{ role: 'redrive', topic: 'a', group: ['g'], deadLetterSuffix: '*' }, /topicSuffix/],
       [{ operation: ['Read'] }, /no resource/],
       [{ operation: ['Any'], topic: 'a' }, /--operation/],

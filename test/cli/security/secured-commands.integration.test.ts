@@ -152,6 +152,33 @@ t.test('the roles suffice for the commands that they are for', async t => {
   t.equal((await run('consume --topic orders --profile watch')).code, 9)
 })
 
+t.test('a share consumer names its role, which suffices for settings, dead letters and redriven messages', async t => {
+  await addUser('packer')
+  await succeed('create-topic --topic parcels')
+  await succeed('produce --topic parcels --message hello')
+  const resources = '--user packer --topic parcels --group packing'
+  await succeed(`acl grant --role retrying-consumer ${resources}`)
+  await using client = new RingMQ({ brokers: broker.address, ...folder.login('packer', 'pass word') })
+  const options = { group: 'packing', topics: ['parcels'], orderBy: 'key', maxRetries: 0, onError: () => {} } as const
+  const consumer = client.shareConsumer(options)
+  await t.rejects(consumer.run(() => {}), { message: /DescribeConfigs on group "packing".*role share-consumer/ })
+  await succeed(`acl grant --role share-consumer ${resources} --topic letters`)
+  await succeed('acl revoke --role share-consumer --user packer --topic letters --group packing')
+  let calls = 0
+  const denied = t.rejects(
+    consumer.run(() => {
+      if (++calls === 1) throw new Error('no box')
+    }),
+    { message: /access denied/ }
+  )
+  await until(async () => calls > 0 && (await succeed('dlq list --topic parcels')).includes('no box'))
+  await succeed('dlq redrive --topic parcels --all')
+  await until(() => calls === 2)
+  await succeed(`acl revoke --role share-consumer ${resources}`)
+  await denied
+  t.strictSame(await json('acl list --user packer'), [])
+})
+
 t.test('a worker finishes the jobs that it holds, and is told which right others need', async t => {
   await addUser('worker')
   await succeed('acl grant --user worker --role worker --tube emails')

@@ -1,0 +1,70 @@
+/** A topic and a share group of the same name, and consumers that record what they are given. */
+import type { Test } from 'tap'
+import {
+  type DeadLetter,
+  RingMQ,
+  type ShareConsumer,
+  type ShareConsumerOptions,
+  type ShareHandler
+} from '../../../src/index.ts'
+import { until } from '../../until.ts'
+
+let stages = 0
+
+export class Stage {
+  readonly name = `shared-${++stages}`
+  readonly client: RingMQ
+  /** `VALUE/ATTEMPT` for each call of a handler. */
+  readonly seen: string[] = []
+  readonly errors: any[] = []
+
+  constructor (t: Test, brokers: string | string[]) {
+    this.client = new RingMQ({ brokers })
+    t.teardown(async () => await this.client.close({ timeout: '5s' }))
+  }
+
+  /** A value such as `a1` has the key `a`. */
+  async send (values: readonly string[], partition = 0): Promise<void> {
+    await this.client.producer().sendBatch(
+      values.map(value => ({ topic: this.name, partition, key: value[0]!, value }))
+    )
+  }
+
+  start (
+    { concurrency, ...options }: Partial<ShareConsumerOptions> & { concurrency?: number } = {},
+    handler: ShareHandler = () => {}
+  ): ShareConsumer & { ended: Promise<void> } {
+    const consumer = this.client.shareConsumer({
+      group: this.name,
+      topics: [this.name],
+      orderBy: 'key',
+      retryDelay: 1,
+      onError: error => this.errors.push(error),
+      ...options
+    })
+    const ended = consumer.run((message, context) => {
+      this.seen.push(`${message.value}/${message.attempt}`)
+      return handler(message, context)
+    }, { concurrency })
+    return Object.assign(consumer, { ended })
+  }
+
+  async saw (...calls: string[]): Promise<void> {
+    await until(() => calls.every(call => this.seen.includes(call)), `the handler got ${calls}`)
+  }
+
+  /** A lock that a consumer leaves behind makes a test with an hour's locks hang. */
+  async lockFor (ms: number): Promise<void> {
+    await this.client.admin().alterGroup(this.name, { 'share.record.lock.duration.ms': String(ms) })
+  }
+
+  async deadLetters (): Promise<DeadLetter[]> {
+    return await Array.fromAsync(this.client.deadLetters({ group: this.name, topic: this.name }).list())
+  }
+}
+
+export const hourMs = 3_600_000
+
+export const failing = (bad: string): ShareHandler => ({ value }) => {
+  if (String(value) === bad) throw new Error(`no ${bad}`)
+}

@@ -1,0 +1,265 @@
+/** The share consumer with one broker. The lifecycle matrix tests how it stops, and how it waits out outages. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { shareAcknowledge } from '../../../src/protocol/apis/share-acknowledge.ts'
+import { shareFetch } from '../../../src/protocol/apis/share-fetch.ts'
+import { shareGroupHeartbeat } from '../../../src/protocol/apis/share-group-heartbeat.ts'
+import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
+import { openBroker, openClient } from '../../broker/kit.ts'
+import { runHere } from '../../cli/in-process.ts'
+import { until } from '../../until.ts'
+import { serveApis } from '../kit.ts'
+import { openProxiedBroker } from '../outage-kit.ts'
+import { failing, hourMs, Stage } from './kit.ts'
+
+t.setTimeout(600_000)
+t.jobs = 4
+
+const broker = await openBroker(t)
+
+function test (name: string, body: (t: Test, stage: Stage) => Promise<void>): void {
+  t.test(name, async t => await body(t, new Stage(t, broker.address)))
+}
+
+test('wrong options are rejected', async (t, stage) => {
+  const mistakes: Array<[object, RegExp]> = [
+    [{ orderBy: 'partition' }, /key or none/],
+    [{ maxRetries: -1 }, /^maxRetries/],
+    [{ retries: 1 }, /has maxRetries/],
+    [{ retryDelay: '1m' }, /at most 30s/],
+    [{ retryDelay: 'soon' }, /^retryDelay/],
+    [{ onAssigned: () => {} }, /no option onAssigned/],
+    [{ isolation: 'all' }, /^isolation/],
+    [{ topics: [] }, /^topics/]
+  ]
+  for (const [options, message] of mistakes) t.throws(() => stage.start(options), { code: 'INVALID_ARGUMENT', message })
+  await t.rejects(stage.start({ concurrency: 0 }).ended, { code: 'INVALID_ARGUMENT' })
+})
+
+t.test('brokers without the feature are named as the cause', async t => {
+  const name = 'ringmq.version'
+  const older = {
+    supportedFeatures: [{ name, minVersion: 1, maxVersion: 13 }],
+    finalizedFeatures: [{ name, minVersionLevel: 13, maxVersionLevel: 13 }]
+  }
+  for (const [features, message] of [[{}, /not a RingMQ broker/], [older, /at level 13: upgrade/]] as const) {
+    const { host, port } = await serveApis(t, () => ({ errorCode: 0, apiKeys: [], ...features }))
+    await t.rejects(new Stage(t, `${host}:${port}`).start().ended, { code: 'UNSUPPORTED_VERSION', message })
+  }
+})
+
+test('a consumer acquires only for its free slots, and only the first message of a key', async (t, stage) => {
+  await stage.send(['a1', 'a2', 'b1', 'c1'])
+  const released = Promise.withResolvers<void>()
+  stage.start({ concurrency: 2 }, () => released.promise)
+  await stage.saw('a1/1', 'b1/1')
+  stage.start()
+  await stage.saw('c1/1')
+  t.equal(stage.seen.length, 3)
+  released.resolve()
+  await stage.saw('a2/1')
+})
+
+test('a failing message blocks only its key, and by default for as long as it fails', async (t, stage) => {
+  await stage.send(['a1', 'a2', 'b1', 'b2'])
+  let handler = failing('a1')
+  stage.start({}, (message, context) => handler(message, context))
+  await stage.saw('b2/1', 'a1/7')
+  t.notOk(stage.seen.includes('a2/1'))
+  handler = () => {}
+  await stage.saw('a2/1')
+  t.same([stage.errors[0].message, await stage.deadLetters()], ['no a1', []])
+})
+
+test('a dead letter frees its key, is published, and can be redriven', async (t, stage) => {
+  const events: string[] = []
+  for (const channel of ['tracing:ringmq:process:error', 'ringmq:message:retry', 'ringmq:message:dead-letter']) {
+    const listener = ({ group }: any) => group === stage.name && events.push(channel.split(':').at(-1)!)
+    subscribe(channel, listener)
+    t.teardown(() => unsubscribe(channel, listener))
+  }
+  await stage.send(['a1', 'a2', 'a3'])
+  const consumer = stage.start({ maxRetries: 1 }, failing('a2'))
+  await stage.saw('a3/1')
+  await consumer.close()
+  t.same(stage.seen, ['a1/1', 'a2/1', 'a2/2', 'a3/1'])
+  t.same(events, ['error', 'retry', 'error', 'dead-letter'])
+  t.match(await stage.deadLetters(), [{ offset: 1, attempts: 2, error: /no a2/ }])
+  t.match(await runHere(t, ['dlq', 'redrive', '--topic', stage.name, '--all', '--broker', broker.address]), { code: 0 })
+  const message = await new Promise(resolve => stage.start({}, resolve))
+  t.has(message, { topic: stage.name, offset: 1, attempt: 1, value: Buffer.from('a2') })
+})
+
+test('a message stays unfinished while its dead letter cannot be stored', async (t, stage) => {
+  const [admin, name] = [stage.client.admin(), `${stage.name}.${stage.name}.dlq`]
+  await stage.send(['a1'])
+  stage.start({ maxRetries: 0 }, failing('a2'))
+  await stage.saw('a1/1')
+  await admin.deleteTopic(name)
+  await admin.createTopic({ name })
+  await stage.send(['a2', 'a3'])
+  await stage.saw('a2/2')
+  t.same([stage.errors[1].code, stage.seen.includes('a3/1')], ['INVALID_CONFIG', false])
+  await admin.deleteTopic(name)
+  await stage.saw('a3/1')
+  t.equal((await stage.deadLetters()).length, 1)
+})
+
+test('without order, a message that cannot be deserialized is retried three times', async (t, stage) => {
+  await stage.send(['a1'])
+  stage.start({ orderBy: undefined, deserializers: { value: bytes => JSON.parse(String(bytes)) } })
+  await until(async () => stage.errors.length >= 4 && (await stage.deadLetters()).length > 0)
+  t.match(await stage.deadLetters(), [{ attempts: 4, error: /cannot be deserialized/ }])
+})
+
+test('deployments use up no attempts and leave no locks', async (t, stage) => {
+  await stage.lockFor(hourMs)
+  await stage.send(['a1', 'a2'])
+  for (let i = 1; i <= 4; i++) {
+    const obeys = i % 2 === 0
+    const consumer = stage.start({ maxRetries: 0, concurrency: 5 }, async (_message, { signal }) => {
+      await (obeys ? sleep(hourMs, null, { signal }) : new Promise(() => {}))
+    })
+    await until(() => stage.seen.length === i)
+    await consumer.close(obeys ? {} : { timeout: 0 })
+  }
+  stage.start({ maxRetries: 0 })
+  await stage.saw('a2/1')
+  t.same(stage.seen, [...Array(5).fill('a1/1'), 'a2/1'])
+})
+
+test('the order of a running group stays as it is', async (t, stage) => {
+  await stage.send(['a1'])
+  const first = stage.start()
+  await stage.saw('a1/1')
+  await t.rejects(stage.start({ orderBy: 'none' }).ended, { code: 'INVALID_CONFIG', message: /share.order=none/ })
+  await first.close()
+  await stage.send(['a2'])
+  stage.start({ orderBy: undefined })
+  await stage.saw('a2/1')
+  t.has(await stage.client.admin().getGroupConfig(stage.name), { 'ringmq.share.order': 'key' })
+})
+
+test('the name of a consumer group is refused', async (t, stage) => {
+  await stage.send(['a1'])
+  await new Promise(resolve => stage.client.consumer({ group: stage.name, topics: [stage.name] }).forEach(resolve))
+  for (const options of [{}, { orderBy: 'none', isolation: 'read-uncommitted' }] as const) {
+    await t.rejects(stage.start(options).ended, { message: /is a consumer group/ })
+  }
+})
+
+test('start and isolation select the messages', async (t, stage) => {
+  await t.rejects(
+    stage.client.producer().transaction(async tx => {
+      await tx.send({ topic: stage.name, value: 'aborted' })
+      throw new Error('abort')
+    })
+  )
+  await stage.send(['old'])
+  const first = (options: object) => new Promise(resolve => stage.start(options, ({ value }) => resolve(`${value}`)))
+  t.equal(await first({}), 'old')
+  t.equal(await first({ group: 'uncommitted', isolation: 'read-uncommitted' }), 'aborted')
+  const latest = first({ group: 'latest', start: 'latest' })
+  await until(async () => await Promise.race([latest, stage.send(['new'])]) !== undefined)
+  t.equal(await latest, 'new')
+})
+
+test('a topic that is created again is read from its beginning', async (t, stage) => {
+  await stage.send(['a1'])
+  stage.start()
+  await stage.saw('a1/1')
+  await stage.client.admin().deleteTopic(stage.name)
+  await stage.client.admin().createTopic({ name: stage.name })
+  await stage.send(['a2'])
+  await stage.saw('a2/1')
+  t.match(stage.errors, [{ code: 'UNKNOWN_TOPIC_ID' }])
+})
+
+test('crashes count only against a message that was processed alone', async (t, stage) => {
+  await stage.send(['poison', 'b1', 'c1'])
+  await stage.client.admin().alterGroup(stage.name, { 'share.auto.offset.reset': 'earliest' })
+  const raw = await openClient(t, broker)
+  const member = { groupId: stage.name, memberId: 'crashing' }
+  const { id } = await stage.client.admin().getTopicInfo(stage.name)
+  const session = { ...member, topics: [{ topicId: id.replaceAll('-', ''), partitions: [{ index: 0 }] }] }
+  await raw.call(shareGroupHeartbeat, 1, { ...member, memberEpoch: 0, subscribedTopicNames: [stage.name] })
+  // Closing a session ends its locks as their expiry does. The third fetch gets only the first message.
+  for (let crashes = 0; crashes < 3;) {
+    const { topics } = await raw.call(shareFetch, 2, {
+      ...session,
+      shareSessionEpoch: 0,
+      maxWaitMs: 500,
+      maxRecords: 9
+    })
+    if (topics[0]?.partitions[0]?.acquiredRecords[0] !== undefined) crashes++
+    await raw.call(shareAcknowledge, 2, { ...session, shareSessionEpoch: -1 })
+  }
+  await stage.send(['d1'])
+  let [running, runningMax] = [0, 0]
+  stage.start({ orderBy: 'none', isolation: 'read-uncommitted', maxRetries: 0, concurrency: 9 }, async () => {
+    runningMax = Math.max(runningMax, ++running)
+    await sleep(50)
+    running--
+  })
+  await stage.saw('b1/1', 'c1/1', 'd1/1')
+  t.same([stage.seen.length, runningMax], [3, 1])
+  t.match(await stage.deadLetters(), [{ value: Buffer.from('poison'), attempts: 1, error: /crashed/ }])
+})
+
+test('one lock that has ended does not fail the acknowledgements beside it', async (t, stage) => {
+  await stage.lockFor(hourMs)
+  await stage.send(['a1', 'b1', 'c1', 'a2', 'c2'])
+  const released = Promise.withResolvers<void>()
+  stage.start({ concurrency: 3, retryDelay: '30s' }, () => released.promise)
+  await stage.saw('a1/1', 'b1/1', 'c1/1')
+  const admin = stage.client.admin()
+  const [group, { id }] = await Promise.all([admin.getGroupInfo(stage.name), admin.getTopicInfo(stage.name)])
+  const acknowledgementBatches = [{ firstOffset: 1, lastOffset: 1, acknowledgeTypes: [AcknowledgeType.release] }]
+  await (await openClient(t, broker)).call(shareAcknowledge, 2, {
+    groupId: stage.name,
+    memberId: group!.members![0]!.memberId,
+    shareSessionEpoch: 1,
+    topics: [{ topicId: id.replaceAll('-', ''), partitions: [{ index: 0, acknowledgementBatches }] }]
+  })
+  released.resolve()
+  await stage.saw('a2/1', 'c2/1')
+  await until(() => stage.errors.length > 0)
+  t.match(stage.errors, { length: 1, 0: { code: 'INVALID_RECORD_STATE', message: /offset 1 / } })
+})
+
+t.test('a lock that cannot be renewed aborts its handler, and the message waits for that handler', async t => {
+  const { proxy } = await openProxiedBroker(t)
+  const stage = new Stage(t, proxy.address)
+  await stage.lockFor(3000)
+  await stage.send(['a1', 'a2'])
+  stage.start({ maxRetries: 0, concurrency: 5 }, async (_message, { signal, abandoned }) => {
+    if (stage.seen.length > 1) return
+    proxy.goSilent()
+    await once(abandoned, 'abort')
+    proxy.recover()
+    await sleep(1500)
+    stage.seen.push('ended')
+    signal.throwIfAborted()
+  })
+  await stage.saw('a2/1')
+  t.same(stage.seen, ['a1/1', 'ended', 'a1/1', 'a2/1'])
+  t.match(stage.errors, [{ code: 'INVALID_RECORD_STATE', message: /lost its lock on offset 0/ }])
+})
+
+t.test('a consumer that stops releases the locks of a response that it has lost', async t => {
+  const { proxy } = await openProxiedBroker(t)
+  const stage = new Stage(t, proxy.address)
+  await stage.lockFor(hourMs)
+  await stage.send(['a1', 'b1', 'c1'])
+  const consumer = stage.start({}, () => stage.seen.length === 1 && proxy.dropResponses())
+  await stage.saw('a1/1')
+  await sleep(300)
+  proxy.recover()
+  await stage.saw('c1/1')
+  await consumer.close()
+  stage.start()
+  await stage.saw('b1/1')
+  t.same([stage.seen.length, stage.errors], [3, []])
+})
