@@ -52,6 +52,8 @@ const topics: Readonly<Record<string, Topic>> = {
       'ConsumerOptions',
       'TransactionalConsumer',
       'TransactionalConsumerOptions',
+      'ShareConsumer',
+      'ShareConsumerOptions',
       'RetryingConsumer',
       'RetryingConsumerOptions',
       'GroupOptions',

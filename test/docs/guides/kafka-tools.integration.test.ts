@@ -1,4 +1,4 @@
-/** Follows the guides on Kafka Streams, Kafka Connect and MirrorMaker. test/ecosystem runs these through failures. */
+/** Follows the guides that use Kafka's Java libraries. test/ecosystem and test/clients run those through failures. */
 import t from 'tap'
 import { examples, frugalFlags, quickWorker } from '../../ecosystem/java.ts'
 import { classpathOf } from '../../ecosystem/libraries.ts'
@@ -30,6 +30,7 @@ RINGMQ_BIND_PORT=9093 RINGMQ_JOBS_PORT=9094 ringmq broker --data-dir ~/source & 
 until RINGMQ_BROKER=127.0.0.1:9093 ringmq produce orders 'a lamp'; do sleep 0.2; done
 `
 
+await followGuide(t, 'docs/guides/share-groups-java.md', { before })
 await followGuide(t, 'docs/guides/stream-processing.md', { before, replace })
 await followGuide(t, 'docs/guides/connectors.md', { before, replace })
 await followGuide(t, 'docs/guides/from-kafka.md', { before: before + source, replace })
