@@ -24,7 +24,7 @@ export type ShareAssignment = ReadonlyArray<{ readonly topicId: string, readonly
 
 const [joinEpoch, leaveEpoch] = [0, -1]
 /** A member learns only from a heartbeat that it has to take over the partitions of one that has left. */
-const intervalMsMax = 3000
+const intervalMsMax = 1000
 
 export class ShareMember {
   readonly name: MemberName

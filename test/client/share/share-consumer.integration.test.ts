@@ -219,7 +219,7 @@ test('one lock that has ended does not fail the acknowledgements beside it', asy
   const acknowledgementBatches = [{ firstOffset: 1, lastOffset: 1, acknowledgeTypes: [AcknowledgeType.release] }]
   await (await openClient(t, broker)).call(shareAcknowledge, 2, {
     groupId: stage.name,
-    memberId: group!.members![0]!.memberId,
+    memberId: group!.members![0]!.id,
     shareSessionEpoch: 1,
     topics: [{ topicId: id.replaceAll('-', ''), partitions: [{ index: 0, acknowledgementBatches }] }]
   })
