@@ -124,8 +124,12 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
       return allow([clusterPattern], 'ClusterAction')
     case 'monitor':
       return [
-        ...allow([clusterPattern, literal('Topic', wildcard)], 'Describe', 'DescribeConfigs'),
-        ...allow([literal('Group', wildcard), literal('TransactionalId', wildcard)], 'Describe')
+        ...allow(
+          [clusterPattern, literal('Topic', wildcard), literal('Group', wildcard)],
+          'Describe',
+          'DescribeConfigs'
+        ),
+        ...allow([literal('TransactionalId', wildcard)], 'Describe')
       ]
   }
 }
@@ -160,14 +164,15 @@ export function sharedAcls (ofRole: readonly Acl[], left: readonly Acl[]): Acl[]
   const isTopic = ({ resourceType, resourceName }: Acl): boolean =>
     resourceType === 'Topic' && !resourceName.startsWith(tubeResource(''))
   const onTopics = left.filter(acl => isTopic(acl) && (acl.operation === 'Read' || acl.operation === 'Write'))
-  const groups = ofRole.filter(({ resourceType, operation }) => resourceType === 'Group' && operation !== 'Describe')
+  const groups = ofRole.filter(({ resourceType, operation }) => resourceType === 'Group' && operation === 'Read')
   const stillWorks = onTopics.some(({ operation }) => operation === (groups.length > 0 ? 'Read' : 'Write'))
   return ofRole.filter(acl =>
     isTopic(acl)
       ? acl.operation === 'DescribeConfigs' &&
         onTopics.some(other => other.resourceName === acl.resourceName && other.patternType === acl.patternType)
       : stillWorks &&
-        (groups.includes(acl) || (acl.resourceType === 'TransactionalId' && acl.patternType === 'prefixed'))
+        ((acl.resourceType === 'Group' && groups.length > 0) ||
+          (acl.resourceType === 'TransactionalId' && acl.patternType === 'prefixed'))
   )
 }
 

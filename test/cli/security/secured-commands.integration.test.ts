@@ -84,7 +84,7 @@ t.test('a user is added once, changes its password and is deleted', async t => {
   await using client = new RingMQ({ brokers: broker.address, ...folder.login('temp', 'another') })
   t.strictSame(await client.admin().listTopics(), [])
   await succeed('acl grant --user temp --role monitor')
-  t.match(await run('user delete temp'), { code: 0, stderr: /would get its 6 ACLs.*--all/ })
+  t.match(await run('user delete temp'), { code: 0, stderr: /would get its 7 ACLs.*--all/ })
   await succeed('acl revoke --user temp --all')
   t.strictSame(await json('acl list --user temp'), [])
   t.match(await run('user passwd temp --password-env HOME'), { code: 4 })
@@ -144,6 +144,7 @@ t.test('the roles suffice for the commands that they are for', async t => {
       'security status',
       'describe-topic --topic orders',
       'group describe --group billing',
+      'group settings billing',
       'transactions list',
       'delay stats',
       'jobs stats'
