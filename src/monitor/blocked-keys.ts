@@ -5,8 +5,16 @@
  * the same. It times them itself, because a new leader knows nothing of earlier failures, and a handler that hangs
  * while its lock is renewed never fails.
  */
-import type { BlockedKey, ShareKeysDescribed } from '../actors/share/messages.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
+
+/** A key's head, as the partition's leader describes it. */
+interface Head {
+  readonly offset: number
+  readonly waitingCount: number
+  readonly deliveryCount: number
+  readonly memberId: string | null
+  readonly failingMs: number
+}
 
 export interface KeyReading {
   readonly groupId: string
@@ -15,7 +23,7 @@ export interface KeyReading {
   /** The group's first unfinished offset. */
   readonly start: number
   /** Undefined if the leader did not respond, or has not loaded the group's state. */
-  readonly window: Pick<ShareKeysDescribed, 'isWindowFull' | 'keys'> | undefined
+  readonly window: { readonly isWindowFull: boolean, readonly keys: readonly Head[] } | undefined
 }
 
 /** The head that blocks a group. Alerts are built from this, so it must hold no message data. */
@@ -81,10 +89,10 @@ export class KeyWatch {
   }
 }
 
-const recordsOf = (keys: readonly BlockedKey[]): number => keys.reduce((sum, key) => sum + 1 + key.waitingCount, 0)
+const recordsOf = (keys: readonly Head[]): number => keys.reduce((sum, key) => sum + 1 + key.waitingCount, 0)
 
 /** Whether a delivery has ended without finishing the record. Unlike `failingMs`, the count survives an election. */
-const hasFailed = ({ deliveryCount, memberId }: BlockedKey): boolean => deliveryCount > (memberId === null ? 0 : 1)
+const hasFailed = ({ deliveryCount, memberId }: Head): boolean => deliveryCount > (memberId === null ? 0 : 1)
 
 const isWorse = (one: Blockage, other: Blockage | undefined): boolean =>
   other === undefined || (one.fillsWindow === other.fillsWindow ? one.ageMs > other.ageMs : one.fillsWindow)
