@@ -71,7 +71,7 @@ export const join = (facts: Facts, fields: Partial<Heartbeat> = {}): Heartbeat =
 
 export const isAssigned = ({ assignment }: HeartbeatResponse): boolean => assignment?.topicPartitions.length === 1
 
-const commit = (facts: Facts, memberId: string, epochChange: number): RequestToWrite<Apis['offsetCommit']> => ({
+const commit = (facts: Facts, memberId: string, epochChange: number) => ({
   groupId: consumerGroup(facts),
   memberId,
   generationIdOrMemberEpoch: facts.kept.get(consumerGroup(facts)) + epochChange,
