@@ -297,6 +297,22 @@ t.test('a super user needs no ACL', async t => {
   t.same(errorsOf(await fetchFrom(client, [{ topic: 'secret' }])), [NONE])
 })
 
+t.test("the audit log has the changes of a share group's settings and offsets", async () => {
+  const groupId = 'audited'
+  const resources = [{
+    resourceType: 32,
+    resourceName: groupId,
+    configs: [{ name: 'ringmq.share.order', value: 'key' }]
+  }]
+  const topics = [{ name: 'open', partitions: [{ index: 0, startOffset: 7 }] }]
+  await admin.call(apis.alterConfigs, 2, { resources, validateOnly: false })
+  await admin.call(apis.alterShareGroupOffsets, 0, { groupId, topics })
+  await admin.call(apis.deleteShareGroupOffsets, 0, { groupId, topics })
+  await audited('alterConfigs', 'Group:audited', 'ringmq.share.order=key')
+  await audited('alterShareGroupOffsets', 'Group:audited', 'set offsets in open: 0 to 7')
+  await audited('deleteShareGroupOffsets', 'Group:audited', 'offsets in open')
+})
+
 t.test('the audit log has each change with its outcome, even if the client does not wait for it', async t => {
   const client = await userWith(t, 'operator', [
     allowing('operator', Create, '*'),

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { noKey } from '../../../src/actors/share/key-chains.ts'
 import { finished, type RecordState, undelivered } from '../../../src/actors/share/record-state.ts'
-import { decodeState, encodeState, windowOf } from '../../../src/actors/share/saved-state.ts'
+import { clippedState, decodeState, encodeState, windowOf } from '../../../src/actors/share/saved-state.ts'
 import { Window } from '../../../src/actors/share/window.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 
@@ -113,4 +113,11 @@ t.test('a window offers and saves the same records as a plain list', async t => 
       for (let step = 0; step < 400; step++) trial.step(step % 100 < 60)
     }, `seed ${seed}`)
   }
+})
+
+t.test('a restored state keeps its term, unless the restored log has not reached it', async t => {
+  const none = new Uint8Array(0)
+  const whole = encodeState(new Window(100, new Map()), true, 3, 0)
+  t.match(decodeState(clippedState(whole, none, 200, 4).bytes, none, 0), { end: 100, term: 3 })
+  t.match(decodeState(clippedState(whole, none, 50, 2).bytes, none, 0), { end: 50, term: 2 })
 })
