@@ -1,6 +1,6 @@
 /** Grants, renews and ends the locks on a window's records, and decides what becomes of a record that has failed. */
 import { backOffMs } from '../../base/back-off.ts'
-import { AcknowledgeType } from '../../domain/acknowledge-type.ts'
+import { AcknowledgeType } from '../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ShareSettings } from '../../domain/group-settings.ts'
 import { shareLimits } from './limits.ts'

@@ -118,7 +118,7 @@ export interface ShareKeysDescribed extends Reply {
   /** The number of unfinished records that the leader tracks, and the limit on it. */
   readonly windowCount: number
   readonly windowMax: number
-  /** Whether failing or stuck keys fill the window. A backlog of a few healthy keys fills it too, but does not count. */
+  /** Whether failing or stuck keys fill the window. A backlog of healthy keys does not count. */
   readonly isWindowFull: boolean
   readonly lockCount: number
   /** A {@link WaitReason}, or null if the leader holds nothing back. */

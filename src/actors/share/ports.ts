@@ -1,6 +1,6 @@
 /** What share groups need from their partition and its thread. */
 import type { ActorId, TopicId } from '../../base/ids.ts'
-import type { AcknowledgeType } from '../../domain/acknowledge-type.ts'
+import type { AcknowledgeType } from '../../record/acknowledge-type.ts'
 import type { Log, ReadPlan } from '../../log/log.ts'
 import type { ReadDone } from '../../log/reading/segment-reading.ts'
 import type { Replica } from '../../replica/replica.ts'

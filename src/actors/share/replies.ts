@@ -1,5 +1,5 @@
 /** Sends the replies of a share state, and holds those that must not leave before a save is committed. */
-import { AcknowledgeType } from '../../domain/acknowledge-type.ts'
+import { AcknowledgeType } from '../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { Locks } from './locks.ts'
