@@ -9,18 +9,27 @@ import type { Connection } from '../cluster/connection.ts'
 import { newestVersion } from '../cluster/api-version.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
 import { BrokerError, check, checkTopic } from '../errors/broker-error.ts'
-import type { GroupOffset } from './group-admin.ts'
+
+interface StartOffset {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+}
+
+interface ShareOffset extends StartOffset {
+  readonly unfinished: number | null
+}
 
 type Described = ResponseToRead<typeof describeShareGroupOffsets>['groups'][number]
 
-export const shareOffsetsIn = ({ topics }: Described): GroupOffset[] =>
+export const shareOffsetsIn = ({ topics }: Described): ShareOffset[] =>
   topics.flatMap(({ name, partitions }) =>
     partitions.filter(({ startOffset }) => startOffset >= 0).map(({ index, startOffset, lag }) => (
       { topic: name, partition: index, offset: startOffset, unfinished: lag < 0 ? null : lag }
     ))
   )
 
-export async function readShareOffsets (coordinator: Connection, groupId: string): Promise<GroupOffset[]> {
+export async function readShareOffsets (coordinator: Connection, groupId: string): Promise<ShareOffset[]> {
   // Kafka 4.1 has only version 0, which lacks the lag.
   const version = await versionOf(coordinator, describeShareGroupOffsets)
   const { groups } = await coordinator.request(describeShareGroupOffsets, version, {
@@ -38,7 +47,7 @@ export async function readShareOffsets (coordinator: Connection, groupId: string
 export async function setShareOffsets (
   coordinator: Connection,
   groupId: string,
-  offsets: readonly GroupOffset[]
+  offsets: readonly StartOffset[]
 ): Promise<void> {
   const version = await versionOf(coordinator, alterShareGroupOffsets)
   const { errorCode, errorMessage, topics } = await coordinator.request(alterShareGroupOffsets, version, {
@@ -55,7 +64,7 @@ export async function setShareOffsets (
 export async function deleteShareOffsets (
   coordinator: Connection,
   groupId: string,
-  offsets: readonly GroupOffset[]
+  offsets: readonly StartOffset[]
 ): Promise<void> {
   const { errorCode, errorMessage, topics } = await coordinator.request(deleteShareGroupOffsets, 0, {
     groupId,
