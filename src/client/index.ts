@@ -106,14 +106,8 @@ export type {
 export type { DeadLetter, FailedMessage, FailureInfo, RetriedMessage } from './retries/failed-message.ts'
 export type { RetryingConsumer, RetryingConsumerOptions, RetryingRunOptions } from './retries/retrying-consumer.ts'
 export type { RetryMode, RetryPolicy } from './retries/retry-policy.ts'
-export type {
-  ShareConsumer,
-  ShareConsumerOptions,
-  ShareContext,
-  SharedMessage,
-  ShareHandler,
-  ShareRunOptions
-} from './share/share-consumer.ts'
+export type { ShareContext, SharedMessage, ShareHandler } from './share/share-handler.ts'
+export type { ShareConsumer, ShareConsumerOptions, ShareRunOptions } from './share/share-consumer.ts'
 export { type CheckedMessage, TransactionState } from './half/transaction-state.ts'
 export type {
   DecidedMessage,

@@ -67,6 +67,7 @@ export type RingMQErrorCode =
  * | `MESSAGE_TOO_LARGE` | the message is larger than its topic's `max.message.bytes` |
  * | `OUTCOME_UNKNOWN` | no response arrived: the message may have been stored, or the transaction committed |
  * | `NOT_ASSIGNED` | the partition is not currently assigned to this consumer |
+ * | `INCONSISTENT_GROUP_PROTOCOL` | the group is of another type, or its members have no assignor in common |
  * | `INVALID_RECORD_STATE` | a share consumer has lost its lock on a message, so another consumer may get it |
  * | `UNKNOWN_TOPIC_ID` | the topic was deleted and created again, so an offset of the old one does not apply |
  * | `DESERIALIZER_FAILED` | a deserializer threw the `cause`; the text names the message's position or the job |

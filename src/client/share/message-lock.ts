@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Acknowledgement, Acknowledger, Lease } from './acknowledger.ts'
-import type { ShareContext } from './share-consumer.ts'
+import type { ShareContext } from './share-handler.ts'
 import type { SharePartition } from './share-partitions.ts'
 
 /** A lock is renewed after this fraction of its time, which leaves the rest for finding a new leader. */

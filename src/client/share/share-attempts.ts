@@ -8,7 +8,7 @@ import { FailureHandler } from '../retries/failure-handler.ts'
 import type { RetryNames } from '../retries/retry-names.ts'
 import type { CheckedPolicy } from '../retries/retry-policy.ts'
 import type { MessageLock } from './message-lock.ts'
-import type { SharedMessage, ShareHandler } from './share-consumer.ts'
+import type { SharedMessage, ShareHandler } from './share-handler.ts'
 
 export interface Delivery {
   readonly message: ConsumedMessage

@@ -8,7 +8,6 @@ import {
   requireObject
 } from '../arguments.ts'
 import type { Isolation } from '../cluster/isolation.ts'
-import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { checkCall, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -16,6 +15,7 @@ import type { OpenClient } from '../open-client.ts'
 import { checkedPolicy } from '../retries/retry-policy.ts'
 import { type CloseOptions, Runs } from '../runs.ts'
 import { traced } from '../tracing/tracing.ts'
+import type { ShareHandler } from './share-handler.ts'
 import type { ShareOptions } from './share-setup.ts'
 
 /**
@@ -61,29 +61,6 @@ export interface ShareRunOptions extends CallOptions {
   /** The maximum number of messages that are processed concurrently; 1 by default. */
   readonly concurrency?: number | undefined
 }
-
-/** A message for a share consumer. A redriven dead letter has its original topic, partition, offset and timestamp. */
-export interface SharedMessage<Key = Buffer, Value = Buffer> extends ConsumedMessage<Key, Value> {
-  /** The number of this attempt, starting at 1. */
-  readonly attempt: number
-}
-
-/** The context of a share consumer's handler. A handler that stops early must throw, or its message is finished. */
-export interface ShareContext {
-  /**
-   * Aborted when the handler should finish soon, because the consumer is stopping or `abandoned` is aborted. An error
-   * thrown from then on uses up no retry, and the message is delivered again.
-   */
-  readonly signal: AbortSignal
-  /** Aborted when another consumer may get the message, because its lock could not be renewed or `close` timed out. */
-  readonly abandoned: AbortSignal
-}
-
-/** Processes one message of a share group. */
-export type ShareHandler<Key = Buffer, Value = Buffer> = (
-  message: SharedMessage<Key, Value>,
-  context: ShareContext
-) => unknown
 
 const optionNames = [
   'group',

@@ -1,0 +1,25 @@
+/** The handler of a share consumer, and its arguments. */
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+
+/** A message for a share consumer. A redriven dead letter has its original topic, partition, offset and timestamp. */
+export interface SharedMessage<Key = Buffer, Value = Buffer> extends ConsumedMessage<Key, Value> {
+  /** The number of this attempt, starting at 1. */
+  readonly attempt: number
+}
+
+/** The context of a share consumer's handler. A handler that stops early must throw, or its message is finished. */
+export interface ShareContext {
+  /**
+   * Aborted when the handler should finish soon, because the consumer is stopping or `abandoned` is aborted. An error
+   * thrown from then on uses up no retry, and the message is delivered again.
+   */
+  readonly signal: AbortSignal
+  /** Aborted when another consumer may get the message, because its lock could not be renewed or `close` timed out. */
+  readonly abandoned: AbortSignal
+}
+
+/** Processes one message of a share group. */
+export type ShareHandler<Key = Buffer, Value = Buffer> = (
+  message: SharedMessage<Key, Value>,
+  context: ShareContext
+) => unknown
