@@ -20,6 +20,8 @@ export interface KillsSize {
 const slowWorkMs = 5000
 const keysPerBatch = 4
 const hotKeys = 50
+/** The feed pauses at this many unfinished records, so that the consumers on a slow machine catch up. */
+const backlogMax = 500
 const progressRecords = 100
 /** A record must be finished this many kills after it was sent, which shows that no key is stuck. */
 const killsPerRecordMax = 4
@@ -34,7 +36,12 @@ export async function survivesKills (rig: Rig, size: KillsSize): Promise<void> {
   })
   const { history, hosts } = queue
   for (let i = 0; i < size.jvms; i++) await openConsumers(rig, queue, await queue.addHost('java'), size)
-  const stopFeed = feed(rig, async index => await queue.send(batch(rig, index, size.keys)))
+  let batches = 0
+  const stopFeed = feed(rig, async () => {
+    if (history.counts.records - history.finishedAfter(0) < backlogMax) {
+      await queue.send(batch(rig, batches++, size.keys))
+    }
+  })
   await allHaveWorked(rig, queue)
 
   const sentBeforeKills: number[] = []

@@ -8,10 +8,9 @@ import { type Rig, waitMsMax } from '../../ecosystem/rig.ts'
 import { Queue } from './queue.ts'
 
 const tools = {
-  configs: kafkaTool.configs,
+  ...kafkaTool,
   shareGroups: 'org.apache.kafka.tools.consumer.group.ShareGroupCommand',
-  consoleShareConsumer: 'org.apache.kafka.tools.consumer.ConsoleShareConsumer',
-  shareConsumerPerformance: 'org.apache.kafka.tools.ShareConsumerPerformance'
+  consoleShareConsumer: 'org.apache.kafka.tools.consumer.ConsoleShareConsumer'
 }
 
 async function run (rig: Rig, tool: keyof typeof tools, args: string): Promise<string> {
