@@ -1,4 +1,4 @@
-/** A consumer's lock on one message. It renews itself until it is settled, and tells the handler if it may have ended. */
+/** The lock on one message. It renews itself until it is settled, and tells the handler if it may have ended. */
 import { systemClock } from '../../base/clock.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { RingMQError } from '../errors/error.ts'
