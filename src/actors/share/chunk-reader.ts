@@ -8,6 +8,8 @@ import { Chunk } from './chunk.ts'
 import type { SharePorts } from './ports.ts'
 
 const retry = { firstMs: 10, msMax: 1000 }
+/** Reads from the page cache end at once, so a long scan would block the thread without this limit. */
+const readsPerTurnMax = 32
 
 interface Found {
   /** Undefined if the read failed, and empty if it found only hidden and aborted batches up to `end`. */
@@ -28,11 +30,15 @@ export class ChunkReader {
   readCount = 0
   /** After a failed read, no other starts before this time. */
   retryAt = 0
+  /** When to continue after the reads of one event loop turn are used up. */
+  resumeAt = 0
   readonly #ports: SharePorts
   readonly #settings: Pick<ShareSettings, 'committedOnly' | 'isOrdered'>
   /** Ascending by offset. */
   readonly #chunks: Chunk[] = []
   #failures = 0
+  #turnAt = 0
+  #turnReads = 0
   #status: 'idle' | 'reading' | 'closed' = 'idle'
 
   constructor (ports: SharePorts, settings: ShareSettings) {
@@ -56,21 +62,21 @@ export class ChunkReader {
 
   /** Starts to read an uncached offset below {@link readableEnd}. Returns its chunk if no file is needed. */
   load (offset: number, bytesMax: number, out: Outbox, now: number): Chunk | undefined {
-    if (this.#status !== 'idle' || now < this.retryAt) return undefined
-    const { replica, visible, read } = this.#ports
+    if (this.#status !== 'idle' || now < this.retryAt || !this.#fitsTurn(now)) return undefined
+    const { replica, visible, read, memory: { buffers } } = this.#ports
     const readableEnd = this.readableEnd()
     const end = Math.min(readableEnd, this.#chunks[this.#indexFrom(offset)]?.start ?? Infinity)
     const first = replica.log.skipHidden(Math.max(offset, visible.logStart))
-    if (first > offset) return new Chunk(offset, Math.min(first, end))
+    if (first > offset) return new Chunk(offset, Math.min(first, end), buffers)
     const plan = visible.plan({ offset, bytesMax, committedOnly: this.#settings.committedOnly }, readableEnd)
     // Both kinds of read copy their bytes, because the log and the segment reader reuse their buffers.
     if (plan === undefined || plan.memory !== undefined) {
-      return this.receive({ offset, end, batches: plan && new Uint8Array(plan.memory!), isStale: true }, out, now)
+      return this.receive({ offset, end, batches: plan && buffers.copy(plan.memory!), isStale: true }, out, now)
     }
     this.#status = 'reading'
     out.effect({
       run: post => read(plan, bytesMax, (_error, lease, position) => {
-        const batches = lease && new Uint8Array(lease.passed === undefined ? lease.bytes : [])
+        const batches = lease && (lease.passed === undefined ? buffers.copy(lease.bytes) : new Uint8Array(0))
         const found = { offset, end: Math.min(end, lease?.passed?.end ?? end), batches }
         lease?.release()
         post<ChunkRead>({ kind: 'share-read', reader: this, ...found, isStale: position === stalePosition })
@@ -111,9 +117,17 @@ export class ChunkReader {
     this.evictBelow(Infinity)
   }
 
+  #fitsTurn (now: number): boolean {
+    this.#turnReads = now === this.#turnAt ? this.#turnReads + 1 : 1
+    this.#turnAt = now
+    if (this.#turnReads <= readsPerTurnMax) return true
+    this.resumeAt = now + 1
+    return false
+  }
+
   #open (offset: number, end: number, batches: Uint8Array): Chunk | undefined {
     try {
-      return new Chunk(offset, end, batches, this.#settings.isOrdered)
+      return new Chunk(offset, end, this.#ports.memory.buffers, batches, this.#settings.isOrdered)
     } catch {
       // Memory is short, or a codec's package is missing. That must not restart the partition under its other clients.
       return undefined

@@ -17,6 +17,7 @@ import {
   validateStoredBatch
 } from '../../record/record-batch.ts'
 import { next, varint } from '../../record/record-parts.ts'
+import type { BufferPool } from './buffer-pool.ts'
 import { noKey } from './key-chains.ts'
 import { lowerBound } from './rows.ts'
 
@@ -48,6 +49,8 @@ export class Chunk {
   bytes: number
   /** Whether the chunk is one intact batch whose records cannot be read. Each of its offsets counts as a record. */
   isOpaque = false
+  /** The memory to return to the pool when the chunk is dropped. */
+  readonly pooled: readonly Uint8Array[]
   readonly #batches: Batch[] = []
   readonly #offsets: Float64Array
   /** Where each record ends in the payload of its batch. */
@@ -58,16 +61,18 @@ export class Chunk {
    * @param read  the visible batches from `start` on, or nothing if there are none below `endMax`. The chunk keeps them
    * @throws if decompression fails for a reason that may pass
    */
-  constructor (start: number, endMax: number, read: Uint8Array = noBytes, hashesKeys = false) {
+  constructor (start: number, endMax: number, pool: BufferPool, read: Uint8Array = noBytes, hashesKeys = false) {
     this.start = start
     this.end = read.length === 0 ? endMax : start
-    this.bytes = overheadBytes.chunk + read.length
+    this.bytes = overheadBytes.chunk + read.buffer.byteLength
     const batches = this.#unpack(read, endMax)
     const count = batches.at(-1)?.endIndex ?? 0
-    this.#offsets = new Float64Array(count)
-    this.#ends = new Int32Array(count)
-    this.#keys = hashesKeys ? new Float64Array(count) : undefined
-    this.bytes += count * overheadBytes.record + batches.length * overheadBytes.batch
+    const columns = pool.take(count * overheadBytes.record)
+    this.pooled = [read, columns]
+    this.#offsets = new Float64Array(columns.buffer, 0, count)
+    this.#ends = new Int32Array(columns.buffer, 16 * count, count)
+    this.#keys = hashesKeys ? new Float64Array(columns.buffer, 8 * count, count) : undefined
+    this.bytes += columns.length + batches.length * overheadBytes.batch
     for (const batch of batches) {
       if (!this.#locate(batch)) {
         this.#endAt(batch)

@@ -1,4 +1,5 @@
 /** Bounds the memory that the share states of one thread use for their windows and for cached batches. */
+import { BufferPool } from './buffer-pool.ts'
 import type { Chunk } from './chunk.ts'
 import { shareLimits } from './limits.ts'
 
@@ -10,6 +11,7 @@ interface ChunkOwner {
 export class ShareMemory {
   windowBytes = 0
   cacheBytes = 0
+  readonly buffers = new BufferPool()
   /** The least recently used chunk comes first. */
   readonly #cached = new Map<Chunk, ChunkOwner>()
 
@@ -19,14 +21,15 @@ export class ShareMemory {
 
   /** Counts a chunk as the most recently used one. It is kept whatever its size, so that its reader makes progress. */
   use (chunk: Chunk, owner: ChunkOwner): void {
-    this.forget(chunk)
-    this.cacheBytes += chunk.bytes
+    if (!this.#cached.delete(chunk)) this.cacheBytes += chunk.bytes
     if (this.cacheBytes > shareLimits.cacheBytesMax) this.#evict()
     this.#cached.set(chunk, owner)
   }
 
   forget (chunk: Chunk): void {
-    if (this.#cached.delete(chunk)) this.cacheBytes -= chunk.bytes
+    this.#cached.delete(chunk)
+    this.cacheBytes -= chunk.bytes
+    for (const bytes of chunk.pooled) this.buffers.give(bytes)
   }
 
   #evict (): void {

@@ -2,6 +2,7 @@
 import { AcknowledgeType } from '../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
+import type { BufferPool } from './buffer-pool.ts'
 import type { Locks } from './locks.ts'
 import {
   emptyShareReplies,
@@ -48,9 +49,12 @@ export class HeldReplies {
     this.dueAt = Math.min(this.dueAt, held.deadline)
   }
 
-  sendSaved (savedSequence: number, out: Outbox): void {
+  sendSaved (savedSequence: number, pool: BufferPool, out: Outbox): void {
     if (this.#held.length === 0 || this.#held[0]!.sequence > savedSequence) return
-    for (const { request, reply } of this.take(held => held.sequence <= savedSequence)) out.tell(request.replyTo, reply)
+    for (const { request, reply } of this.take(held => held.sequence <= savedSequence)) {
+      out.tell(request.replyTo, reply)
+      if (reply.kind === 'share-acquired') pool.give(reply.records)
+    }
   }
 
   /** Gives up replies. Their records were never delivered, and become available again. */

@@ -4,6 +4,7 @@
  */
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import { batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../record/record-batch.ts'
+import type { BufferPool } from './buffer-pool.ts'
 import type { Batch, Chunk } from './chunk.ts'
 
 interface Part {
@@ -55,11 +56,9 @@ export class Selection {
   }
 
   /** Copies the records out of their chunks, which the cache may evict while the response waits for its save. */
-  toBatches (): Uint8Array {
+  toBatches (pool: BufferPool): Uint8Array {
     const sizeOf = (part: Part): number => isWhole(part) ? part.batch.stored.length : part.bytes
-    const size = this.#parts.reduce((sum, part) => sum + sizeOf(part), 0)
-    const { buffer, byteOffset } = Buffer.allocUnsafe(size)
-    const bytes = new Uint8Array(buffer, byteOffset, size)
+    const bytes = pool.take(this.#parts.reduce((sum, part) => sum + sizeOf(part), 0))
     let at = 0
     for (const part of this.#parts) {
       if (isWhole(part)) bytes.set(part.batch.stored, at)

@@ -86,6 +86,7 @@ export class ShareState {
     consider(this.#acknowledging[0]?.deadline)
     consider(this.#acquiring[0]?.deadline)
     consider(dispatcher?.locks.dueAt)
+    consider(dispatcher?.reader.resumeAt)
     if (watchers.count === 0) return dueAt
     consider(store.checkAt)
     consider(watchers.dueAt)
@@ -131,7 +132,9 @@ export class ShareState {
   /** Frees the state's memory, and returns the requests that have no reply yet. */
   close (): Array<ShareAcknowledge | ShareAcquire | ShareWatch> {
     this.dispatcher?.reader.close()
-    this.#ports.memory.windowBytes -= this.#bytes
+    const { memory } = this.#ports
+    memory.windowBytes -= this.#bytes
+    if (memory.windowBytes === 0) memory.buffers.clear()
     const waiting = [...this.#held.take(() => true), ...this.#acknowledging, ...this.#acquiring]
     return [...waiting.map(({ request }) => request), ...this.watchers.takeAll()]
   }
@@ -170,6 +173,7 @@ export class ShareState {
   #serve (dispatcher: Dispatcher, out: Outbox, now: number): void {
     const { scan, locks } = dispatcher
     const { memory, visible } = this.#ports
+    memory.buffers.beginTurn(now)
     const { windowMax, smallWindowMax } = shareLimits
     scan.windowMax = memory.isFull || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
     while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
@@ -177,7 +181,7 @@ export class ShareState {
     scan.dropDeleted(visible.logStart)
     while (this.#acquiring.length > 0 && this.#canAcquire) if (!this.#acquireNext(dispatcher, out, now)) break
     dispatcher.countFree(now)
-    this.#held.sendSaved(this.store.savedSequence, out)
+    this.#held.sendSaved(this.store.savedSequence, memory.buffers, out)
     if (this.#acquiring.length === 0 && this.#canAcquire) this.watchers.wake(dispatcher, out, now)
   }
 
@@ -213,7 +217,7 @@ export class ShareState {
       correlation: request.correlation,
       errorCode: ErrorCode.NONE,
       lockMs,
-      records: selection.toBatches(),
+      records: selection.toBatches(this.#ports.memory.buffers),
       ...dispatcher.locks.grant(request.memberId, selection.rows, now)
     }
     // An empty reply waits only for the first save, which fixes where a new group starts.

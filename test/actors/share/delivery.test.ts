@@ -1,7 +1,7 @@
 /** Which records the members of a share group get from one leader. */
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { frameBatch } from '../../../src/record/records.ts'
+import { buildBatch, frameBatch } from '../../../src/record/records.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
 const ok = { errorCode: ErrorCode.NONE }
@@ -116,6 +116,28 @@ t.test('a batch that cannot be opened waits for all earlier records, and all lat
     const leader = new Leader('none').append('aa', opaque(), 'bc')
     t.same(Buffer.from(leader.acquire('A').records), Buffer.concat(leader.batches))
   }
+})
+
+t.test('responses keep their bytes while chunks are evicted and buffers are reused', async t => {
+  lowerLimits(t, { cacheBytesMax: 30_000 })
+  const batches = Array.from('abcdefghijkl', letter => buildBatch({ records: [{ value: letter.repeat(5000) }] }))
+  const leader = new Leader('none').append(...batches)
+  const received = []
+  for (let turn = 0; turn < 4; turn++) {
+    received.push(Buffer.concat([leader.acquire('A', 2), leader.acquire('B', 1)].map(({ records }) => records)))
+    leader.pass(1)
+  }
+  t.ok(Buffer.concat(received).equals(Buffer.concat(batches)))
+  t.ok(leader.memory.cacheBytes <= 30_000)
+})
+
+t.test('a long scan takes several event loop turns', async t => {
+  const leader = new Leader('key').append(...'a'.repeat(200), 'b')
+  leader.take('A', 1)
+  const watch = leader.watch('B')
+  t.same(watch, {})
+  leader.pass(10)
+  t.same([watch.count, leader.take('B')], [1, [200]])
 })
 
 t.test('an idle group writes nothing, and an unused state frees its memory', async t => {
