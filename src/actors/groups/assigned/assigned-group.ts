@@ -48,6 +48,8 @@ export class AssignedGroup {
   readonly target: Target
   readonly sessions: MemberSessions
   readonly #context: AssignedContext
+  /** The members whose last heartbeat lacked the partitions that they must revoke, but had an older epoch. */
+  readonly #reportedEarly = new Set<string>()
 
   constructor (groupId: string, type: AssignedType, context: AssignedContext, now: number) {
     this.groupId = groupId
@@ -105,7 +107,9 @@ export class AssignedGroup {
       index.countUser(pattern, -1)
       if (memberId === after?.memberId && after.epoch === before[0]!.epoch) continue
       this.sessions.end(memberId)
-      if (memberId !== after?.memberId) this.target.invalidate(memberId)
+      if (memberId === after?.memberId) continue
+      this.target.invalidate(memberId)
+      this.#reportedEarly.delete(memberId)
     }
     budget.live.members += (after === undefined ? 0 : 1) - before.length
     if (after !== undefined) this.sessions.renew(after, this.#settings.sessionTimeoutMs, now)
@@ -133,7 +137,7 @@ export class AssignedGroup {
       target.compute([...members.values()], now)
     }
     const reconciler = new Reconciler(roster)
-    const after = reconciler.step(updated, request, target.of(updated))
+    const after = this.#step(reconciler, updated, request)
     const growth = ownershipBytes(after) - ownershipBytes(present)
     const { bytes, config } = this.#context.budget
     if (growth > 0 && bytes + growth > config.bytesMax + assignmentReserveBytes) {
@@ -149,6 +153,22 @@ export class AssignedGroup {
     }
     if (!isUpdated && after === updated) return { reply }
     return { change: { before: present === undefined ? [] : [present], after }, reply }
+  }
+
+  /**
+   * A member can be told to revoke partitions that it has not taken up yet. librdkafka then sees no change and reports
+   * nothing more, so the partitions would stay unread until the rebalance timeout. Its earlier report cannot release
+   * them, because another client may have taken them up since. The member therefore gets them back first.
+   */
+  #step (reconciler: Reconciler, member: RosterMember, request: MemberHeartbeat): RosterMember {
+    const { memberId, epoch, owned } = request
+    if (owned === null && epoch === member.epoch && this.#reportedEarly.delete(memberId)) {
+      return reconciler.cancelRevocation(member)
+    }
+    const after = reconciler.step(member, request, this.target.of(member))
+    if (after.revoking.length > 0 && reconciler.hasRevoked(after, owned)) this.#reportedEarly.add(memberId)
+    else if (epoch === member.epoch) this.#reportedEarly.delete(memberId)
+    return after
   }
 
   #checkLimits (member: RosterMember, present: RosterMember | undefined): Rejection | undefined {

@@ -1,4 +1,5 @@
 /** Validates a heartbeat, and merges its fields into the member that it describes. */
+import { isDeepStrictEqual } from 'node:util'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { consumerAssignors } from './assignors.ts'
 import { MemberEpoch, type RosterMember } from './entries.ts'
@@ -44,6 +45,11 @@ export function updatedMember (present: RosterMember | undefined, request: Membe
   // A join states the whole subscription. Java's consumer omits the pattern then if it no longer has one.
   const old = request.epoch === MemberEpoch.Join ? undefined : present
   const isNew = present === undefined || present.epoch === MemberEpoch.Away
+  const topics = request.topics === null ? old?.topics ?? [] : [...new Set(request.topics)].sort()
+  const pattern = request.pattern ?? old?.pattern ?? ''
+  // A static member may restart with another subscription, and librdkafka reads whatever it is assigned.
+  const keepsAll = !isNew || (pattern === present?.pattern && isDeepStrictEqual(topics, present.topics))
+  const assigned = present?.assigned ?? []
   return {
     memberId,
     instanceId: present?.instanceId ?? request.instanceId,
@@ -52,12 +58,12 @@ export function updatedMember (present: RosterMember | undefined, request: Membe
     clientHost,
     caller,
     rebalanceTimeoutMs: request.rebalanceTimeoutMs ?? old?.rebalanceTimeoutMs ?? 0,
-    topics: request.topics === null ? old?.topics ?? [] : [...new Set(request.topics)].sort(),
-    pattern: request.pattern ?? old?.pattern ?? '',
+    topics,
+    pattern,
     assignor: request.assignor ?? old?.assignor ?? null,
     epoch: isNew ? MemberEpoch.Join : present.epoch,
     previousEpoch: present?.previousEpoch ?? MemberEpoch.Join,
-    assigned: present?.assigned ?? [],
+    assigned: keepsAll ? assigned : assigned.filter(({ name }) => topics.includes(name)),
     revoking: present?.revoking ?? []
   }
 }

@@ -72,13 +72,8 @@ export class Reconciler {
 
   /** Returns the member's state after a heartbeat. It is the same object if nothing changes. */
   step (member: RosterMember, { epoch, owned }: MemberHeartbeat, target: readonly NamedPartitions[]): RosterMember {
-    if (epoch !== member.epoch) {
-      // The request may be a late duplicate, so it releases nothing. A member that really has joined again would never
-      // report the partitions that it was revoking, so it gets them back and revokes them once more.
-      const startsOver = epoch === MemberEpoch.Join && member.revoking.length > 0
-      return startsOver ? this.#advance(member, heldBy(member), []) : member
-    }
-    if (!this.hasRevoked(member, owned)) return member
+    // A request with another epoch may be a late duplicate, so it releases nothing.
+    if (epoch !== member.epoch || !this.hasRevoked(member, owned)) return member
     const isNew = epoch === MemberEpoch.Join
     const [kept, lost] = [intersection(member.assigned, target), difference(member.assigned, target)]
     if (lost.length > 0 && !isNew && this.#roster.type === 'consumer') return this.#advance(member, kept, lost)
@@ -86,6 +81,11 @@ export class Reconciler {
     const gained = select(difference(target, kept), (id, partition) => this.isFree(id, partition))
     if (!isNew && gained.length + lost.length + member.revoking.length === 0) return member
     return this.#advance(member, [...kept, ...gained.map(topic => ({ ...topic, since }))], [])
+  }
+
+  /** Gives the member back what it was revoking. Its next step starts the revocation again. */
+  cancelRevocation (member: RosterMember): RosterMember {
+    return this.#advance(member, heldBy(member), [])
   }
 
   #advance (member: RosterMember, assigned: readonly Grant[], revoking: readonly Grant[]): RosterMember {

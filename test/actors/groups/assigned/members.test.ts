@@ -36,6 +36,29 @@ t.test('a partition moves only after its owner has reported it gone with the cur
   t.same(kit.log.pending, [], 'a stable group writes nothing, even at a new coordinator')
 })
 
+for (const cause of ['it is slow', 'a response is lost', 'it joins again']) {
+  t.test(`a member that reports only changes gives up partitions that it lacks because ${cause}`, async t => {
+    const { kit, a, b } = pair()
+    if (cause !== 'it is slow') a.peek({ owned: null })
+    a.beat(cause === 'it joins again' ? { epoch: 0 } : { owned: [{ id, partitions: [0, 1] }] })
+    t.same(kit.run(b), [''])
+    for (let round = 0, reported = a.owned; round < 3; round++) {
+      const owned = a.owned === reported ? null : a.owned
+      reported = a.owned
+      a.beat({ owned })
+    }
+    t.same(kit.run(b), ['t2 t3'])
+  })
+}
+
+t.test('a static member that restarts with another subscription inherits only what it names', async t => {
+  const kit = new MemberKit()
+  kit.world.topics = { t: 1, u: 1, v: 1 }
+  kit.join('a', { instanceId: 'i', topics: ['t', 'u'] }).beat({ epoch: -2 })
+  const next = kit.join('next', { instanceId: 'i', topics: ['u'], pattern: 'v' })
+  t.same([labels(next.owned), kit.run(next)], [['u0'], ['u0 v0']])
+})
+
 t.test('a lost response is repeated, and other epochs are fenced', async t => {
   const { kit, a, b } = pair()
   const { epoch } = a
