@@ -56,7 +56,7 @@ function delayReads (world: World, readMs: number): () => void {
         'effect',
         effect => read =>
           effect.call(out, {
-            run: post => void world.plan(readMs, 'share-read', world.incarnation, () => read.run(post))
+            run: post => world.plan(readMs, 'share-read', world.incarnation, () => read.run(post))
           })
       )
       try {
