@@ -240,9 +240,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         if (this.#assigned.hasMembers(message.groupId)) this.#assigned.remove(message, out, now)
         else this.#leave(message, out, now)
         break
-      case 'offset-commit':
-        this.#offsets.commit(message, this.#checkCommit(message, now), this.#options.wallMs(now), out)
+      case 'offset-commit': {
+        // A transaction commits only what it has just read, and that must not be read again.
+        const commit = 'transaction' in message ? message : this.#assigned.withHeldTopics(message)
+        this.#offsets.commit(commit, this.#checkCommit(commit, now), this.#options.wallMs(now), out)
         break
+      }
       case 'write-markers':
         this.#transactions.end(message, this.#options.wallMs(now), out)
         break

@@ -12,14 +12,14 @@ import { type Budget, Usage } from '../budget.ts'
 import type { GroupEntry } from '../group-entry.ts'
 import type { GroupTable } from '../group-table.ts'
 import { textBytes } from '../member.ts'
-import type { GroupRequest, GroupTimer, LeaveGroup, Left } from '../messages.ts'
+import type { GroupRequest, GroupTimer, LeaveGroup, Left, OffsetCommit } from '../messages.ts'
 import { HeldReplies, reject } from '../replies.ts'
 import { type AssignedContext, AssignedGroup, type Change, type Outcome } from './assigned-group.ts'
 import { MemberEpoch, type RosterMember } from './entries.ts'
 import { checkFields, rejection, unknownMember } from './heartbeat-checks.ts'
 import type { AssignedState, GroupMembers, MemberHeartbeat, MemberHeartbeatTaken, Rejection } from './messages.ts'
 import { merged } from './partitions.ts'
-import { ownershipBytes, profileBytes, type Roster } from './roster.ts'
+import { heldBy, ownershipBytes, profileBytes, type Roster } from './roster.ts'
 import { assignorOf } from './target.ts'
 import { type TopicCatalog, TopicIndex } from './topic-index.ts'
 
@@ -138,6 +138,17 @@ export class AssignedGroups {
     const wait = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     if (isClassic) return rejection(wait, 'the group still has members that use the classic protocol')
     return this.#index.refresh() ? undefined : rejection(wait, 'the coordinator does not know the topics yet')
+  }
+
+  /**
+   * Clients commit by name, so a member that still holds a deleted topic would make the group skip the first records
+   * of a new topic with that name. Returns the commit with the ids of the topics that the member holds.
+   */
+  withHeldTopics (commit: OffsetCommit): OffsetCommit {
+    const member = this.#groups.get(commit.groupId)?.roster.members.get(commit.memberId)
+    if (member === undefined || !this.#index.refresh()) return commit
+    const heldIds = new Map(heldBy(member).map(({ id, name }) => [this.#index.byName(name)?.id, id]))
+    return { ...commit, topics: commit.topics.map(topic => ({ ...topic, id: heldIds.get(topic.id) ?? topic.id })) }
   }
 
   /** Removes the members that an administrator names, by instance id or member id. */

@@ -51,7 +51,8 @@ const namedTopics: Rule<'metadata'> = next => (exchange, request, context) => {
     ...response,
     // If all topics were denied, drop the handler's result, because in version 0 an empty list requests all topics.
     topics: sifted.merge(sifted.allowed.length === 0 ? [] : response.topics, ({ name, topicId }, { errorCode }) => ({
-      ...name || topicId === zeroUuid ? { name } : { name: null, topicId },
+      name,
+      topicId: name ? zeroUuid : topicId,
       errorCode,
       partitions: []
     }))

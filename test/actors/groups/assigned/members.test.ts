@@ -161,6 +161,17 @@ for (const fields of [{}, { topics: null, pattern: 't.*' }, share]) {
   })
 }
 
+t.test('a position in a deleted topic is not committed for a new topic with its name', async t => {
+  const kit = new MemberKit()
+  const a = kit.join('a')
+  const commit = (): number => kit.commit({ memberId: 'a', generation: a.epoch, topic: "t'" })
+  kit.world.topics = { "t'": 1 }
+  t.equal(commit(), 0)
+  kit.deliver({ kind: 'forget-topic', id })
+  t.same([kit.run(a), kit.committed()], [["t'0"], []])
+  t.same([commit(), kit.committed()], [0, ["t'-0=5"]])
+})
+
 t.test('a pattern follows the topics and the rights of each member', async t => {
   const kit = new MemberKit()
   kit.world.topics = { t: 2, other: 1 }

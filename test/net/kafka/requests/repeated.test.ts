@@ -32,6 +32,8 @@ t.test('Metadata', async t => {
     [topicId, 50],
     [unknown, 0]
   ])
+  const ofJava = await client.call(metadata, 12, { topics: times(2, { name: '', topicId: unknown }) })
+  t.strictSame(ofJava.topics.map(({ name, errorCode }) => [name, errorCode]), [['', ErrorCode.UNKNOWN_TOPIC_ID]])
 })
 
 t.test('DescribeTopicPartitions', async t => {

@@ -86,9 +86,8 @@ export function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataReque
   return [...new Set(topics.map(({ name }) => name).filter(mayBeMade))]
 }
 
-/** Treats an empty topic name as absent, because Java's admin client sends one when it asks by topic id. */
-const byIdIfUnnamed = (topic: NamedTopic): NamedTopic =>
-  topic.name === '' && topic.topicId !== zeroUuid ? { ...topic, name: null } : topic
+/** Java's clients send an empty name when they ask by topic id. */
+const isById = ({ name, topicId }: NamedTopic): boolean => name === null || (name === '' && topicId !== zeroUuid)
 
 function describe (exchange: Exchange, request: MetadataRequest, context: RequestContext): MetadataResponse {
   const { topics } = request
@@ -100,23 +99,20 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
       ...describeTopic(exchange, topic, context, threads),
       topicAuthorizedOperations
     }))
-    : distinctBy(topics.map(byIdIfUnnamed), ({ name, topicId }) => name === null ? `id ${topicId}` : `name ${name}`)
-      .map(
-        ({ name, topicId }) => {
-          const image = name === null ? context.metadata.byId(topicId) : context.metadata.byName(name)
-          if (image !== undefined) {
-            return { ...describeTopic(exchange, image, context, threads), topicAuthorizedOperations }
-          }
-          const errorCode = name === null
-            ? ErrorCode.UNKNOWN_TOPIC_ID
-            : topicNameProblem(name) !== undefined
-            ? ErrorCode.INVALID_TOPIC_EXCEPTION
-            : context.metadata.ready
-            ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-            : ErrorCode.LEADER_NOT_AVAILABLE
-          return { errorCode, name, topicId, partitions: [] }
-        }
-      )
+    : distinctBy(topics, topic => isById(topic) ? `id ${topic.topicId}` : `name ${topic.name}`).map(topic => {
+      const { name, topicId } = topic
+      const image = isById(topic) ? context.metadata.byId(topicId) : context.metadata.byName(name!)
+      if (image !== undefined) return { ...describeTopic(exchange, image, context, threads), topicAuthorizedOperations }
+      const errorCode = isById(topic)
+        ? ErrorCode.UNKNOWN_TOPIC_ID
+        : topicNameProblem(name!) !== undefined
+        ? ErrorCode.INVALID_TOPIC_EXCEPTION
+        : context.metadata.ready
+        ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        : ErrorCode.LEADER_NOT_AVAILABLE
+      // An empty name stays empty. Kafka returns null, after which Java's consumer stops updating its metadata.
+      return { errorCode, name, topicId, partitions: [] }
+    })
   return {
     brokers: [...liveBrokers(context, listener), ...threads?.nodes(context.metadata, listener) ?? []],
     clusterId: context.options.broker.clusterId,
