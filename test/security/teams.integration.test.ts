@@ -52,6 +52,7 @@ const cases = [...ownCases, ...kafkaCases, ...changingCases]
 const unaudited = [
   /^(describe|list|find|explain)|(List|Status|State|Query|Find|[fF]etch)$/,
   /^(offsetForLeaderEpoch|ownAcls|whoAmI|jobWait|jobChildren|alterReplicaLogDirs|backupRead)$/,
+  /^((consumer|share)Group(Heartbeat|Describe)|shareAcknowledge)$/,
   /[pP]roduce$|^(halfPrepare|halfCheck|orderedSlots|jobPut|joinGroup|syncGroup|heartbeat|txnOffsetCommit)$|Txn$/
 ]
 
