@@ -69,6 +69,15 @@ t.test('a fetch that does not wait finds a record in any partition', async t => 
   t.same(kit.received('share-watch'), [])
 })
 
+t.test('idle partitions take no part of the limit of a fetch that does not wait', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available[1] = 100
+  const fetch = async (): Promise<number> => countsOf(await kit.fetch({ maxWaitMs: 0, maxRecords: 10 }))[1] ?? 0
+  await fetch()
+  const counts = [await fetch(), await fetch(), await fetch()]
+  t.same(new Set(counts.filter(count => count > 0)), new Set([10]))
+})
+
 t.test('acknowledgements and an acquisition wait for the same save', async t => {
   const kit = await ShareKit.open(t)
   kit.available[0] = 15

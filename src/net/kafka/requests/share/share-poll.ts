@@ -41,6 +41,8 @@ const estimateGrowth = 4
 interface Part {
   readonly known: SessionPartition
   readonly result: PartitionResult
+  /** Whether the partition had no records when it was last asked. */
+  readonly wasEmpty: boolean
   state: 'idle' | 'watching' | 'acquiring'
   /** Identifies the watch. */
   correlation: number
@@ -96,7 +98,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
 
   #add (known: SessionPartition): void {
     const result = locate(known.topicId, known.index, this.#request, this.#context)
-    const part: Part = { known, result, state: 'idle', correlation: 0, recordsMax: 0 }
+    const part: Part = { known, result, wasEmpty: known.expected === 0, state: 'idle', correlation: 0, recordsMax: 0 }
     this.#parts.push(part)
     if (result.errorCode !== ErrorCode.NONE) this.#fail(part, result.errorCode)
     else if (this.#exchange.session.thread?.isHere(result.actor) === false) {
@@ -142,9 +144,20 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     else if (this.#acknowledgements.isDone) this.#respond()
   }
 
+  /**
+   * A fetch that does not wait asks the partitions that were empty in a round of their own. Otherwise they would take a
+   * part of its limit, and the client would need a second fetch, and so a second save, for that part.
+   */
+  #candidates (): number[] {
+    const parts = this.#parts
+    const promising = parts.keys().filter(i => isPromising(parts[i]!)).toArray()
+    if (this.#request.maxWaitMs > 0) return promising
+    return promising.filter(i => parts[i]!.wasEmpty === parts[promising[0]!]!.wasEmpty)
+  }
+
   #acquire (): void {
     const { groupId, memberId, recordBytes } = this.#session
-    const candidates = this.#parts.keys().filter(i => isPromising(this.#parts[i]!)).toArray()
+    const candidates = this.#candidates()
     const limits = { recordsMax: this.#request.maxRecords, bytesMax: this.#acquired.bytesMax }
     const expected = candidates.map(i => this.#parts[i]!.known.expected)
     divide(limits, expected, recordBytes).forEach(({ recordsMax, bytesMax }, n) => {
