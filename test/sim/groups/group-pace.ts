@@ -4,6 +4,8 @@ import type { SaveShareState } from '../../../src/actors/groups/share/messages.t
 import { ShareStateRequests } from '../../../src/actors/groups/share/state-requests.ts'
 import { ChunkReader } from '../../../src/actors/share/chunk-reader.ts'
 import { shareLimits } from '../../../src/actors/share/limits.ts'
+import { routes } from '../../../src/net/kafka/routes.ts'
+import { securityRoutes } from '../../../src/net/kafka/security-routes.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { override } from '../mutations/mutation.ts'
 import type { SimBroker } from '../sim-broker.ts'
@@ -18,6 +20,9 @@ export function paceGroups (world: World, brokers: readonly SimBroker[], shape?:
   return undoAll(
     adjust(targetTimes, { computeIntervalMs: 200 }),
     adjust(shareLimits, { replyMs: 1500, checkMs: 1000, backoffMsMax: 400, ...limits }),
+    // A process loads these handlers on their first request, so its first run would differ from later ones.
+    override(routes, 'alterShareGroupOffsets', () => securityRoutes.alterShareGroupOffsets),
+    override(routes, 'deleteShareGroupOffsets', () => securityRoutes.deleteShareGroupOffsets),
     loseRaftMessages(world, brokers),
     repeatSaves(world, repeatedShare),
     delayReads(world, readMs)
