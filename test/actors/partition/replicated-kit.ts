@@ -148,6 +148,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           awaitsSettings: options.awaitsSettings === true,
           featureLevel: () => featureLevel,
           configOf: settings,
+          loadShareGroups: async () => undefined,
           controller: controllerId,
           metrics: {
             appended: () => {},
