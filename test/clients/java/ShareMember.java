@@ -12,6 +12,7 @@ import org.apache.kafka.common.utils.Utils;
 /** A member of a share group. It works on all records of a poll at once; see ../share/history.ts. */
 class ShareMember extends Host.Member {
     private static final long RENEWAL_INTERVAL_MS = 500;
+    private static final long IDLE_MS = 200;
 
     private record Task(String id, long endsAt, String outcome) {}
 
@@ -29,7 +30,9 @@ class ShareMember extends Host.Member {
         try (var consumer = new KafkaShareConsumer<String, String>(config)) {
             consumer.subscribe(List.of(topic));
             while (!isClosing) {
-                var records = consumer.poll(Duration.ofSeconds(1));
+                // A waiting poll spins while the coordinator is away, and 50 of them would starve the brokers.
+                var records = consumer.poll(Duration.ZERO);
+                if (records.isEmpty()) Utils.sleep(IDLE_MS);
                 for (var record : records) tasks.computeIfAbsent(delivery(record), absent -> start(record));
                 var started = List.copyOf(tasks.values());
                 for (var record : records) {
