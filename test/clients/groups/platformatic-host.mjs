@@ -26,6 +26,15 @@ class Attempt {
     this.#name = name
     this.#consumer = new Consumer({ ...options, clientId: name, groupProtocol: 'consumer', retryDelay: 200 })
     this.#consumer.on('consumer:heartbeat:error', ({ error }) => this.#failure.reject(error))
+    // If one of these calls fails after a new assignment, the stream stops fetching and reports no error.
+    for (const method of ['listOffsets', 'listCommittedOffsets']) {
+      const call = this.#consumer[method].bind(this.#consumer)
+      this.#consumer[method] = (request, callback) =>
+        call(request, (error, offsets) => {
+          if (error) this.#failure.reject(error)
+          callback(error, offsets)
+        })
+    }
     // The client has no event for a new assignment.
     let assignments = null
     Object.defineProperty(this.#consumer, 'assignments', {

@@ -71,7 +71,7 @@ async function openConsumers (rig: Rig, queue: Queue, host: Host, { consumersPer
     const name = host.open(i % 2 === 0 ? 'explicit' : 'confirming')
     await rig.eventually(async () => {
       const group = await rig.client.admin().getGroupInfo(queue.name)
-      assert.ok(group?.members.some(({ clientId }) => clientId === name), `${name} has not joined`)
+      assert.ok(group?.members?.some(({ clientId }) => clientId === name), `${name} has not joined`)
     })
   }
 }
