@@ -1,6 +1,8 @@
 /** The topics and groups that the benchmarks of share groups read. */
 import { seededRandom } from '../../src/base/prng.ts'
 import type { RingMQ } from '../../src/client/index.ts'
+import { groupPartition } from '../../src/domain/group-partition.ts'
+import { groupsTopic } from '../../src/domain/internal-topics.ts'
 import { seed } from '../harness.ts'
 
 export interface Backlog {
@@ -37,9 +39,15 @@ export async function fill (client: RingMQ, backlog: Backlog): Promise<void> {
 
 let groups = 0
 
-/** Returns the id of a new share group that reads from the start. */
-export async function newGroup (client: RingMQ, isOrdered: boolean): Promise<string> {
-  const group = `group-${++groups}`
+/**
+ * Returns the id of a new share group that reads from the start. The groups of one round have the same coordinator,
+ * because a save costs more if coordinator and partition are on different threads.
+ */
+export async function newGroup (client: RingMQ, isOrdered: boolean, round: number): Promise<string> {
+  const { partitions } = groupsTopic
+  let group: string
+  do group = `group-${++groups}`
+  while (groupPartition(group, partitions) !== Math.abs(round) % partitions)
   await client.admin().alterGroup(group, {
     'share.auto.offset.reset': 'earliest',
     ...isOrdered && { 'ringmq.share.order': 'key' }

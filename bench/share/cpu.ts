@@ -49,7 +49,9 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
     const rounds: number[][] = []
     for (let round = options.smoke ? 0 : -2; round < options.rounds; round++) {
       const costs: number[] = []
-      for (const one of contestants) costs.push(await turn(one, row.topic, records))
+      for (const one of contestants) {
+        costs.push(await turn(one, await newGroup(one.client, one.isOrdered, round), row.topic, records))
+      }
       console.error(`${row.topic}, ${round < 0 ? 'warm-up' : `round ${round + 1}`}: ${costs.map(figure).join(', ')}`)
       if (round >= 0) rounds.push(costs)
     }
@@ -66,8 +68,7 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
 }
 
 /** Returns the server's CPU time per record in microseconds. */
-async function turn ({ name, client, server, port, isOrdered }: Contestant, topic: string, records: number) {
-  const group = await newGroup(client, isOrdered)
+async function turn ({ name, server, port }: Contestant, group: string, topic: string, records: number) {
   const flags = `--bootstrap-server 127.0.0.1:${port} --topic ${topic} --group ${group} --num-records ${records}`
   const used = watchUsage([server.pid])
   const args = `${flags} --threads 4 --timeout 120000 --hide-header`.split(' ')

@@ -39,7 +39,8 @@ export async function measureHandlers (options: BenchOptions): Promise<void> {
     const rates = counts.map((): number[] => [])
     for (let round = 0; round < options.rounds; round++) {
       for (const [index, handlers] of counts.entries()) {
-        rates[index]!.push(1000 * await count({ broker, group: await newGroup(client, true), handlers, ms }) / ms)
+        const group = await newGroup(client, true, round)
+        rates[index]!.push(1000 * await count({ broker, group, handlers, ms }) / ms)
       }
     }
     for (const [index, rate] of rates.map(median).entries()) {
