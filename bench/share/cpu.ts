@@ -1,7 +1,7 @@
 /**
  * The broker's CPU time for each record that Kafka's share performance tool reads with four threads. Neither server
- * syncs. They take turns, and in each turn a new group reads the same backlog of 10,000 keys. Two turns warm them up,
- * and the time of Kafka's compiler threads is not counted.
+ * syncs. They take turns, and in each turn a new group reads the same backlog of 10,000 keys. Five turns warm them
+ * up, and one more for each further row. The time of Kafka's compiler threads is not counted.
  */
 import { RingMQ } from '../../src/client/index.ts'
 import { type BenchOptions, figure, median, settleDisk, wants } from '../harness.ts'
@@ -42,12 +42,13 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
   }
   const contestants = [...servers, { ...own, name: 'RingMQ, ordered', isOrdered: true }]
   console.log('| records | server | CPU µs per record | ÷ RingMQ |\n|---|---|---|---|')
+  let warmUps = 5
   for (const row of rows.filter(({ topic }) => wants(options.rows, topic))) {
     const records = options.smoke ? 2000 : row.records
     for (const { client } of servers) await fill(client, { ...row, records, keyOf: randomKeys(10_000) })
     if (!options.smoke) settleDisk()
     const rounds: number[][] = []
-    for (let round = options.smoke ? 0 : -2; round < options.rounds; round++) {
+    for (let round = options.smoke ? 0 : -warmUps; round < options.rounds; round++) {
       const costs: number[] = []
       for (const one of contestants) {
         costs.push(await turn(one, await newGroup(one.client, one.isOrdered, round), row.topic, records))
@@ -55,6 +56,7 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
       console.error(`${row.topic}, ${round < 0 ? 'warm-up' : `round ${round + 1}`}: ${costs.map(figure).join(', ')}`)
       if (round >= 0) rounds.push(costs)
     }
+    warmUps = 1
     for (const [index, { name }] of contestants.entries()) {
       const cost = median(rounds.map(costs => costs[index]!))
       const ratio = median(rounds.map(costs => costs[index]! / costs[0]!))

@@ -1,4 +1,5 @@
 /** Helpers for the codecs of messages that contain strings and lists. */
+import { copyBytes } from '../base/copy-bytes.ts'
 import { readText, writeText } from '../base/text/short-text.ts'
 import type { Memory } from './rings/ring.ts'
 
@@ -36,7 +37,7 @@ export class Fields {
 
   putBytes (bytes: Uint8Array): void {
     this.putInt32(bytes.length)
-    this.#bytes.set(bytes, this.#next(bytes.length))
+    copyBytes(bytes, this.#bytes, this.#next(bytes.length))
   }
 
   uint32 (): number {

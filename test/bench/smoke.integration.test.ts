@@ -75,6 +75,12 @@ t.test('backup', async t => {
   t.match(stdout, /^\| peak memory of the restoring broker, MiB \| \d/m)
 })
 
+t.test('share', async t => {
+  const args = ['bench/share/run.ts', 'handlers', '--rows', 'sdk', '--smoke']
+  const { stdout } = await runProgram(process.execPath, args, { withinMs: 300_000 })
+  t.same(stdout.match(/(?<=^\| sdk \| )\d+/gm), ['1', '10', '100'])
+})
+
 t.test('peers', async t => {
   const args = [
     '--smoke',

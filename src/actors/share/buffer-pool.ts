@@ -17,7 +17,7 @@ export class BufferPool {
   take (length: number): Uint8Array {
     if (length < pooledBytesMin) return new Uint8Array(length)
     // There are four sizes for each power of two.
-    const step = 2 ** (29 - Math.clz32(length))
+    const step = 1 << (29 - Math.clz32(length))
     const size = Math.ceil(length / step) * step
     let buffer = this.#free.get(size)?.pop()
     if (buffer === undefined) buffer = new ArrayBuffer(size)

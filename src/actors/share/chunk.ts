@@ -27,7 +27,7 @@ const batchRecordsMax = 1 << 20
 /** A chunk takes no further batch once it has decompressed this much. */
 const chunkBytesMax = 4 << 20
 /** Estimates of the memory for a chunk's objects, for those of a batch, and for a record's columns. */
-const overheadBytes = { chunk: 1024, batch: 256, record: 20 }
+const overheadBytes = { chunk: 1024, batch: 256, record: 16 }
 
 const hash = new Uint32Array(4)
 const noBytes = new Uint8Array(0)
@@ -55,7 +55,7 @@ export class Chunk {
   readonly #offsets: Float64Array
   /** Where each record ends in the payload of its batch. */
   readonly #ends: Int32Array
-  readonly #keys: Float64Array | undefined
+  readonly #keys: Int32Array | undefined
 
   /**
    * @param read  the visible batches from `start` on, or nothing if there are none below `endMax`. The chunk keeps them
@@ -70,8 +70,8 @@ export class Chunk {
     const columns = pool.take(count * overheadBytes.record)
     this.pooled = [read, columns]
     this.#offsets = new Float64Array(columns.buffer, 0, count)
-    this.#ends = new Int32Array(columns.buffer, 16 * count, count)
-    this.#keys = hashesKeys ? new Float64Array(columns.buffer, 8 * count, count) : undefined
+    this.#ends = new Int32Array(columns.buffer, 12 * count, count)
+    this.#keys = hashesKeys ? new Int32Array(columns.buffer, 8 * count, count) : undefined
     this.bytes += columns.length + batches.length * overheadBytes.batch
     for (const batch of batches) {
       if (!this.#locate(batch)) {
@@ -94,7 +94,7 @@ export class Chunk {
     return this.isOpaque ? this.end - this.count + index : this.#offsets[index]!
   }
 
-  /** Returns 52 bits of the key's hash. The records of opaque batches all count as one key. */
+  /** Returns 31 bits of the key's hash, which V8 passes unboxed. The records of opaque batches count as one key. */
   keyAt (index: number): number {
     return this.#keys === undefined ? noKey : this.isOpaque ? 0 : this.#keys[index]!
   }
@@ -155,7 +155,7 @@ export class Chunk {
       this.#ends[index] = at
       if (keys === undefined) continue
       if (keyBytes >= 0) hash128(view!, next, next + keyBytes, hash)
-      keys[index] = keyBytes < 0 ? noKey : (hash[1]! >>> 12) * 2 ** 32 + hash[0]!
+      keys[index] = keyBytes < 0 ? noKey : hash[0]! >>> 1
     }
     return at > 0 && at === payload.length && base + previous < nextOffsetOf(stored, 0)
   }

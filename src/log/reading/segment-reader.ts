@@ -14,6 +14,7 @@
 import { type Clock, systemClock } from '../../base/clock.ts'
 import type { Offset } from '../../base/ids.ts'
 import { assert } from '../../base/assert.ts'
+import { copyBytes } from '../../base/copy-bytes.ts'
 import { fillerBatch } from '../../record/hidden-batch.ts'
 import { batchHeaderBytes } from '../../record/record-batch.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
@@ -218,7 +219,7 @@ export class SegmentReader {
   copy (bytes: Uint8Array): ReadLease | undefined {
     const buffer = this.#buffers.take(bytes.length, false)
     if (buffer.bytes.length < bytes.length) return undefined
-    buffer.bytes.set(bytes)
+    copyBytes(bytes, buffer.bytes, 0)
     return this.#buffers.lease(buffer, 0, bytes.length)
   }
 

@@ -52,7 +52,7 @@ class Trial {
     if (record === undefined) {
       if (this.#below(8) === 0) return window.skipTo(window.end + 2 ** this.#below(36))
       // Keys that differ only in their high bits collide in the table.
-      const key = this.#below(10) === 0 ? noKey : this.#below(this.#keyCount) * 2 ** 32 + this.#below(2)
+      const key = this.#below(10) === 0 ? noKey : this.#below(this.#keyCount) * 2 ** 16 + this.#below(2)
       this.#records.push(record = { offset: window.end, key, state: undelivered, isScanned: false })
     }
     assert.equal(window.scanOffset, record.offset)
