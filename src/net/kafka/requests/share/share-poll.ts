@@ -43,6 +43,10 @@ interface Part {
   readonly result: PartitionResult
   /** Whether the partition had no records when it was last asked. */
   readonly wasEmpty: boolean
+  /** Whether it was empty less than {@link recheckMs} ago. */
+  readonly isQuiet: boolean
+  /** Whether this fetch has yet to ask it, even if no records are expected. */
+  needsCheck: boolean
   state: 'idle' | 'watching' | 'acquiring'
   /** Identifies the watch. */
   correlation: number
@@ -50,7 +54,8 @@ interface Part {
   recordsMax: number
 }
 
-const isPromising = ({ known, result }: Part): boolean => known.expected > 0 && result.errorCode === ErrorCode.NONE
+const isPromising = ({ known, needsCheck, result }: Part): boolean =>
+  (known.expected > 0 || needsCheck) && result.errorCode === ErrorCode.NONE
 
 export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
   readonly #exchange: Exchange
@@ -98,14 +103,15 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
 
   #add (known: SessionPartition): void {
     const result = locate(known.topicId, known.index, this.#request, this.#context)
-    const part: Part = { known, result, wasEmpty: known.expected === 0, state: 'idle', correlation: 0, recordsMax: 0 }
+    const wasEmpty = known.expected === 0
+    const isQuiet = wasEmpty && this.#context.gateway.now - known.checkedAt < recheckMs
+    const needsCheck = !isQuiet || this.#request.maxWaitMs <= 0 || this.#session.partitions.size === 1
+    const part: Part = { known, result, wasEmpty, isQuiet, needsCheck, state: 'idle', correlation: 0, recordsMax: 0 }
     this.#parts.push(part)
     if (result.errorCode !== ErrorCode.NONE) this.#fail(part, result.errorCode)
     else if (this.#exchange.session.thread?.isHere(result.actor) === false) {
       this.#fail(part, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
-    const isDue = this.#context.gateway.now - known.checkedAt >= recheckMs
-    if (isDue || this.#request.maxWaitMs <= 0 || this.#session.partitions.size === 1) known.expected ||= 1
   }
 
   #fail ({ known, result }: Part, errorCode: number): void {
@@ -146,23 +152,26 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
 
   /**
    * A fetch that does not wait asks the partitions that were empty in a round of their own. Otherwise they would take a
-   * part of its limit, and the client would need a second fetch, and so a second save, for that part.
+   * part of its limit, and the client would need a second fetch, and so a second save, for that part. The quiet
+   * ones come last, or each record of a busy partition would cost a message to every other.
    */
   #candidates (): number[] {
     const parts = this.#parts
     const promising = parts.keys().filter(i => isPromising(parts[i]!)).toArray()
     if (this.#request.maxWaitMs > 0) return promising
-    return promising.filter(i => parts[i]!.wasEmpty === parts[promising[0]!]!.wasEmpty)
+    const due = promising.filter(i => !parts[i]!.isQuiet)
+    return due.length === 0 ? promising : due.filter(i => parts[i]!.wasEmpty === parts[due[0]!]!.wasEmpty)
   }
 
   #acquire (): void {
     const { groupId, memberId, recordBytes } = this.#session
     const candidates = this.#candidates()
     const limits = { recordsMax: this.#request.maxRecords, bytesMax: this.#acquired.bytesMax }
-    const expected = candidates.map(i => this.#parts[i]!.known.expected)
+    const expected = candidates.map(i => this.#parts[i]!.known.expected || 1)
     divide(limits, expected, recordBytes).forEach(({ recordsMax, bytesMax }, n) => {
       const part = this.#parts[candidates[n]!]!
       part.state = 'acquiring'
+      part.needsCheck = false
       part.recordsMax = recordsMax
       this.#busy++
       const request = { kind: 'share-acquire', groupId, memberId, recordsMax, bytesMax } as const
@@ -176,6 +185,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const { gateway } = this.#context
     const { groupId, memberId } = this.#session
     part.state = 'watching'
+    part.needsCheck = false
     part.known.expected = 0
     const request = { kind: 'share-watch', groupId, memberId, yields: !this.#request.acknowledgesElsewhere } as const
     const deadlineMs = Math.min(this.#request.maxWaitMs, maxWaitMsMax) + replyDeadlineMs
@@ -216,7 +226,10 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const count = countOf(reply.ranges)
     if (reply.lockMs > 0) this.#session.lockMs = reply.lockMs
     // A partition whose records do not fit keeps its place, and so is first in a later fetch.
-    if (count > 0 && !this.#acquired.add(result, reply)) return
+    if (count > 0 && !this.#acquired.add(result, reply)) {
+      known.expected ||= count
+      return
+    }
     known.expected = count < recordsMax ? count : Math.max(known.expected - count, estimateGrowth * count)
     rotate(this.#session, known)
     if (count > 0) this.#waitAtMost(0)
