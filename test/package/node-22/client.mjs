@@ -56,6 +56,18 @@ test('a group continues where its last member has stopped', async () => {
   assert.deepEqual(seen, ['first', 'revoked', 'second', 'revoked'])
 })
 
+test('a share consumer retries a message before the next one with its key', async () => {
+  await client.producer().sendBatch(['a', 'b'].map(value => ({ topic: 'parcels', key: 'anna', value })))
+  const seen = []
+  const stop = new AbortController()
+  const consumer = client.shareConsumer({ group: 'packers', topics: ['parcels'], orderBy: 'key', onError: () => {} })
+  await consumer.run(({ value, attempt }) => {
+    if (seen.push(`${value}/${attempt}`) === 1) throw new Error('not yet')
+    if (seen.length === 3) stop.abort()
+  }, { signal: stop.signal, concurrency: 2 })
+  assert.deepEqual(seen, ['a/1', 'a/2', 'b/1'])
+})
+
 test('a transactional consumer copies only what was committed', async () => {
   const shop = client.producer({ transactionalId: 'shop' })
   const nesting = shop.transaction(async tx => {
