@@ -9,16 +9,19 @@ import { AcknowledgeType, ShareSessionEpoch } from '../../protocol/group-fields.
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable } from '../deadlines.ts'
 import { check, topicError } from '../errors/broker-error.ts'
+import type { LockHolders } from './lock-holders.ts'
 import type { MemberName } from './share-member.ts'
 import { byTopicId, noLeader, type SharePartition, type SharePartitions } from './share-partitions.ts'
 
 /** A lock lasts for at least `lockMs` after the request that has acquired or renewed it was sent. */
 export interface Lease {
+  readonly holder: MemberName
   readonly sentAtMs: number
   readonly lockMs: number
 }
 
 export interface Acknowledgement {
+  readonly holder: MemberName
   readonly partition: SharePartition
   readonly offset: number
   readonly type: AcknowledgeType
@@ -36,15 +39,15 @@ const anyEpoch = 1
 
 export class Acknowledger {
   readonly #cluster: Cluster
-  readonly #member: MemberName
+  readonly #holders: LockHolders
   readonly #partitions: SharePartitions
   /** At most a renewal and a final acknowledgement for each lock. */
   readonly #pending = new Map<Acknowledgement, (outcome: Outcome) => void>()
   readonly #unsent: Acknowledgement[] = []
 
-  constructor (cluster: Cluster, member: MemberName, partitions: SharePartitions) {
+  constructor (cluster: Cluster, holders: LockHolders, partitions: SharePartitions) {
     this.#cluster = cluster
-    this.#member = member
+    this.#holders = holders
     this.#partitions = partitions
   }
 
@@ -58,8 +61,9 @@ export class Acknowledger {
   async releaseUnknown (): Promise<void> {
     const affected = this.#partitions.all.filter(({ unansweredFetches }) => unansweredFetches > 0)
     await Promise.allSettled(Array.from(Map.groupBy(affected, ({ leader }) => leader), async ([node, led]) => {
-      const request = { ...this.#member, shareSessionEpoch: ShareSessionEpoch.close, topics: byTopicId(led) }
-      await (await this.#cluster.to(node)).request(shareAcknowledge, 2, request)
+      const request = { shareSessionEpoch: ShareSessionEpoch.close, topics: byTopicId(led) }
+      const leader = await this.#cluster.to(node)
+      await Promise.all(this.#holders.recent.map(each => leader.request(shareAcknowledge, 2, { ...each, ...request })))
     }))
   }
 
@@ -76,29 +80,32 @@ export class Acknowledger {
     for (const [node, batch] of byLeader) {
       if (node === undefined) this.#end(batch, undefined)
       else if (node === noLeader) this.#repeat(batch)
-      else this.#request(node, batch)
+      else Map.groupBy(batch, ({ holder }) => holder).forEach(same => this.#request(node, same))
     }
   }
 
   async #request (node: number, batch: readonly Acknowledgement[]): Promise<void> {
+    const { holder } = batch[0]!
     const byPartition = Map.groupBy(batch, ({ partition }) => partition)
     const { username: user } = this.#cluster
     const sentAtMs = systemClock.monotonicMs()
     try {
       const response = await (await this.#cluster.to(node)).request(shareAcknowledge, 2, {
-        ...this.#member,
+        ...holder,
         shareSessionEpoch: anyEpoch,
         isRenewAck: batch.some(({ type }) => type === AcknowledgeType.renew),
         topics: byTopicId(byPartition.keys(), each => ({ acknowledgementBatches: rangesOf(byPartition.get(each)!) }))
       })
-      check(response.errorCode, response.errorMessage, { group: ['Read', this.#member.groupId], user })
+      check(response.errorCode, response.errorMessage, { group: ['Read', holder.groupId], user })
+      const lease = { holder, sentAtMs, lockMs: response.acquisitionLockTimeoutMs }
       for (const [{ topic, topicId, partition }, same] of byPartition) {
         const results = response.topics.find(each => each.topicId === topicId)?.partitions
         const { errorCode = ErrorCode.UNKNOWN_SERVER_ERROR } = results?.find(({ index }) => index === partition) ?? {}
-        if (errorCode === ErrorCode.NONE) this.#end(same, { sentAtMs, lockMs: response.acquisitionLockTimeoutMs })
+        if (errorCode === ErrorCode.NONE) this.#end(same, lease)
         else this.#fail(node, same, topicError(topic, errorCode, null, 'Read', user))
       }
     } catch (error) {
+      this.#holders.retire(holder)
       if (this.#cluster.closed.aborted) this.#end(batch, undefined)
       else this.#fail(node, batch, error as Error)
     }

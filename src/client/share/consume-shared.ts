@@ -12,6 +12,7 @@ import { endsWithin, untilAborted } from '../timers.ts'
 import { runOutsideSpans } from '../tracing/spans.ts'
 import { Acknowledger } from './acknowledger.ts'
 import { type FetcherOptions, LeaderFetcher } from './leader-fetcher.ts'
+import { LockHolders } from './lock-holders.ts'
 import { ShareAttempts } from './share-attempts.ts'
 import type { ShareHandler } from './share-handler.ts'
 import { ShareMember } from './share-member.ts'
@@ -65,10 +66,11 @@ class ShareRun {
     this.#expired = signals.expired
     this.#heartbeats = cluster.apart()
     this.#member = new ShareMember(this.#heartbeats, group, topics, assignment => partitions.assign(assignment))
-    const acknowledger = this.#acknowledger = new Acknowledger(cluster, this.#member.name, partitions)
-    this.#work = new ShareWork({ acknowledger, attempts, slots, concurrency, stop, onError, fail: this.#fail })
+    const holders = new LockHolders(this.#member.name)
+    const acknowledger = this.#acknowledger = new Acknowledger(cluster, holders, partitions)
+    this.#work = new ShareWork({ acknowledger, attempts, holders, slots, concurrency, stop, onError, fail: this.#fail })
     const onAcquired = this.#work.add.bind(this.#work)
-    this.#fetching = { cluster, member: this.#member.name, partitions, slots, stop, onAcquired, onError }
+    this.#fetching = { cluster, holders, partitions, slots, stop, onAcquired, onError }
     partitions.onChange = () => this.#startFetchers()
   }
 

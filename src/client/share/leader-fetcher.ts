@@ -20,6 +20,7 @@ import { isRetriable } from '../deadlines.ts'
 import { check, topicError } from '../errors/broker-error.ts'
 import { sleep, startTimer, untilAborted } from '../timers.ts'
 import type { Lease } from './acknowledger.ts'
+import type { LockHolders } from './lock-holders.ts'
 import type { MemberName } from './share-member.ts'
 import { byTopicId, type SharePartition, type SharePartitions } from './share-partitions.ts'
 import type { Slots } from './slots.ts'
@@ -29,7 +30,7 @@ export type Acquired = Response['topics'][number]['partitions'][number]
 
 export interface FetcherOptions {
   readonly cluster: Cluster
-  readonly member: MemberName
+  readonly holders: LockHolders
   readonly partitions: SharePartitions
   readonly slots: Slots
   readonly stop: AbortSignal
@@ -52,6 +53,7 @@ export class LeaderFetcher {
   #connection: Connection | undefined
   /** The partitions in the connection's share session. */
   #session: readonly SharePartition[] = []
+  #sessionHolder: MemberName | undefined
   #epoch = 0
   #isIdle = false
 
@@ -113,13 +115,16 @@ export class LeaderFetcher {
   async #fetch (maxRecords: number): Promise<number> {
     const led = this.#led()
     if (led.length === 0) return 0
-    const isOpen = led.length === this.#session.length && led.every((each, i) => each === this.#session[i])
+    const holder = this.#options.holders.current
+    const isOpen = holder === this.#sessionHolder && led.length === this.#session.length &&
+      led.every((each, i) => each === this.#session[i])
     this.#session = led
+    this.#sessionHolder = holder
     this.#epoch = isOpen ? this.#epoch % epochMax + 1 : ShareSessionEpoch.open
     const [waits, sentAtMs] = [this.#isIdle, systemClock.monotonicMs()]
     for (const partition of led) partition.unansweredFetches++
     const response = await this.#connection!.request(shareFetch, 2, {
-      ...this.#options.member,
+      ...holder,
       shareSessionEpoch: this.#epoch,
       maxWaitMs: waits ? waitMs : 0,
       maxRecords,
@@ -127,15 +132,15 @@ export class LeaderFetcher {
       topics: isOpen ? [] : byTopicId(led)
     })
     for (const partition of led) partition.unansweredFetches--
-    this.#receive(response, { sentAtMs, lockMs: response.acquisitionLockTimeoutMs })
+    this.#receive(response, { holder, sentAtMs, lockMs: response.acquisitionLockTimeoutMs })
     for (const partition of led) if (partition.leader === this.#node) partition.failingSinceMs = Infinity
     const restMs = waits && this.#isIdle ? sentAtMs + emptyMsMin - systemClock.monotonicMs() : 0
     return Math.max(response.throttleTimeMs, restMs)
   }
 
   #receive (response: Response, lease: Lease): void {
-    const { cluster: { username: user }, member, partitions, onAcquired } = this.#options
-    check(response.errorCode, response.errorMessage, { group: ['Read', member.groupId], user })
+    const { cluster: { username: user }, partitions, onAcquired } = this.#options
+    check(response.errorCode, response.errorMessage, { group: ['Read', lease.holder.groupId], user })
     let refusal: Error | undefined
     this.#isIdle = true
     for (const topic of response.topics) {

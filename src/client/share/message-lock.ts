@@ -4,6 +4,7 @@ import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Acknowledgement, Acknowledger, Lease } from './acknowledger.ts'
 import type { ShareContext } from './share-handler.ts'
+import type { MemberName } from './share-member.ts'
 import type { SharePartition } from './share-partitions.ts'
 
 /** A lock is renewed after this fraction of its time, which leaves the rest for finding a new leader. */
@@ -17,6 +18,7 @@ export interface LockOwner {
 export class MessageLock {
   readonly #partition: SharePartition
   readonly #offset: number
+  readonly #holder: MemberName
   readonly #owner: LockOwner
   readonly #settled = Promise.withResolvers<void>()
   #state: 'held' | 'lost' | 'settling' = 'held'
@@ -31,6 +33,7 @@ export class MessageLock {
   constructor (partition: SharePartition, offset: number, lease: Lease, owner: LockOwner) {
     this.#partition = partition
     this.#offset = offset
+    this.#holder = lease.holder
     this.#owner = owner
     this.#extend(lease)
   }
@@ -112,7 +115,8 @@ export class MessageLock {
   }
 
   #acknowledgement (type: AcknowledgeType): Acknowledgement {
-    return { partition: this.#partition, offset: this.#offset, type, isRepeated: false, isWithdrawn: false }
+    const lock = { holder: this.#holder, partition: this.#partition, offset: this.#offset }
+    return { ...lock, type, isRepeated: false, isWithdrawn: false }
   }
 
   #extend ({ sentAtMs, lockMs }: Lease): void {

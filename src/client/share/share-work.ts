@@ -17,6 +17,7 @@ import { messageOf } from '../reader/message-feed.ts'
 import { endsWithin } from '../timers.ts'
 import type { Lease } from './acknowledger.ts'
 import type { Acquired } from './leader-fetcher.ts'
+import type { LockHolders } from './lock-holders.ts'
 import { type LockOwner, MessageLock } from './message-lock.ts'
 import type { Delivery, ShareAttempts } from './share-attempts.ts'
 import type { SharePartition } from './share-partitions.ts'
@@ -24,6 +25,7 @@ import type { Slots } from './slots.ts'
 
 export interface ShareWorkOptions extends LockOwner {
   readonly attempts: ShareAttempts
+  readonly holders: LockHolders
   readonly slots: Slots
   readonly concurrency: number
   readonly stop: AbortSignal
@@ -95,8 +97,8 @@ export class ShareWork {
     }
   }
 
-  async #process (delivery: Delivery, partition: SharePartition, { sentAtMs }: Lease): Promise<void> {
-    const { slots } = this.#options
+  async #process (delivery: Delivery, partition: SharePartition, { holder, sentAtMs }: Lease): Promise<void> {
+    const { holders, slots } = this.#options
     const { lock, message } = delivery
     const name = `${partition.topicId}/${message.partition}/${message.offset}`
     const previous = this.#newest.get(name)
@@ -106,7 +108,8 @@ export class ShareWork {
       // An acknowledgement names no delivery, so one that was meant for an earlier delivery can end this lock.
       previous?.expire()
       await previous?.settled
-      await lock.renew()
+      if (holder === holders.current) await lock.renew()
+      else lock.abandon()
     }
     if (!this.#hasSuspect) await (delivery.isSuspect ? this.#runAlone(delivery) : this.#run(delivery))
     const settled = this.#settle(lock, AcknowledgeType.giveBack)

@@ -3,6 +3,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { shareAcknowledge } from '../../../src/protocol/apis/share-acknowledge.ts'
 import { shareFetch } from '../../../src/protocol/apis/share-fetch.ts'
 import { shareGroupHeartbeat } from '../../../src/protocol/apis/share-group-heartbeat.ts'
@@ -21,6 +22,20 @@ const broker = await openBroker(t)
 
 function test (name: string, body: (t: Test, stage: Stage) => Promise<void>): void {
   t.test(name, async t => await body(t, new Stage(t, broker.address)))
+}
+
+/** Releases offset 1 under the id of the group's only member, and returns the error code. */
+async function releaseSecond (t: Test, stage: Stage, leader = broker): Promise<number> {
+  const admin = stage.client.admin()
+  const [group, { id }] = await Promise.all([admin.getGroupInfo(stage.name), admin.getTopicInfo(stage.name)])
+  const acknowledgementBatches = [{ firstOffset: 1, lastOffset: 1, acknowledgeTypes: [AcknowledgeType.release] }]
+  const { topics } = await (await openClient(t, leader)).call(shareAcknowledge, 2, {
+    groupId: stage.name,
+    memberId: group!.members![0]!.id,
+    shareSessionEpoch: 1,
+    topics: [{ topicId: id.replaceAll('-', ''), partitions: [{ index: 0, acknowledgementBatches }] }]
+  })
+  return topics[0]!.partitions[0]!.errorCode
 }
 
 test('wrong options are rejected', async (t, stage) => {
@@ -214,15 +229,7 @@ test('one lock that has ended does not fail the acknowledgements beside it', asy
   const released = Promise.withResolvers<void>()
   stage.start({ concurrency: 3, retryDelay: '30s' }, () => released.promise)
   await stage.saw('a1/1', 'b1/1', 'c1/1')
-  const admin = stage.client.admin()
-  const [group, { id }] = await Promise.all([admin.getGroupInfo(stage.name), admin.getTopicInfo(stage.name)])
-  const acknowledgementBatches = [{ firstOffset: 1, lastOffset: 1, acknowledgeTypes: [AcknowledgeType.release] }]
-  await (await openClient(t, broker)).call(shareAcknowledge, 2, {
-    groupId: stage.name,
-    memberId: group!.members![0]!.id,
-    shareSessionEpoch: 1,
-    topics: [{ topicId: id.replaceAll('-', ''), partitions: [{ index: 0, acknowledgementBatches }] }]
-  })
+  await releaseSecond(t, stage)
   released.resolve()
   await stage.saw('a2/1', 'c2/1')
   await until(() => stage.errors.length > 0)
@@ -246,6 +253,28 @@ t.test('a lock that cannot be renewed aborts its handler, and the message waits 
   await stage.saw('a2/1')
   t.same(stage.seen, ['a1/1', 'ended', 'a1/1', 'a2/1'])
   t.match(stage.errors, [{ code: 'INVALID_RECORD_STATE', message: /lost its lock on offset 0/ }])
+})
+
+t.test('a release that arrives after its connection was given up does not end the next lock', async t => {
+  const { broker, proxy } = await openProxiedBroker(t)
+  const stage = new Stage(t, proxy.address)
+  await stage.lockFor(hourMs)
+  await stage.send(['a1', 'a2', 'a3'])
+  const released = Promise.withResolvers<void>()
+  stage.start({}, async ({ offset, attempt }) => {
+    if (offset !== 1) return
+    if (attempt > 1) return await released.promise
+    proxy.goSilent()
+    throw new Error('no a2')
+  })
+  await stage.saw('a2/1')
+  await sleep(300)
+  proxy.recover()
+  await stage.saw('a2/2')
+  t.equal(await releaseSecond(t, stage, broker), ErrorCode.INVALID_RECORD_STATE)
+  released.resolve()
+  await stage.saw('a3/1')
+  t.same(stage.seen, ['a1/1', 'a2/1', 'a2/2', 'a3/1'])
 })
 
 t.test('a consumer that stops releases the locks of a response that it has lost', async t => {
