@@ -7,8 +7,13 @@ export const shareLimits = {
   /** The unfinished records in a window, normally and while the thread or the coordinator is short of memory. */
   windowMax: 10_000,
   smallWindowMax: 100,
-  /** The memory of all windows, and of all cached batches, of a thread. */
-  windowBytesMax: 64 * mib,
+  /**
+   * The memory of a thread's windows from which they are kept small, and from which no state opens. The difference
+   * keeps one group's backlog from shutting out other groups and partitions.
+   */
+  shortWindowBytes: 64 * mib,
+  windowBytesMax: 80 * mib,
+  /** The memory of a thread's cached batches. */
   cacheBytesMax: 32 * mib,
   responseBytesMax: 8 * mib,
   /** The size of one state's responses that wait for a save. */

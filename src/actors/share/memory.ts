@@ -15,6 +15,12 @@ export class ShareMemory {
   /** The least recently used chunk comes first. */
   readonly #cached = new Map<Chunk, ChunkOwner>()
 
+  /** Whether windows must stay small. */
+  get isShort (): boolean {
+    return this.windowBytes >= shareLimits.shortWindowBytes
+  }
+
+  /** Whether no further state may open. */
   get isFull (): boolean {
     return this.windowBytes >= shareLimits.windowBytesMax
   }

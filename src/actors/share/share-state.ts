@@ -60,7 +60,7 @@ export class ShareState {
     if (this.#requestCount > 0 || this.store.isOpening) return Infinity
     if (this.dispatcher === undefined) return this.store.sendAt
     if (this.dispatcher.locks.count > 0) return Infinity
-    return this.#usedAt + (this.#ports.memory.isFull ? shareLimits.checkMs : shareLimits.idleMs)
+    return this.#usedAt + (this.#ports.memory.isShort ? shareLimits.checkMs : shareLimits.idleMs)
   }
 
   waitReason (now: number): WaitReason | null {
@@ -175,7 +175,7 @@ export class ShareState {
     const { memory, visible } = this.#ports
     memory.buffers.beginTurn(now)
     const { windowMax, smallWindowMax } = shareLimits
-    scan.windowMax = memory.isFull || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
+    scan.windowMax = memory.isShort || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
     while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
     locks.expire(now)
     scan.dropDeleted(visible.logStart)

@@ -1,4 +1,5 @@
 /** What a share group gets when leaders, coordinators and logs change under it. */
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { Leader, lowerLimits } from './kit.ts'
@@ -134,4 +135,33 @@ t.test('a failed read skips nothing, and a damaged batch is reported instead of 
   leader.batches[1]![70]! ^= 1
   leader.pass(1000)
   t.same([watch.count, leader.take('A')], [2, [1, 2]])
+})
+
+t.test('the full windows of other groups do not keep a state from opening', async t => {
+  const busy = new Leader('key').append('a'.repeat(10_000))
+  busy.take('A')
+  const fullBytes = busy.memory.windowBytes
+  // Each further partition finds the memory that the earlier ones have taken, until one has to keep its window small.
+  for (let used = 0, windowMax = Infinity; windowMax > 100; used += fullBytes) {
+    const leader = new Leader('key').append('a')
+    leader.memory.windowBytes = used
+    assert.deepEqual(leader.take('B'), [0], `with ${used} bytes in use`)
+    windowMax = leader.describe().windowMax
+  }
+  t.pass()
+})
+
+t.test('minutes without a coordinator cost no attempts and lose no acknowledgement', async t => {
+  const leader = new Leader('key', { deliveryLimit: 1 }).append('aab')
+  leader.take('A', 1)
+  leader.coordinator = 'absent'
+  leader.acknowledge('A', 'accept', [0])
+  for (let second = 0; second < 180; second++) {
+    assert.deepEqual(leader.take('B'), [])
+    leader.pass(1000)
+  }
+  leader.coordinator = 'up'
+  leader.pass(1000)
+  leader.changeLeader()
+  t.same([leader.acquire('B').ranges, leader.reports], [[1, 2, 1], []])
 })
