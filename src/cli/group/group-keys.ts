@@ -16,7 +16,8 @@ export async function listKeys (session: Session, flags: GroupFlags): Promise<vo
   const { cluster } = session
   const { id: group, type, state } = await findGroup(session, new GroupAdmin(cluster), oneGroup(flags))
   if (type !== 'share') throw notShared(group)
-  const { keys: blocked, waits } = await findHoldups(cluster, group)
+  // The extra key shows whether a single partition has more keys than the table.
+  const { keys: blocked, waits } = await findHoldups(cluster, group, rowsMax + 1)
   const rows: Row[] = []
   for (const one of blocked.slice(0, rowsMax)) {
     rows.push({ ...one, key: await cluster.askLeaders(one.topic, async topic => await readKey(cluster, topic, one)) })

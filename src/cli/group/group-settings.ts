@@ -1,9 +1,10 @@
 /** Implements `group settings` and `group alter`. */
+import { GroupAdmin } from '../../client/admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../../client/admin/group-settings.ts'
 import { groupSettingDefinitions } from '../../domain/group-settings.ts'
 import type { Session } from '../client-session.ts'
 import { changesAsText, changesOf, suggesting } from '../setting-flags.ts'
-import { printJson, printLine, printResult } from '../terminal/output.ts'
+import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { type GroupFlags, oneGroup } from './group-commands.ts'
 
@@ -23,4 +24,7 @@ export async function alterGroup ({ cluster }: Session, flags: GroupFlags): Prom
   const values = Object.fromEntries(changes.map(({ name, value }) => [name, value]))
   await suggesting(changes, [...groupSettingDefinitions.keys()], () => alterGroupSettings(cluster, group, values))
   printResult(flags, `changed group ${group}: ${changesAsText(changes)}`, { group, changes })
+  // The change is stored, so the command succeeds even if the user may not describe the group.
+  const isMissing = await new GroupAdmin(cluster).find(group).then(found => found === undefined, () => false)
+  if (isMissing) printNote(`note: there is no group ${group} yet; it begins with these settings`)
 }

@@ -17,14 +17,15 @@ export function checkGroupFlags (flags: ConsumeFlags): void {
   if (other !== undefined) throw new CliError(`--group and --${other} exclude each other`, exitCode.usage)
 }
 
+const needsConsumerGroup = (group: string): CliError =>
+  new CliError(`${group} is a share group; --group needs a consumer group`, exitCode.rejected)
+
 /** Returns the read positions advanced to the group's committed offsets, and a function that commits an offset. */
 export async function resumeGroup ({ config, cluster }: Session, group: string, positions: readonly ReadPosition[]) {
   const { topic } = config
   const admin = new GroupAdmin(cluster)
   const { state = 'Empty', type } = await admin.find(group) ?? {}
-  if (type === 'share') {
-    throw new CliError(`${group} is a share group; --group needs a consumer group`, exitCode.rejected)
-  }
+  if (type === 'share') throw needsConsumerGroup(group)
   if (state !== 'Empty') {
     throw new CliError(`group ${group} has members; add --follow to join them`, exitCode.rejected)
   }
@@ -37,9 +38,13 @@ export async function resumeGroup ({ config, cluster }: Session, group: string, 
 }
 
 export async function followAsMember (session: Session, flags: ConsumeFlags, printer: MessagePrinter): Promise<void> {
+  const group = flags.group!
+  // If the check fails, the consumer reports the cause or waits out the outage.
+  const kind = await new GroupAdmin(session.cluster).kindOf(group).catch(() => undefined)
+  if (kind === 'share') throw needsConsumerGroup(group)
   const stop = new AbortController()
   const consumer = RingMQ.on(session.cluster).consumer({
-    group: flags.group!,
+    group,
     topics: [requireTopic(session.config)],
     isolation: parseIsolation(flags),
     commit: 'manual'

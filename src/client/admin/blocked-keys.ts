@@ -61,10 +61,10 @@ export const joinHoldups = (parts: readonly Holdups[]): Holdups => ({
 })
 
 /** Asks the leaders of all the group's topics. After a leader change it retries until the timeout. */
-export async function findHoldups (cluster: Cluster, group: string): Promise<Holdups> {
+export async function findHoldups (cluster: Cluster, group: string, keysMax = keysPerPartition): Promise<Holdups> {
   const offsets = await new GroupAdmin(cluster).offsets(group, 'share')
   const ask = async (topic: TopicInfo): Promise<Holdups[]> =>
-    await Promise.all(leadersOf(topic).map(async leader => await holdupsAt(cluster, group, topic, leader)))
+    await Promise.all(leadersOf(topic).map(async leader => await holdupsAt(cluster, group, topic, leader, keysMax)))
   const parts: Holdups[] = []
   for (const topic of topicsOf(offsets)) parts.push(...await cluster.askLeaders(topic, ask))
   return joinHoldups(parts)
@@ -77,10 +77,11 @@ export async function holdupsAt (
   cluster: Cluster,
   groupId: string,
   { name, partitions }: TopicInfo,
-  leader: number
+  leader: number,
+  keysMax = keysPerPartition
 ): Promise<Holdups> {
   const led = partitions.filter(one => one.leader === leader).map(({ index }) => index)
-  const request = { groupId, topics: [{ name, partitions: led }], chainsMax: keysPerPartition }
+  const request = { groupId, topics: [{ name, partitions: led }], chainsMax: keysMax }
   const response = await requestExtension(await cluster.to(leader), describeShareKeys, request, feature)
   check(response.errorCode, response.errorMessage, { group: ['Describe', groupId] })
   return joinHoldups(

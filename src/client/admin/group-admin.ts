@@ -133,6 +133,16 @@ export class GroupAdmin {
     return other === undefined ? undefined : { ...other, assignor: '', members: undefined }
   }
 
+  /** Returns undefined if there is no such group. Unlike {@link find}, it needs no broker but the coordinator. */
+  async kindOf (id: string): Promise<'share' | 'consumer' | undefined> {
+    return await this.#requestCoordinator(id, 'Read', async connection => {
+      const group = only((await connection.request(describeGroups, 5, { groups: [id] })).groups)
+      check(group.errorCode, null, { group: ['Describe', id] })
+      if (group.groupState === 'Dead') return undefined
+      return group.protocolType === 'share' ? 'share' : 'consumer'
+    })
+  }
+
   /** Returns all committed offsets of a group, sorted by topic and partition. */
   async offsets (id: string, type = 'classic'): Promise<GroupOffset[]> {
     return await this.#requestCoordinator(id, 'Describe', async connection => {

@@ -1,12 +1,5 @@
 /** The public API of the consumer for share groups. The first call loads the implementation. */
-import {
-  allowedDuration,
-  type CallOptions,
-  type Duration,
-  durationMs,
-  optionsProblem,
-  requireObject
-} from '../arguments.ts'
+import { type CallOptions, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { checkCall, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
@@ -146,7 +139,7 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
   if (maxRetries !== Infinity) checkedPolicy({ maxRetries })
   const retryDelayMs = retryDelay === undefined ? undefined : durationMs(retryDelay) ?? Infinity
   if (retryDelayMs !== undefined && retryDelayMs > retryDelayMsMax) {
-    throw invalidArgument('retryDelay', retryDelay, `${allowedDuration}; at most 30s`)
+    throw invalidArgument('retryDelay', retryDelay, "milliseconds, or a text such as '500ms' or '5s'; at most 30s")
   }
   return { group, topics, start, isolation, onError, orderBy, maxRetries, retryDelayMs }
 }

@@ -26,6 +26,11 @@ const [joinEpoch, leaveEpoch] = [0, -1]
 /** A member learns only from a heartbeat that it has to take over the partitions of one that has left. */
 const intervalMsMax = 1000
 
+export function nameTaken (group: string, options?: ErrorOptions): RingMQError {
+  const message = `group ${shown(group)} is a consumer group: give the share group another name`
+  return new RingMQError('INCONSISTENT_GROUP_PROTOCOL', message, options)
+}
+
 export class ShareMember {
   readonly name: MemberName
   readonly #cluster: Cluster
@@ -60,8 +65,7 @@ export class ShareMember {
         await sleep(this.#intervalMs, left)
       } catch (error) {
         if (error instanceof BrokerError && error.code === 'GROUP_ID_NOT_FOUND') {
-          const message = `group ${shown(this.name.groupId)} is a consumer group: give the share group another name`
-          throw new RingMQError('INCONSISTENT_GROUP_PROTOCOL', message, { cause: error })
+          throw nameTaken(this.name.groupId, { cause: error })
         }
         if (!left.aborted) await failures.after(error, left)
       }

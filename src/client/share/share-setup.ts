@@ -3,6 +3,7 @@ import { formatAddress } from '../../base/address.ts'
 import { groupProtocolsLevel, levelFeature } from '../../base/versions.ts'
 import type { GroupSettingName } from '../../domain/group-settings.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
+import { GroupAdmin } from '../admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../admin/group-settings.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Isolation } from '../cluster/isolation.ts'
@@ -13,6 +14,7 @@ import { RingMQError, shown } from '../errors/error.ts'
 import { retryNames } from '../retries/retry-names.ts'
 import { type CheckedPolicy, checkedPolicy } from '../retries/retry-policy.ts'
 import { openRetryTopics } from '../retries/retry-topics.ts'
+import { nameTaken } from './share-member.ts'
 
 /** The validated options of a share consumer. Those that are undefined follow the group's settings. */
 export interface ShareOptions {
@@ -28,6 +30,9 @@ export interface ShareOptions {
 }
 
 const defaultRetryDelayMs = 1000
+/** A dead member keeps its partitions until its session ends. A short one is safe, because locks protect messages. */
+const shortSession = { 'share.session.timeout.ms': '15000' }
+const sessionSettings: readonly GroupSettingName[] = ['share.session.timeout.ms', 'share.heartbeat.interval.ms']
 
 /** Returns the retry policy that results from the options and the group's settings. It is safe to repeat. */
 export async function prepareGroup (router: TopicRouter, options: ShareOptions): Promise<CheckedPolicy> {
@@ -35,6 +40,7 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
   const { group, topics } = options
   await retrying(cluster.timeoutMs, async inTime => await inTime(requireSupport(cluster)))
   const found = new Map((await groupSettings(cluster, group)).map(setting => [setting.name, setting]))
+  if (await new GroupAdmin(cluster).kindOf(group) === 'consumer') throw nameTaken(group)
   const backOff = found.get('ringmq.share.backoff.ms')!
   const {
     orderBy = found.get('ringmq.share.order')!.value,
@@ -51,14 +57,15 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
     'share.delivery.count.limit': '0'
   } satisfies Partial<Record<GroupSettingName, string>>
   const differences = Object.entries(wanted).filter(([name, value]) => found.get(name)?.value !== value)
+  const hasDefaultSession = sessionSettings.every(name => found.get(name)!.isDefault)
   // All values are stored, because the defaults of some depend on the order.
-  if (differences.length > 0) {
-    await alterGroupSettings(cluster, group, wanted).catch(error => {
+  if (differences.length > 0 || hasDefaultSession) {
+    await alterGroupSettings(cluster, group, { ...wanted, ...hasDefaultSession && shortSession }).catch(error => {
+      if (differences.length === 0) return // the consumer also works with the default session
       if (!(error instanceof BrokerError) || error.canRetry || error.isDenied) throw error
       const list = differences.map(([name, value]) => `${name}=${value}`).join(', ')
       const message = `this consumer needs ${list} in group ${shown(group)}, and cannot set that: ${error.message}`
-      const hint = error.code === 'NON_EMPTY_GROUP' ? ' If that is a consumer group, choose another name.' : ''
-      throw new RingMQError('INVALID_CONFIG', message + hint, { cause: error })
+      throw new RingMQError('INVALID_CONFIG', message, { cause: error })
     })
   }
   for (const topic of topics) await openRetryTopics(router, retryNames(topic, group))

@@ -104,7 +104,7 @@ t.test('settings', async t => {
   t.equal((await api('PATCH /groups/accounts/settings', { 'ringmq.share.order': 'none' })).status, 409)
   t.equal((await api('PATCH /groups/accounts/settings', { 'share.delivery.count.limit': -1 })).status, 400)
   await ok('PATCH /groups/later/settings', { 'share.record.lock.duration.ms': '1m', 'share.delivery.count.limit': 9 })
-  await run('group alter later --set share.delivery.count.limit=')
+  t.match(await run('group alter later --set share.delivery.count.limit='), { stderr: /no group later yet/ })
   t.strictSame(await admin.getGroupConfig('later'), { 'share.record.lock.duration.ms': '60000' })
   t.match((await run('group settings later')).stdout, /duration\.ms +│ 60000 +│ group/)
   const { settings } = await ok('GET /groups/later/settings')
@@ -153,6 +153,7 @@ t.test('the offsets of a share group change only by a reset or deletion, while i
   const commit = { offsets: [{ topic: 'refunds', partition: 0, offset: 0 }] }
   t.match((await api('PUT /groups/accounts/offsets', commit)).json, { status: 409, detail: /a share group/ })
   t.equal((await api('POST /groups/accounts/read', { topic: 'refunds' })).status, 409)
+  t.match(await run('consume refunds --group accounts --follow'), { stderr: /is a share group/ })
   t.match(await run('consume refunds --group accounts'), { stderr: /is a share group/ })
   t.match(await run('group delete accounts --topic transfers:0'), { stderr: /only for a whole topic/ })
   t.match(await run('group delete accounts --topic transfers'), { stdout: /deleted 3/ })

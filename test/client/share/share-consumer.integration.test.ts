@@ -43,7 +43,7 @@ test('wrong options are rejected', async (t, stage) => {
     [{ orderBy: 'partition' }, /key or none/],
     [{ maxRetries: -1 }, /^maxRetries/],
     [{ retries: 1 }, /has maxRetries/],
-    [{ retryDelay: '1m' }, /at most 30s/],
+    [{ retryDelay: '1m' }, /'5s'; at most 30s/],
     [{ retryDelay: 'soon' }, /^retryDelay/],
     [{ onAssigned: () => {} }, /no option onAssigned/],
     [{ isolation: 'all' }, /^isolation/],
@@ -163,6 +163,28 @@ test('the name of a consumer group is refused', async (t, stage) => {
   for (const options of [{}, { orderBy: 'none', isolation: 'read-uncommitted' }] as const) {
     await t.rejects(stage.start(options).ended, { message: /is a consumer group/ })
   }
+  t.same(await stage.client.admin().getGroupConfig(stage.name), {})
+  await t.rejects(stage.client.admin().getTopicInfo(`${stage.name}.${stage.name}.retry`))
+})
+
+test('the session is shortened unless somebody has configured it', async (t, stage) => {
+  const [admin, session] = [stage.client.admin(), 'share.session.timeout.ms']
+  await stage.send(['a1'])
+  await admin.alterGroup('patient', { [session]: '45000' })
+  await admin.alterGroup('quiet', { 'share.heartbeat.interval.ms': '20000' })
+  for (const [group, expected] of Object.entries({ fresh: '15000', patient: '45000', quiet: undefined })) {
+    await new Promise(resolve => stage.start({ group }, resolve))
+    t.equal((await admin.getGroupConfig(group))[session], expected)
+  }
+})
+
+test('the list of failing keys says that there are more', async (t, stage) => {
+  const topic = stage.name
+  const messages = Array.from({ length: 60 }, (_, i) => ({ topic, partition: 0, key: `k${i}`, value: 'x' }))
+  await stage.client.producer().sendBatch(messages)
+  stage.start({ retryDelay: '30s' }, failing('x'))
+  await until(() => stage.errors.length >= messages.length)
+  t.match(await runHere(t, ['group', 'keys', stage.name, '--broker', broker.address]), { stdout: /at least 1 more/ })
 })
 
 test('start and isolation select the messages', async (t, stage) => {
