@@ -72,11 +72,11 @@ export class MemberTeam {
     )
   }
 
-  /** Runs until the group has been settled for `forMs`. */
-  #settle (forMs: number): void {
+  /** Runs until the group has been settled for `forMs`, or no longer `canSettle`. */
+  #settle (forMs: number, canSettle = () => true): void {
     const { world, partitions } = this.#stage
     const untilMs = world.nowMs + progressMsMax
-    for (let sinceMs = world.nowMs; world.nowMs < sinceMs + forMs; world.run(world.nowMs + 20)) {
+    for (let sinceMs = world.nowMs; world.nowMs < sinceMs + forMs && canSettle(); world.run(world.nowMs + 20)) {
       const sizes = this.#members.map(({ owned }) => owned.size)
       const isEven = Math.max(...sizes) - Math.min(...sizes) <= 1 && sizes.reduce((a, b) => a + b) === partitions.length
       if (!isEven || !this.#members.every(({ isSettled }) => isSettled)) sinceMs = world.nowMs
@@ -101,11 +101,15 @@ export class MemberTeam {
     try {
       world.complete('a partition is added', progressMsMax, () => stage.addPartition())
       // Members that have died must have expired.
-      this.#settle(sessionMs + 1000)
-      const before = counts.get('revocations')
+      const isInformed = (): boolean => stage.coordinator === informed
+      this.#settle(sessionMs + 1000, isInformed)
+      // If the coordinator has moved by itself, the new one never learns of the partition.
+      if (!isInformed()) return
+      const [before, fenced] = [counts.get('revocations'), counts.get('fenced-members')]
       world.complete('the coordinator restarts', progressMsMax, async () => stage.strike('stop', informed)())
       this.#settle(sessionMs)
-      if (counts.get('revocations') !== before) {
+      // A member that needs longer than its session to find the new coordinator causes a proper rebalance.
+      if (counts.get('revocations') !== before && counts.get('fenced-members') === fenced) {
         world.violate('GroupSettles', 'a new coordinator has revoked partitions')
       }
       stage.count('calm-coordinator-changes')

@@ -49,7 +49,8 @@ async function transact (stage: Stage, caller: Caller): Promise<void> {
 
 async function deleteSome (stage: Stage, caller: Caller): Promise<void> {
   const index = caller.client.pick(...stage.partitions)
-  const partitions = [{ index, offset: caller.client.pick(-1, caller.client.below(stage.logOf(index)!.committedEnd)) }]
+  const end = stage.logOf(index)?.committedEnd ?? 0
+  const partitions = [{ index, offset: caller.client.pick(-1, caller.client.below(end)) }]
   await caller.attempt(index, deleteRecords, 2, { timeoutMs: 1000, topics: [{ name: outputTopic, partitions }] })
 }
 
