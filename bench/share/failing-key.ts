@@ -9,7 +9,7 @@ import { RingMQ } from '../../src/client/index.ts'
 import { until } from '../../test/until.ts'
 import { figure } from '../harness.ts'
 import { startRingmq } from '../subjects.ts'
-import { fill, randomKeys } from './backlog.ts'
+import { fill, newGroup, randomKeys } from './backlog.ts'
 
 const topic = 'work'
 const failingKey = 'failing'
@@ -26,12 +26,13 @@ export async function measureFailingKey (): Promise<void> {
   await fill(client, { topic, records: 12_000 * failingEvery, keyOf })
   const handled = { healthy: 0, failing: 0 }
   let isBroken = true
-  const running = (['healthy', 'failing'] as const).map(async group => {
-    const consumer = client.shareConsumer({ group, topics: [topic], orderBy: 'key', maxRetries: 1000 })
+  const running = (['healthy', 'failing'] as const).map(async role => {
+    const group = await newGroup(client, true, 0)
+    const consumer = client.shareConsumer({ group, topics: [topic], orderBy: 'key', onError: () => {} })
     await consumer.run(async ({ key }) => {
       await sleep(10)
-      if (isBroken && group === 'failing' && String(key) === failingKey) throw new Error('the key fails on purpose')
-      handled[group]++
+      if (isBroken && role === 'failing' && String(key) === failingKey) throw new Error('the key fails on purpose')
+      handled[role]++
     }, { concurrency: 10 })
   })
 
