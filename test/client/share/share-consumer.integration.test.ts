@@ -9,7 +9,7 @@ import { shareFetch } from '../../../src/protocol/apis/share-fetch.ts'
 import { shareGroupHeartbeat } from '../../../src/protocol/apis/share-group-heartbeat.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
-import { runHere } from '../../cli/in-process.ts'
+import { ringmq } from '../../cli/kit.ts'
 import { until } from '../../until.ts'
 import { serveApis } from '../kit.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
@@ -102,7 +102,7 @@ test('a dead letter frees its key, is published, and can be redriven', async (t,
   t.same(stage.seen, ['a1/1', 'a2/1', 'a2/2', 'a3/1'])
   t.same(events, ['error', 'retry', 'error', 'dead-letter'])
   t.match(await stage.deadLetters(), [{ offset: 1, attempts: 2, error: /no a2/ }])
-  t.match(await runHere(t, ['dlq', 'redrive', '--topic', stage.name, '--all', '--broker', broker.address]), { code: 0 })
+  t.match(await ringmq(['dlq', 'redrive', '--topic', stage.name, '--all', '--broker', broker.address]), { code: 0 })
   const message = await new Promise(resolve => stage.start({}, resolve))
   t.has(message, { topic: stage.name, offset: 1, attempt: 1, value: Buffer.from('a2') })
 })
@@ -184,7 +184,7 @@ test('the list of failing keys says that there are more', async (t, stage) => {
   await stage.client.producer().sendBatch(messages)
   stage.start({ retryDelay: '30s' }, failing('x'))
   await until(() => stage.errors.length >= messages.length)
-  t.match(await runHere(t, ['group', 'keys', stage.name, '--broker', broker.address]), { stdout: /at least 1 more/ })
+  t.match(String((await ringmq(['group', 'keys', stage.name, '--broker', broker.address])).stdout), /at least 1 more/)
 })
 
 test('start and isolation select the messages', async (t, stage) => {
