@@ -6,6 +6,7 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../src/client/index.ts'
+import { until } from '../../test/until.ts'
 import { type BenchOptions, figure, median, wants } from '../harness.ts'
 import { franz } from '../peers/clients.ts'
 import { kafkaClasspath } from '../peers/kafka.ts'
@@ -58,6 +59,7 @@ async function withSdk ({ broker, group, handlers, ms }: Run): Promise<number> {
     await sleep(10)
     handled++
   }, { concurrency: handlers })
+  await until(() => handled > 0)
   await sleep(ms)
   const before = handled
   await sleep(ms)
