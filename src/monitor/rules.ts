@@ -251,7 +251,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       summary: (group, ageMs, { blockages }, key) => {
         const { topic, partition, offset, fillsWindow } = blockages!.get(key)!
         return `Group ${group} has not finished offset ${offset} of ${topic}/${partition} for ${span(ageMs / 1000)}, ` +
-          `which blocks ${fillsWindow ? 'all keys of the partition, because the window is full' : 'its key'}`
+          `which blocks ${fillsWindow ? 'its key, and holds up the others while the window is full' : 'its key'}`
       }
     },
     JobsWaiting: {

@@ -32,7 +32,7 @@ function alertsOf (readingAt: (minute: number) => Partial<KeyReading> | undefine
 const ownKey = '5 Group g has not finished offset 7 of t/2 for 5 min, which blocks its key'
 const allKeys = (minute: number, age: string): string =>
   `${minute} Group g has not finished offset 7 of t/2 for ${age}, ` +
-  'which blocks all keys of the partition, because the window is full'
+  'which blocks its key, and holds up the others while the window is full'
 
 t.test('a healthy group raises no alert', async t => {
   t.same(alertsOf(offset => holding(full, { offset, waitingCount: 9999 })), [], 'a backlog of one key')
