@@ -12,7 +12,7 @@ import { blocksOf, fileNameOf, pages, root, textOf, transcriptOf } from './pages
 process.chdir(root)
 
 const readmeLinesMax = 120
-const releasedCommits = ['05fa0a4', '50de253', '0727fda']
+const releasedCommits = ['05fa0a4', '50de253', '0727fda', 'be45884']
 
 /** Every match in the manual, as its page and its first group. */
 const named = (pattern: RegExp): Array<[page: string, name: string]> =>

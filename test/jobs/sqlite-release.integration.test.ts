@@ -1,4 +1,4 @@
-/** During a deployment, workers of the last release share a SQLite file with this version. */
+/** During a deployment, workers of release 0727fdaa share a SQLite file with this version. */
 import { join } from 'node:path'
 import t from 'tap'
 import { checkOut } from '../../bench/earlier-commit.ts'
