@@ -29,7 +29,8 @@ function listen (path: string): Promise<net.Server | undefined> {
       if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') resolve(undefined)
       else reject(error)
     })
-    server.listen(path, () => {
+    // Without `exclusive`, the workers of node:cluster would share one socket, and each would believe it has the lock.
+    server.listen({ path, exclusive: true }, () => {
       server.unref()
       resolve(server)
     })

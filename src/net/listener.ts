@@ -37,7 +37,9 @@ export class Listener {
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)
-      server.listen({ host: options.host, port: options.port, reusePort: options.reusePort, backlog: 1024 }, () => {
+      const { host, port, reusePort } = options
+      // Without `exclusive`, node:cluster would spread the port's connections over the brokers of all its workers.
+      server.listen({ host, port, reusePort, exclusive: true, backlog: 1024 }, () => {
         server.off('error', reject)
         // Without a handler, an error event would end the thread.
         server.on('error', options.onError)
