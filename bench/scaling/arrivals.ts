@@ -37,7 +37,7 @@ interface Thread {
 }
 
 interface Connection {
-  readonly edge: Thread
+  readonly gateway: Thread
   readonly home: Thread
   readonly partition: number
   /** What its request waits for. */
@@ -60,7 +60,7 @@ export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
 
   function sendNext (connection: Connection): void {
     connection.step = 'read'
-    after(-roundTripUs * Math.log(1 - random.next()), () => deliver(connection.edge, connection))
+    after(-roundTripUs * Math.log(1 - random.next()), () => deliver(connection.gateway, connection))
   }
 
   function deliver (thread: Thread, connection: Connection): void {
@@ -97,7 +97,7 @@ export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
     const partition = index % (threads.length * partitionsPerThread)
     const home = threads[partition % threads.length]!
     sendNext({
-      edge: addresses ? home : threads[Math.floor(random.next() * threads.length)]!,
+      gateway: addresses ? home : threads[Math.floor(random.next() * threads.length)]!,
       home,
       partition,
       step: 'read'
@@ -112,9 +112,9 @@ export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
 }
 
 /** Undefined: the client gets its answer. */
-function nextThread (thread: Thread, { edge, home, step }: Connection): Thread | undefined {
+function nextThread (thread: Thread, { gateway, home, step }: Connection): Thread | undefined {
   if (step === 'read' && home !== thread) return home
-  return step === 'append' ? edge : undefined
+  return step === 'append' ? gateway : undefined
 }
 
 function costOfTurn (thread: Thread, taken: readonly Connection[], { request, write, turn, hop, bell }: Costs): number {

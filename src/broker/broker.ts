@@ -86,7 +86,7 @@ export interface BrokerHooks {
   readonly signal?: AbortSignal
 }
 
-const edge: ReactorSpec = { type: 'network' }
+const gateway: ReactorSpec = { type: 'network' }
 
 /** A listener of a running broker. */
 export interface BoundListener {
@@ -220,7 +220,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         threads,
         program: moduleUrl('./reactor').href,
         init,
-        edge,
+        gateway,
         resourceLimits,
         limits: mailboxLimits(threads),
         onEvent,
@@ -449,7 +449,7 @@ async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime
     import('./reactor.ts'),
     import('./reactor/reactor-ports.ts')
   ])
-  return await LocalRuntime.start({ program: reactorProgram(context => nodePorts(context, clock)), init, edge })
+  return await LocalRuntime.start({ program: reactorProgram(context => nodePorts(context, clock)), init, gateway })
 }
 
 /** Returns the size of libuv's thread pool, which is fixed at process start. An embedded broker may get the default. */

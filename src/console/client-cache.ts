@@ -4,7 +4,7 @@ import { ClientSecurity } from '../client/security/client-security.ts'
 import { securityOf } from '../client/security/security-options.ts'
 import type { Delegation, LocalSocket } from '../security/delegation.ts'
 import { dial } from './dial.ts'
-import { type Clients, clientsOn } from './door.ts'
+import { type Clients, clientsOn } from './route-context.ts'
 
 const idleCountMax = 64
 const idleMsMax = 60_000

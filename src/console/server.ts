@@ -6,7 +6,7 @@ import type { Hono } from 'hono'
 import { isSameKey } from '../sasl/scram-keys.ts'
 import { delegationHeader, keyHeader, readDelegation } from '../security/delegation.ts'
 import { ClientCache } from './client-cache.ts'
-import type { Door, DoorEnv } from './door.ts'
+import type { RouteContext, RouteEnv } from './route-context.ts'
 import { RequestSlots } from './request-slots.ts'
 import { SharedPool } from '../base/shared-pool.ts'
 
@@ -20,7 +20,7 @@ const keyMsMax = 10_000
 const headerBytesMax = 128 * 1024
 
 export interface Apps {
-  readonly api: Pick<Hono<DoorEnv>, 'fetch'>
+  readonly api: Pick<Hono<RouteEnv>, 'fetch'>
   readonly pages: Pick<Hono, 'fetch'>
 }
 
@@ -29,7 +29,7 @@ export class ConsoleServer {
   readonly #server: http.Server
   readonly #clients = new ClientCache()
   readonly #slots = new RequestSlots()
-  readonly #doors = new WeakMap<object, Door>()
+  readonly #contexts = new WeakMap<object, RouteContext>()
   readonly #dispatch: ReturnType<typeof getRequestListener>
   readonly #bodies = new SharedPool(bodyPoolBytes, bodyShareBytesMin)
 
@@ -38,8 +38,8 @@ export class ConsoleServer {
     // Route by whether the broker has attached a caller, not by the path. The broker and this router may parse a path
     // like /ui/../api differently, which must not let an unauthenticated request reach the API.
     this.#dispatch = getRequestListener(async (request, { incoming }) => {
-      const door = this.#doors.get(incoming)
-      return await (door === undefined ? pages.fetch(request) : api.fetch(request, { door }))
+      const context = this.#contexts.get(incoming)
+      return await (context === undefined ? pages.fetch(request) : api.fetch(request, { context }))
     })
     this.#server = http.createServer({ maxHeaderSize: headerBytesMax, keepAliveTimeout: 0 }, (request, response) => {
       this.#serve(request, response).catch(() => response.destroy())
@@ -67,7 +67,7 @@ export class ConsoleServer {
     if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
     if (delegation !== undefined) {
       const { caller, hasCookie, pathPrefix, broker: { nodeId, clusterId } } = delegation
-      this.#doors.set(request, {
+      this.#contexts.set(request, {
         ...this.#clients.lend(delegation, signal),
         caller,
         hasCookie,

@@ -13,7 +13,7 @@ export interface LocalRuntimeOptions<Init> {
   readonly program: Program<Init>
   readonly init: Init
   /** The thread's network actor, with id 0. */
-  readonly edge?: ActorSpec
+  readonly gateway?: ActorSpec
   readonly scheduler?: Scheduler
   readonly limits?: Partial<SystemLimits>
   readonly actorsMax?: number
@@ -71,7 +71,7 @@ export class LocalRuntime implements Placer {
       running,
       scheduler
     )
-    if (options.edge !== undefined) await system.start(0 as ActorId, factoryOf(running, options.edge))
+    if (options.gateway !== undefined) await system.start(0 as ActorId, factoryOf(running, options.gateway))
     return runtime
   }
 

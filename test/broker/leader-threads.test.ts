@@ -20,7 +20,7 @@ t.test('each of three threads gets a third of the partitions that one of three b
     threads: 3,
     program,
     init: { board: new SharedArrayBuffer(256) },
-    edge: { type: 'network' }
+    gateway: { type: 'network' }
   })
   t.teardown(async () => await supervisor.close())
   // That program has no partitions, and where an actor goes does not depend on its type.

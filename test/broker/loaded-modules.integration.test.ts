@@ -12,7 +12,7 @@ const security = new RegExp([
   '^node:(tls|https)$',
   '/node_modules/(jose|@peculiar)/',
   '/src/(sasl|net/tls|net/login|net/kafka/login|net/kafka/rights)/',
-  '/src/net/(tls-socket|kafka/security-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
+  '/src/net/(tls-socket|kafka/lazy-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
   '/src/net/gateway/(rights|security-cache|quotas|throttle)\\.ts',
   '/src/security/(authorizer|audit-log|audit-findings|quota-buckets)\\.ts',
   '/src/broker/security/(reactor-security|open-(tls|logins|audit)|security-files-watch|token-keys-watch)\\.ts'
@@ -59,5 +59,5 @@ t.test('a standalone broker with security off', async t => {
   t.same(await threadsWith(/jobs-server\.ts/), [false, false, true], "the job queue's thread serves no job clients")
 
   t.same(await admin.listUsers(), [], 'serves a security request')
-  t.match((await loaded(security)).flat().join(), /security-routes/, 'and loads its handler then')
+  t.match((await loaded(security)).flat().join(), /lazy-routes/, 'and loads its handler then')
 })

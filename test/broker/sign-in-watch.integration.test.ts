@@ -5,7 +5,7 @@ import { IdentityProvider, newChallenge } from '../../src/net/http/console/ident
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { runHere } from '../cli/in-process.ts'
 import { clientSecret, startProvider } from '../console/browser/provider.ts'
-import { send } from '../console/door-kit.ts'
+import { send } from '../console/http-kit.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
 import { until } from '../until.ts'
 

@@ -1,4 +1,4 @@
-/** Who gets through the door of real brokers, as whom, and for how long. */
+/** Who is admitted to the console of real brokers, as whom, and for how long. */
 import { once } from 'node:events'
 import net from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -14,7 +14,7 @@ import { freePort } from '../ports.ts'
 import { openSecuredBroker, openSecuredCluster, securityFolder } from '../security/kit.ts'
 import { TokenIssuer } from '../security/token-issuer.ts'
 import { until } from '../until.ts'
-import { hasEnded, open, type Reply, send, type Sending } from './door-kit.ts'
+import { hasEnded, open, type Reply, send, type Sending } from './http-kit.ts'
 
 const cookieOf = ({ headers }: Reply): { cookie: string } => ({ cookie: headers['set-cookie']![0]!.split(';')[0]! })
 

@@ -1,17 +1,17 @@
-/** Routes that show what the door has passed on, in place of the real ones. */
+/** Routes that show what the server has passed on, in place of the real ones. */
 import { createHash } from 'node:crypto'
 import { getHeapStatistics } from 'node:v8'
 import { Hono } from 'hono'
-import type { DoorEnv } from '../../src/console/door.ts'
+import type { RouteEnv } from '../../src/console/route-context.ts'
 
 /** The signal of each request that has reached a route, by its path and query. */
 export const seen: Array<{ readonly target: string, readonly signal: AbortSignal }> = []
 /** The bytes that `/api/flood` has produced. */
 export const flood = { bytes: 0 }
 
-const api = new Hono<DoorEnv>()
+const api = new Hono<RouteEnv>()
 api.use(async ({ req, env }, next) => {
-  seen.push({ target: req.url.slice('http://localhost'.length), signal: env.door.signal })
+  seen.push({ target: req.url.slice('http://localhost'.length), signal: env.context.signal })
   await next()
 })
 api.all('/api/echo', async c => {
@@ -21,7 +21,7 @@ api.all('/api/echo', async c => {
     method,
     bytes: body.length,
     digest: digestOf(body),
-    caller: c.env.door.caller,
+    caller: c.env.context.caller,
     headers: c.req.header()
   })
 })

@@ -4,7 +4,7 @@ import { RingMQ } from '../../src/index.ts'
 import { orderedSlots } from '../../src/protocol/apis/ordered-slots.ts'
 import { Brokers } from '../broker/brokers.ts'
 import { openClient } from '../broker/kit.ts'
-import { send } from '../console/door-kit.ts'
+import { send } from '../console/http-kit.ts'
 import { until } from '../until.ts'
 import { Receiver } from './receiver.ts'
 

@@ -45,7 +45,7 @@ t.test('a whole program on one thread under virtual time', async t => {
     }
   }
   const scheduler = new VirtualScheduler()
-  const runtime = await LocalRuntime.start({ program, init: 'x', edge: { type: 'network' }, scheduler })
+  const runtime = await LocalRuntime.start({ program, init: 'x', gateway: { type: 'network' }, scheduler })
   t.equal(runtime.system.stateOf(0 as ActorId), ActorState.running)
   const id = await placers[0]!.place('first', { type: 'recorder', note: 'a' } as RecorderSpec)
   t.equal(await runtime.place('first', { type: 'recorder', note: 'b' } as RecorderSpec), id, 'there already')
@@ -86,7 +86,7 @@ async function withWork (
     })
   }
   const scheduler = new VirtualScheduler()
-  const runtime = await LocalRuntime.start({ program, init: undefined, edge: { type: 'idler' }, scheduler })
+  const runtime = await LocalRuntime.start({ program, init: undefined, gateway: { type: 'idler' }, scheduler })
   for (const index of left.keys()) await runtime.place(`worker ${index}`, { type: 'worker', index } as ActorSpec)
   return { scheduler, runtime, left }
 }

@@ -128,8 +128,8 @@ export function problemOf ({ seed, shape, outcome, error, tookMs }: SeedResult):
 }
 
 /**
- * What a promise about many seeds is made of. Clients, protocol and edges change more often, and their own tests cover
- * them.
+ * What a promise about many seeds is made of. Clients, protocol and gateways change more often, and their own tests
+ * cover them.
  */
 const replicatedCode = [
   'actors',

@@ -329,7 +329,7 @@ export class SimBroker {
     const runtime = await LocalRuntime.start({
       program: reactorProgram(() => ports),
       init,
-      edge: { type: 'network' },
+      gateway: { type: 'network' },
       scheduler,
       actorsMax,
       limits: { asksMax }

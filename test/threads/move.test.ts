@@ -17,7 +17,7 @@ t.test('streams told from every thread arrive in order, each item once', async t
     threads: 3,
     program: new URL('program.ts', import.meta.url),
     init: { board: board.buffer },
-    edge: { type: 'network' },
+    gateway: { type: 'network' },
     ringBytes: 4096
   })
   t.teardown(async () => await supervisor.close())
@@ -50,7 +50,7 @@ t.test('requests are answered, or refused and sent again, across moves', async t
     threads: 2,
     program: new URL('program.ts', import.meta.url),
     init: { board: board.buffer },
-    edge: { type: 'network' },
+    gateway: { type: 'network' },
     ringBytes: 4096
   })
   t.teardown(async () => await supervisor.close())

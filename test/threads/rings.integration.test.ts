@@ -17,7 +17,7 @@ async function start (
     threads: 2,
     program: new URL('program.ts', import.meta.url),
     init: { board },
-    edge: { type: 'network' },
+    gateway: { type: 'network' },
     ringBytes: 4096,
     // A wake-up that is missed must show as a hang.
     limits: { sleepMs: 600_000 },

@@ -26,7 +26,7 @@ async function start (t: Test, options: Partial<SupervisorOptions> = {}): Promis
     threads: 2,
     program: new URL('program.ts', import.meta.url),
     init: { board },
-    edge: { type: 'network' },
+    gateway: { type: 'network' },
     ringBytes: 4096,
     silentMs: 600,
     onEvent: event => {

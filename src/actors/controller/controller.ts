@@ -101,7 +101,7 @@ export class Controller implements Actor<ControllerMessage> {
       knownPeers,
       partitionsMax,
       placer,
-      edges,
+      gateways,
       registration,
       replica,
       entries,
@@ -121,7 +121,7 @@ export class Controller implements Actor<ControllerMessage> {
     })
     this.#security = new SecurityFeed(entries, this.#metadata)
     this.#publisher = new Publisher({
-      edges,
+      gateways,
       security: this.#security,
       sources: { state, leaders, self: nodeId, actorOf: ({ id }, partition) => replicas.actorOf(id, partition) },
       cluster: () => clusterImage(state, { nodeId, member: self, registration }, this.#leader, this.#threadPorts)

@@ -61,7 +61,7 @@ export interface ControllerOptions {
   /** The group coordinator. It is told when a topic is deleted, so that it drops the topic's committed offsets. */
   readonly groups: ActorId
   /** The network actors of all threads. Each serves clients from its own copy of the metadata. */
-  readonly edges: readonly ActorId[]
+  readonly gateways: readonly ActorId[]
   /**
    * The actors that manage the connections to other brokers, one per thread, starting with the controller's own thread.
    * Empty on a standalone broker, which no other broker can join.

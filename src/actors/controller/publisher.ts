@@ -16,7 +16,7 @@ import type {
 import type { SecurityFeed } from './security-feed.ts'
 
 export interface PublisherOptions {
-  readonly edges: readonly ActorId[]
+  readonly gateways: readonly ActorId[]
   readonly sources: ImageSources
   readonly security: Pick<SecurityFeed, 'take'>
   readonly cluster: () => ClusterImage
@@ -47,7 +47,9 @@ export class Publisher {
     this.#begun = true
     this.#forgetChanges()
     const image = { topics: this.#images(this.#options.sources.state.topics.keys()), cluster: this.#options.cluster() }
-    for (const edge of this.#options.edges) out.tell<MetadataReplaced>(edge, { kind: 'metadata-replaced', ...image })
+    for (const gateway of this.#options.gateways) {
+      out.tell<MetadataReplaced>(gateway, { kind: 'metadata-replaced', ...image })
+    }
     for (const early of this.#early.values()) this.#respond(early, out)
     this.#early.clear()
   }
@@ -79,7 +81,7 @@ export class Publisher {
     const security = this.#options.security.take()
     if (ids.length === 0 && this.#deleted.length === 0 && !this.#clusterChanged && security === undefined) return ids
     if (this.#begun) {
-      const { cluster, edges } = this.#options
+      const { cluster, gateways } = this.#options
       const message: MetadataChanged = {
         kind: 'metadata-changed',
         topics: this.#images(ids),
@@ -87,7 +89,7 @@ export class Publisher {
         cluster: this.#clusterChanged ? cluster() : null,
         ...security === undefined ? {} : { security }
       }
-      for (const edge of edges) out.tell(edge, message)
+      for (const gateway of gateways) out.tell(gateway, message)
     }
     this.#forgetChanges()
     return ids

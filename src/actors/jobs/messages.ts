@@ -481,7 +481,7 @@ export const jobNotices = {
   /** Ends the `wait-jobs` session with this token. The leader answers its open request and forgets its job ids. */
   'end-wait': { token: isId, caller },
   /**
-   * Reports which tubes the connections of an edge (an actor that serves job clients) use and watch, so that an empty
+   * Reports which tubes the connections of a gateway (an actor that serves job clients) use and watch, so that an empty
    * tube exists as long as a connection refers to it. Each report is complete and replaces the previous one. A report
    * expires after a minute.
    */

@@ -104,7 +104,7 @@ export async function openController (
     },
     placer: partitionPlacer(context.placer, context.system.scheduler, logger, logs),
     groups: groupsId(threads),
-    edges: ofThreads(index => index as ActorId),
+    gateways: ofThreads(index => index as ActorId),
     peers: raftAddress === undefined
       ? []
       : [

@@ -43,7 +43,7 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
   const { audit, close } = openAudit(context, ports)
   const openLogins = loginOpener(context, ports)
   const { clock } = ports
-  const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
+  const gateways = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
   // Gauges are summed over all threads, so only thread 0 sets the `adminOnly` gauge, to keep it at 0 or 1.
   const row = policy.isEnforced && context.thread === 0 ? new MetricRow(context.init.metrics, 1) : undefined
   return {
@@ -55,7 +55,7 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
     },
     secure: (gateway, metrics, requestMemoryBytes) => {
       const connections = new ConnectionCounts(context.init.connectionCounts, context.thread)
-      gateway.quotas = new Quotas({ gateway, security: gateway.security!, edges, connections, clock, metrics })
+      gateway.quotas = new Quotas({ gateway, security: gateway.security!, gateways, connections, clock, metrics })
       return { guard, logins: openLogins(gateway, metrics, requestMemoryBytes) }
     },
     admitToJobs: ({ logins, rights, quotas }) => (connection, listener, port, resume) =>

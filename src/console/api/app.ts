@@ -3,20 +3,20 @@ import { Hono } from 'hono'
 import { writeJson } from '../../base/text/json-text.ts'
 import { unlessAborted } from '../../client/arguments.ts'
 import { shown } from '../../client/errors/error.ts'
-import type { Door, DoorEnv } from '../door.ts'
+import type { RouteContext, RouteEnv } from '../route-context.ts'
 import { readInput } from './input.ts'
 import { notFound, ProblemError, problemOf, problemResponse, Refusal } from './problem.ts'
 import { basePath, type Route } from './route.ts'
 import { sections } from './sections.ts'
 
-export const api = new Hono<DoorEnv>()
+export const api = new Hono<RouteEnv>()
 
 const routes = Object.values(sections).flat()
 const documentPath = `${basePath}/openapi.json`
 
 for (const route of routes) {
   const { method, path } = route.endpoint
-  api.on(method, basePath + path, async ({ env, req }) => await respond(route, env.door, req.raw))
+  api.on(method, basePath + path, async ({ env, req }) => await respond(route, env.context, req.raw))
 }
 
 for (const [path, same] of Map.groupBy(routes, ({ endpoint }) => endpoint.path)) {
@@ -30,25 +30,25 @@ for (const [path, same] of Map.groupBy(routes, ({ endpoint }) => endpoint.path))
 let document: object | undefined
 api.get(
   documentPath,
-  async ({ env }) => json(document ??= (await import('./openapi.ts')).openApiDocument(sections, env.door.pathPrefix))
+  async ({ env }) => json(document ??= (await import('./openapi.ts')).openApiDocument(sections, env.context.pathPrefix))
 )
 
 api.all(
   '*',
-  ({ req, env: { door: { pathPrefix = '' } } }) =>
+  ({ req, env: { context: { pathPrefix = '' } } }) =>
     problemResponse(problemOf(notFound(`there is no route ${shown(req.path)}; see ${pathPrefix}${documentPath}`)))
 )
 
-async function respond ({ endpoint, handle }: Route, door: Door, request: Request): Promise<Response> {
+async function respond ({ endpoint, handle }: Route, context: RouteContext, request: Request): Promise<Response> {
   try {
     const input = await readInput(endpoint, request)
-    const result = await unlessAborted(door.signal, async () => await handle(door, input as never, request))
+    const result = await unlessAborted(context.signal, async () => await handle(context, input as never, request))
     if (result instanceof Response) return result
     return endpoint.response === undefined ? new Response(null, { status: 204 }) : json(result)
   } catch (error) {
     if (error instanceof ProblemError) return problemResponse(error.problem)
     const ended = new Refusal(503, 'CLOSED', 'the request was cancelled; a change may have taken effect')
-    return problemResponse(problemOf(door.signal.aborted ? ended : error, endpoint.right))
+    return problemResponse(problemOf(context.signal.aborted ? ended : error, endpoint.right))
   }
 }
 

@@ -1,17 +1,21 @@
 /** Joins the declaration of an endpoint to its handler. */
 import type { GenericSchema } from 'valibot'
-import type { Door } from '../door.ts'
+import type { RouteContext } from '../route-context.ts'
 import type { Endpoint, InputOf, Shape } from './schemas/endpoint.ts'
 
 type Output<E extends Endpoint> = E['response'] extends GenericSchema ? Shape<E['response']>
   : E['response'] extends readonly string[] ? Response
   : void
 
-export type Handler<E extends Endpoint> = (door: Door, input: InputOf<E>, request: Request) => Promise<Output<E>>
+export type Handler<E extends Endpoint> = (
+  context: RouteContext,
+  input: InputOf<E>,
+  request: Request
+) => Promise<Output<E>>
 
 export interface Route {
   readonly endpoint: Endpoint
-  readonly handle: (door: Door, input: never, request: Request) => Promise<unknown>
+  readonly handle: (context: RouteContext, input: never, request: Request) => Promise<unknown>
 }
 
 /** Pairs an endpoint with its handler. To fail a request, the handler throws a `Refusal` or any error of the SDK. */

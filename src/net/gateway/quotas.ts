@@ -29,7 +29,7 @@ export interface QuotasParts {
   readonly gateway: QuotaGateway
   readonly security: Pick<SecurityCache, 'tables' | 'onChange'>
   /** The network actors of all threads. */
-  readonly edges: readonly ActorId[]
+  readonly gateways: readonly ActorId[]
   readonly connections: ConnectionCounts
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly metrics: MetricRow
@@ -130,9 +130,9 @@ export class Quotas implements ThrottleHost {
   }
 
   #report (): void {
-    const { gateway, edges } = this.#parts
+    const { gateway, gateways } = this.#parts
     this.#isReportDue = false
     const report: QuotaReport = { kind: 'quota-report', spent: this.#buckets.report() }
-    for (const edge of edges) if (edge !== gateway.self) gateway.tell<QuotaReport>(edge, report)
+    for (const other of gateways) if (other !== gateway.self) gateway.tell<QuotaReport>(other, report)
   }
 }

@@ -5,7 +5,7 @@
 import type { RequestOf } from '../../protocol/api.ts'
 import type { ApiName, Apis } from '../../protocol/apis.ts'
 import type { Exchange, Session } from './session.ts'
-import type { securityRoutes } from './security-routes.ts'
+import type { lazyRoutes } from './lazy-routes.ts'
 import type { RequestContext } from './request-context.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/admin/alter-configs.ts'
 import {
@@ -91,15 +91,15 @@ export interface Guard {
   reviewSessions(sessions: Iterable<Session>, context: RequestContext): void
 }
 
-let loaded: typeof securityRoutes | undefined
+let loaded: typeof lazyRoutes | undefined
 
-/** Loads a security API's handler on its first request, because brokers with security off rarely get one. */
-function loadedLate<Name extends keyof typeof securityRoutes> (name: Name): Handler<Name> {
+/** Loads a handler on its first request, because many brokers never get one. */
+function loadedLate<Name extends keyof typeof lazyRoutes> (name: Name): Handler<Name> {
   return (exchange, request, context) => {
     if (loaded !== undefined) return (loaded[name] as Handler<Name>)(exchange, request, context)
     const { connection } = exchange.session
-    import('./security-routes.ts').then(({ securityRoutes }) => {
-      loaded = securityRoutes
+    import('./lazy-routes.ts').then(({ lazyRoutes }) => {
+      loaded = lazyRoutes
       connection.resume()
     }, (error: Error) => connection.destroy(`cannot load the handler of ${name}: ${error.message}`))
     return false

@@ -489,7 +489,7 @@ export class ActorSystem implements CellHost {
     for (let left = this.#limits.turnEndRoundsMax; left > 0 && this.#turnEnds.tellRound(this.#tellTurnEnd); left--) {
       this.#drain()
     }
-    this.#turnEnds.tellEdge(this.#tellTurnEnd)
+    this.#turnEnds.tellGateway(this.#tellTurnEnd)
     this.#drain()
   }
 

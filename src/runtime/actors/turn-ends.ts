@@ -6,25 +6,25 @@ import type { ThreadIndex } from '../../base/ids.ts'
 import type { Cell } from './cell.ts'
 
 export class TurnEnds {
-  readonly #edge: number
+  readonly #gateway: number
   #requested: Cell[] = []
   #spare: Cell[] = []
-  #edgeRequested: Cell | undefined
+  #gatewayRequested: Cell | undefined
 
   /** @param thread the thread's index, which is also the id of its network actor */
   constructor (thread: ThreadIndex) {
-    this.#edge = thread
+    this.#gateway = thread
   }
 
   get isEmpty (): boolean {
-    return this.#requested.length === 0 && this.#edgeRequested === undefined
+    return this.#requested.length === 0 && this.#gatewayRequested === undefined
   }
 
   /** Registers an actor to be notified at the end of this event loop turn. Repeated calls until then count as one. */
   ask (cell: Cell): void {
     if (cell.wantsTurnEnd) return
     cell.wantsTurnEnd = true
-    if (cell.self as number === this.#edge) this.#edgeRequested = cell
+    if (cell.self as number === this.#gateway) this.#gatewayRequested = cell
     else this.#requested.push(cell)
   }
 
@@ -42,10 +42,10 @@ export class TurnEnds {
     return true
   }
 
-  tellEdge (tell: (cell: Cell) => void): void {
-    const edge = this.#edgeRequested
-    this.#edgeRequested = undefined
-    if (edge !== undefined) this.#tell(edge, tell)
+  tellGateway (tell: (cell: Cell) => void): void {
+    const gateway = this.#gatewayRequested
+    this.#gatewayRequested = undefined
+    if (gateway !== undefined) this.#tell(gateway, tell)
   }
 
   #tell (cell: Cell, tell: (cell: Cell) => void): void {

@@ -75,7 +75,7 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   /**
    * The spec of each thread's network actor, which has the thread's index as its id and starts before all other actors.
    */
-  readonly edge?: ActorSpec
+  readonly gateway?: ActorSpec
   /** The sizes of a ring buffer (a power of two) and a thread's overflow memory. Defaults: {@link meshSizesFor}. */
   readonly ringBytes?: number
   readonly spillBytes?: number
@@ -310,7 +310,7 @@ export class Supervisor implements SupervisorControl {
     const [init] = await Promise.all([this.#options.init, loading])
     this.#init = init
     await this.#inTurns(async slot => await this.#open(slot))
-    await Promise.all(this.#slots.map(async slot => await this.#startEdge(slot)))
+    await Promise.all(this.#slots.map(async slot => await this.#startGateway(slot)))
     if (this.#slots.some(slot => slot.thread === undefined)) {
       throw new ThreadGone('a thread ended while the others started')
     }
@@ -368,8 +368,8 @@ export class Supervisor implements SupervisorControl {
     slot.runningSince = systemClock.monotonicMs()
   }
 
-  async #startEdge ({ index }: Slot): Promise<void> {
-    const spec = this.#options.edge
+  async #startGateway ({ index }: Slot): Promise<void> {
+    const spec = this.#options.gateway
     if (spec === undefined) return
     const placed: Placed = { id: index as number as ActorId, spec, given: true, thread: index, ending: false }
     this.#placed.set(placed.id, placed)
@@ -451,7 +451,7 @@ export class Supervisor implements SupervisorControl {
     })
     await Promise.all(connected)
     await this.#open(slot)
-    await this.#startEdge(slot)
+    await this.#startGateway(slot)
     if (slot.thread !== thread) return
     // Actors placed on this thread from now on are started by `place`. Those placed earlier are started below.
     this.#becomeRunning(slot)

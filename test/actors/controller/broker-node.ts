@@ -24,7 +24,7 @@ import { registration } from './records.ts'
 
 export type AnyMessage = Message & Record<string, any>
 
-const edgeId = 1 as ActorId
+const gatewayId = 1 as ActorId
 const linksId = 2 as ActorId
 export const groupsId = 3 as ActorId
 export const clientId = 4 as ActorId
@@ -118,7 +118,7 @@ export class BrokerNode {
         })
       },
       groups: groupsId,
-      edges: [edgeId],
+      gateways: [gatewayId],
       peers: cluster.alone ? [] : [linksId],
       clusterId: 'cluster',
       nodeId,
@@ -235,7 +235,7 @@ export class BrokerNode {
 
   #deliver (to: ActorId, message: AnyMessage): void {
     switch (to) {
-      case edgeId:
+      case gatewayId:
         this.#show(message)
         break
       case linksId:

@@ -3,7 +3,7 @@ import assert from 'node:assert'
 import * as v from 'valibot'
 import { problem } from '../../../src/console/api/schemas/common.ts'
 import { sections } from '../../../src/console/api/sections.ts'
-import { type Reply, send, type Sending } from '../door-kit.ts'
+import { type Reply, send, type Sending } from '../http-kit.ts'
 
 const endpoints = Object.values(sections).flat().map(({ endpoint }) => ({
   ...endpoint,

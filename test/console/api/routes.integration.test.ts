@@ -7,7 +7,7 @@ import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { segmentOf } from '../../../src/console/api/schemas/endpoint.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
-import { open, send } from '../door-kit.ts'
+import { open, send } from '../http-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 
 // A busy machine is no failure.

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { openSecuredCluster, securityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
-import { open } from '../door-kit.ts'
+import { open } from '../http-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 
 const folder = await securityFolder(t)

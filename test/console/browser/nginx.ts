@@ -8,7 +8,7 @@ import type { Test } from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
 import type { SecurityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
-import { send } from '../door-kit.ts'
+import { send } from '../http-kit.ts'
 
 const program = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'].map(dir => join(dir, 'nginx')).find(
   existsSync

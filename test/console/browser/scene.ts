@@ -10,7 +10,7 @@ import { Codec } from '../../../src/record/compression.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { openSecuredCluster, securityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
-import { send } from '../door-kit.ts'
+import { send } from '../http-kit.ts'
 import { openBrowser, Tab } from './kit.ts'
 
 export type Scene = Awaited<ReturnType<typeof openScene>>

@@ -54,7 +54,7 @@ export class MemoryLeader {
   readonly #now: () => number
   readonly #jobs = new Map<number, Job>()
   readonly #tubes = new Map<string, Tube>()
-  readonly #edges = new Map<number, ReadonlyMap<string, readonly [using: number, watching: number]>>()
+  readonly #gateways = new Map<number, ReadonlyMap<string, readonly [using: number, watching: number]>>()
   #claims: Claim[] = []
   #lastId = 0
   #burials = 0
@@ -89,7 +89,7 @@ export class MemoryLeader {
         this.#endClaims([message.token])
         break
       case 'use-tubes':
-        this.#edges.set(
+        this.#gateways.set(
           message.from,
           new Map(message.tubes.map(([name, using, watching]) => [name, [using, watching]]))
         )
@@ -303,7 +303,7 @@ export class MemoryLeader {
   /** Of the tubes that have jobs or somebody who refers to them; the others are forgotten. */
   #names (): string[] {
     const names = new Set([...this.#jobs.values()].map(({ tube }) => tube))
-    for (const edge of this.#edges.values()) for (const name of edge.keys()) names.add(name)
+    for (const gateway of this.#gateways.values()) for (const name of gateway.keys()) names.add(name)
     for (const name of this.#tubes.keys()) if (!names.has(name)) this.#tubes.delete(name)
     return [...names].sort()
   }
@@ -317,7 +317,7 @@ export class MemoryLeader {
     const tube = this.#tube(name)
     const count = (state: JobState): number => this.#inState(state, name).length
     const sum = (index: 0 | 1): number =>
-      [...this.#edges.values()].reduce((total, edge) => total + (edge.get(name)?.[index] ?? 0), 0)
+      [...this.#gateways.values()].reduce((total, gateway) => total + (gateway.get(name)?.[index] ?? 0), 0)
     return {
       name,
       urgent: this.#inState('ready', name).filter(({ priority }) => priority < 1024).length,

@@ -5,7 +5,7 @@ import { ShareStateRequests } from '../../../src/actors/groups/share/state-reque
 import { ChunkReader } from '../../../src/actors/share/chunk-reader.ts'
 import { shareLimits } from '../../../src/actors/share/limits.ts'
 import { routes } from '../../../src/net/kafka/routes.ts'
-import { securityRoutes } from '../../../src/net/kafka/security-routes.ts'
+import { lazyRoutes } from '../../../src/net/kafka/lazy-routes.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { override } from '../mutations/mutation.ts'
 import type { SimBroker } from '../sim-broker.ts'
@@ -21,8 +21,8 @@ export function paceGroups (world: World, brokers: readonly SimBroker[], shape?:
     adjust(targetTimes, { computeIntervalMs: 200 }),
     adjust(shareLimits, { replyMs: 1500, checkMs: 1000, backoffMsMax: 400, ...limits }),
     // A process loads these handlers on their first request, so its first run would differ from later ones.
-    override(routes, 'alterShareGroupOffsets', () => securityRoutes.alterShareGroupOffsets),
-    override(routes, 'deleteShareGroupOffsets', () => securityRoutes.deleteShareGroupOffsets),
+    override(routes, 'alterShareGroupOffsets', () => lazyRoutes.alterShareGroupOffsets),
+    override(routes, 'deleteShareGroupOffsets', () => lazyRoutes.deleteShareGroupOffsets),
     loseRaftMessages(world, brokers),
     repeatSaves(world, repeatedShare),
     delayReads(world, readMs)

@@ -1,5 +1,5 @@
 /**
- * No queue of a broker fills up: what waits in mailboxes is bounded by admission at the edge, far below the size at
+ * No queue of a broker fills up: what waits in mailboxes is bounded by admission at the gateway, far below the size at
  * which they refuse. Looked at whenever something is put into one, and once more at the end, when nothing may be left
  * waiting.
  */

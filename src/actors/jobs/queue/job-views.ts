@@ -20,8 +20,8 @@ import { searchStep, type Selection } from './search-step.ts'
 import type { Statuses } from '../flows/statuses.ts'
 import type { Tube } from './tubes.ts'
 
-/** An actor that serves job clients (an edge) is considered gone if it sends no {@link UseTubes} for this long. */
-const edgeMsMax = 60_000
+/** An actor that serves job clients (a gateway) is considered gone if it sends no {@link UseTubes} for this long. */
+const gatewayMsMax = 60_000
 /** The maximum number of jobs in one response, and (below) the maximum total size of their bodies. */
 const foundMax = 1000
 const foundBytesMax = 1 << 20
@@ -57,7 +57,7 @@ export class JobViews {
   readonly handlers = { 'find-job': this.handle.bind(this), 'list-tubes': this.handle.bind(this) }
   readonly #options: JobViewsOptions
   /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
-  readonly #edges = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
+  readonly #gateways = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
   #readings = 0
 
   constructor (options: JobViewsOptions) {
@@ -71,7 +71,7 @@ export class JobViews {
 
   /** Resets the state on becoming the leader. The network actors then report again which tubes their clients use. */
   begin (): void {
-    this.#edges.clear()
+    this.#gateways.clear()
     this.#readings = 0
   }
 
@@ -85,17 +85,17 @@ export class JobViews {
     const tubes = reported.filter(([name]) => known.find(name) !== undefined || --room >= 0)
     this.#count(tubes, 1)
     this.#forget(from)
-    if (tubes.length > 0) this.#edges.set(from, { tubes, at: now })
+    if (tubes.length > 0) this.#gateways.set(from, { tubes, at: now })
     this.#expire(now)
   }
 
   #expire (now: number): void {
-    for (const [edge, { at }] of this.#edges) if (now - at > edgeMsMax) this.#forget(edge)
+    for (const [gateway, { at }] of this.#gateways) if (now - at > gatewayMsMax) this.#forget(gateway)
   }
 
-  #forget (edge: number): void {
-    this.#count(this.#edges.get(edge)?.tubes ?? [], -1)
-    this.#edges.delete(edge)
+  #forget (gateway: number): void {
+    this.#count(this.#gateways.get(gateway)?.tubes ?? [], -1)
+    this.#gateways.delete(gateway)
   }
 
   #count (used: UseTubes['tubes'], times: number): void {

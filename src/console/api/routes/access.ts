@@ -4,38 +4,38 @@ import { decodeAcl } from '../../../client/admin/acls.ts'
 import { SecurityAdmin } from '../../../client/admin/security-admin.ts'
 import { check } from '../../../client/errors/broker-error.ts'
 import { explainAccess } from '../../../protocol/apis/explain-access.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { pageOf } from '../paging.ts'
 import { invalid } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/access.ts'
 
-const admin = ({ cluster }: Door): SecurityAdmin => new SecurityAdmin(cluster)
+const admin = ({ cluster }: RouteContext): SecurityAdmin => new SecurityAdmin(cluster)
 
 export const accessRoutes = [
-  route(schemas.listUsers, async (door, { query }) => {
-    return { ...pageOf(await admin(door).listUsers(), ({ name }) => name, query), incomplete: [] }
+  route(schemas.listUsers, async (context, { query }) => {
+    return { ...pageOf(await admin(context).listUsers(), ({ name }) => name, query), incomplete: [] }
   }),
 
-  route(schemas.setUser, async (door, { params, body }) => await admin(door).setUser(params.name, body)),
+  route(schemas.setUser, async (context, { params, body }) => await admin(context).setUser(params.name, body)),
 
-  route(schemas.deleteUser, async (door, { params }) => await admin(door).deleteUser(params.name)),
+  route(schemas.deleteUser, async (context, { params }) => await admin(context).deleteUser(params.name)),
 
-  route(schemas.listAcls, async (door, { query: { limit, cursor, ...filter } }) => {
-    const acls = await admin(door).listAcls(filter) as schemas.Acl[]
+  route(schemas.listAcls, async (context, { query: { limit, cursor, ...filter } }) => {
+    const acls = await admin(context).listAcls(filter) as schemas.Acl[]
     return { ...pageOf(acls, acl => JSON.stringify(Object.values(acl)), { limit, cursor }), incomplete: [] }
   }),
 
-  route(schemas.createAcls, async (door, { body }) => await admin(door).createAcls(body.acls)),
+  route(schemas.createAcls, async (context, { body }) => await admin(context).createAcls(body.acls)),
 
-  route(schemas.deleteAcls, async (door, { query: { dryRun, ...filter } }) => {
+  route(schemas.deleteAcls, async (context, { query: { dryRun, ...filter } }) => {
     if (Object.keys(filter).length === 0) throw invalid('the filter is empty, so it would delete every ACL')
-    const acls = await (dryRun ? admin(door).listAcls(filter) : admin(door).deleteAcls(filter))
+    const acls = await (dryRun ? admin(context).listAcls(filter) : admin(context).deleteAcls(filter))
     return { executed: !dryRun, acls: acls as schemas.Acl[] }
   }),
 
-  route(schemas.explainAccess, async (door, { query }) => {
-    const { errorCode, errorMessage, throttleTimeMs, acls, ...answer } = await door.request(explainAccess, 0, {
+  route(schemas.explainAccess, async (context, { query }) => {
+    const { errorCode, errorMessage, throttleTimeMs, acls, ...answer } = await context.request(explainAccess, 0, {
       principal: query.principal ?? null,
       host: query.host ?? null,
       resourceType: ResourceType[query.resourceType],
@@ -54,10 +54,10 @@ export const accessRoutes = [
     return { ...answer, acls: acls.map(decodeAcl) as schemas.Acl[], detail }
   }),
 
-  route(schemas.listQuotas, async (door, { query }) => {
-    const quotas = await admin(door).listQuotas() as schemas.Quota[]
+  route(schemas.listQuotas, async (context, { query }) => {
+    const quotas = await admin(context).listQuotas() as schemas.Quota[]
     return { ...pageOf(quotas, ({ entity }) => JSON.stringify(entity), query), incomplete: [] }
   }),
 
-  route(schemas.setQuotas, async (door, { body }) => await admin(door).setQuotas(body.entity, body.values))
+  route(schemas.setQuotas, async (context, { body }) => await admin(context).setQuotas(body.entity, body.values))
 ]

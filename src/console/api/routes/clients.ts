@@ -8,7 +8,7 @@ import { listAudit as auditApi } from '../../../protocol/apis/list-audit.ts'
 import { listConnections as connectionsApi } from '../../../protocol/apis/list-connections.ts'
 import { ownAcls } from '../../../protocol/apis/own-acls.ts'
 import { whoAmI } from '../../../protocol/apis/who-am-i.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import type { Acl } from '../schemas/access.ts'
@@ -52,10 +52,10 @@ export const clientRoutes = [
     }
   }),
 
-  route(listConnections, async (door, { query: { search = '', broker: only, limit } }) => {
+  route(listConnections, async (context, { query: { search = '', broker: only, limit } }) => {
     let total = 0
-    const { items, incomplete } = await fromBrokers(door, only, async broker => {
-      const response = await door.request(connectionsApi, 0, { search, limit }, broker)
+    const { items, incomplete } = await fromBrokers(context, only, async broker => {
+      const response = await context.request(connectionsApi, 0, { search, limit }, broker)
       check(response.errorCode, response.errorMessage, { cluster: 'Describe' })
       total += response.total
       return response.connections.map(row => ({ ...row, broker, id: `${broker}-${row.thread}-${row.id}` }))
@@ -63,16 +63,21 @@ export const clientRoutes = [
     return { items: items.sort((a, b) => rateOf(b) - rateOf(a)).slice(0, limit), total, incomplete }
   }),
 
-  route(closeConnection, async (door, { params }) => {
+  route(closeConnection, async (context, { params }) => {
     const [broker, thread, id] = params.id.split('-') as [string, string, string]
-    await brokerIds(door, Number(broker))
-    const { errorCode, errorMessage } = await door.request(closeApi, 0, { thread: Number(thread), id }, Number(broker))
+    await brokerIds(context, Number(broker))
+    const { errorCode, errorMessage } = await context.request(
+      closeApi,
+      0,
+      { thread: Number(thread), id },
+      Number(broker)
+    )
     check(errorCode, errorMessage, { cluster: 'Alter' })
   }),
 
-  route(listAudit, async (door, { query: { search = '', event = null, broker: only, limit } }) => {
-    const { items, incomplete } = await fromBrokers(door, only, async broker => {
-      const { errorCode, errorMessage, lines } = await door.request(auditApi, 0, { event, search, limit }, broker)
+  route(listAudit, async (context, { query: { search = '', event = null, broker: only, limit } }) => {
+    const { items, incomplete } = await fromBrokers(context, only, async broker => {
+      const { errorCode, errorMessage, lines } = await context.request(auditApi, 0, { event, search, limit }, broker)
       check(errorCode, errorMessage, { cluster: 'Alter' })
       return lines.map((line): AuditEntry => {
         const { time, node, thread, ...fields } = JSON.parse(line)
@@ -87,7 +92,7 @@ const rateOf = ({ bytesInPerSecond, bytesOutPerSecond }: ClientConnection): numb
   bytesInPerSecond + bytesOutPerSecond
 
 /** Returns the ids of all live brokers, or just `only` if it is given. Throws if that broker is not live. */
-async function brokerIds ({ cluster }: Door, only: number | undefined): Promise<number[]> {
+async function brokerIds ({ cluster }: RouteContext, only: number | undefined): Promise<number[]> {
   const ids = (await cluster.brokers()).map(({ id }) => id)
   if (only !== undefined && !ids.includes(only)) throw notFound(`there is no live broker ${only}`)
   return only === undefined ? ids : [only]
@@ -95,13 +100,13 @@ async function brokerIds ({ cluster }: Door, only: number | undefined): Promise<
 
 /** Collects items from the brokers. Authorization errors fail the request; others are listed in `incomplete`. */
 async function fromBrokers<Item> (
-  door: Door,
+  context: RouteContext,
   only: number | undefined,
   read: (broker: number) => Promise<Item[]>
 ): Promise<{ items: Item[], incomplete: Gap[] }> {
   const incomplete: Gap[] = []
   const lists = await Promise.all(
-    (await brokerIds(door, only)).map(async broker =>
+    (await brokerIds(context, only)).map(async broker =>
       await read(broker).catch((error: unknown) => {
         if (!(error instanceof RingMQError) || isDenial(error)) throw error
         incomplete.push({ code: error.code, detail: `broker ${broker}: ${error.message}` })

@@ -6,7 +6,7 @@ import { type Move, planAdd, planDrain, PlanError, usable } from '../../../clien
 import { check, isDenial } from '../../../client/errors/broker-error.ts'
 import { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
 import { describeBroker } from '../../../protocol/apis/describe-broker.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { padded, pageOf } from '../paging.ts'
 import { conflict, notFound } from '../problem.ts'
 import { route } from '../route.ts'
@@ -16,8 +16,8 @@ import { currentSamples } from '../survey/samples.ts'
 import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
 
 export const clusterRoutes = [
-  route(schemas.getCluster, async door => {
-    const survey = new Survey(door)
+  route(schemas.getCluster, async context => {
+    const survey = new Survey(context)
     const { status, brokers, lastBackup } = await members(survey)
     return {
       id: status?.clusterId ?? null,
@@ -34,31 +34,34 @@ export const clusterRoutes = [
     }
   }),
 
-  route(schemas.listBrokers, async (door, { query }) => {
-    const survey = new Survey(door)
+  route(schemas.listBrokers, async (context, { query }) => {
+    const survey = new Survey(context)
     const page = pageOf((await members(survey)).brokers, ({ id }) => padded(id), query)
     const items = await Promise.all(page.items.map(async member => (await describe(survey, member, false)).broker))
     return { ...page, items, incomplete: survey.gaps }
   }),
 
-  route(schemas.getBroker, async (door, { params: { id } }) => {
-    const survey = new Survey(door)
+  route(schemas.getBroker, async (context, { params: { id } }) => {
+    const survey = new Survey(context)
     const member = (await members(survey)).brokers.find(broker => broker.id === id)
     if (member === undefined) throw unknownBroker(id)
     const { broker, settings } = await describe(survey, member, true)
     return { ...broker, settings, incomplete: survey.gaps }
   }),
 
-  route(schemas.removeBroker, async (door, { params: { id } }) => await (await about(door, [id])).admin.unregister(id)),
+  route(
+    schemas.removeBroker,
+    async (context, { params: { id } }) => await (await about(context, [id])).admin.unregister(id)
+  ),
 
-  route(schemas.admitBroker, async (door, { params: { id } }) => {
-    const { admin, status } = await about(door, [])
+  route(schemas.admitBroker, async (context, { params: { id } }) => {
+    const { admin, status } = await about(context, [])
     if (status.featureLevel < admissionLevel) throw conflict('UNSUPPORTED_VERSION', 'upgrade all brokers first')
     if (await admin.admit({ brokerId: id, name: null }) === undefined) throw unknownBroker(id)
   }),
 
-  route(schemas.drainBroker, async (door, { params: { id }, body: { dryRun } }) => {
-    const { admin, status } = await about(door, [id])
+  route(schemas.drainBroker, async (context, { params: { id }, body: { dryRun } }) => {
+    const { admin, status } = await about(context, [id])
     const others = usable(status).filter(broker => broker.id !== id)
     const moves = await admin.placed(await admin.moving()).then(placed => planDrain(placed, others, id))
       .catch((error: unknown) => {
@@ -68,12 +71,12 @@ export const clusterRoutes = [
     return planOf(moves, dryRun)
   }),
 
-  route(schemas.stopDraining, async (door, { params: { id } }) => {
-    await (await about(door, [id])).admin.drain(id, false)
+  route(schemas.stopDraining, async (context, { params: { id } }) => {
+    await (await about(context, [id])).admin.drain(id, false)
   }),
 
-  route(schemas.fillBroker, async (door, { params: { id }, body: { dryRun } }) => {
-    const { admin, status } = await about(door, [id])
+  route(schemas.fillBroker, async (context, { params: { id }, body: { dryRun } }) => {
+    const { admin, status } = await about(context, [id])
     const { fenced, draining } = status.brokers.find(({ nodeId }) => nodeId === id)!
     if (fenced) throw conflict('BROKER_NOT_AVAILABLE', `broker ${id} is down; start it first`)
     const moves = planAdd(await admin.placed(await admin.moving()), usable(status, id), id)
@@ -82,10 +85,10 @@ export const clusterRoutes = [
     return planOf(moves, dryRun)
   }),
 
-  route(schemas.listMoves, async (door, { query }) => {
-    const survey = new Survey(door)
+  route(schemas.listMoves, async (context, { query }) => {
+    const survey = new Survey(context)
     await members(survey)
-    const list = async () => await new ClusterAdmin(door.cluster).moving()
+    const list = async () => await new ClusterAdmin(context.cluster).moving()
     const moving = survey.gaps.length > 0 ? [] : await survey.attempt('the moves', list) ?? []
     const moves = moving.map(({ topic, partition, target, adding, removing }) => ({
       topic,
@@ -99,9 +102,9 @@ export const clusterRoutes = [
     }
   }),
 
-  route(schemas.movePartition, async (door, { params, body: { to, dryRun } }) => {
-    const { admin } = await about(door, to)
-    const from = await replicasOf(door, admin, params)
+  route(schemas.movePartition, async (context, { params, body: { to, dryRun } }) => {
+    const { admin } = await about(context, to)
+    const from = await replicasOf(context, admin, params)
     const moves = from.join() === to.join() ? [] : [{ ...params, from, replicas: to }]
     if (!dryRun) await admin.reassign(moves, true)
     return planOf(moves, dryRun)
@@ -111,9 +114,9 @@ export const clusterRoutes = [
     await new ClusterAdmin(cluster).reassign([{ ...params, replicas: null }])
   }),
 
-  route(schemas.transferLeader, async (door, { params, body: { broker } }) => {
-    const admin = new ClusterAdmin(door.cluster)
-    const replicas = await replicasOf(door, admin, params)
+  route(schemas.transferLeader, async (context, { params, body: { broker } }) => {
+    const admin = new ClusterAdmin(context.cluster)
+    const replicas = await replicasOf(context, admin, params)
     if (!replicas.includes(broker)) {
       const detail = `broker ${broker} has no replica of this partition, which is on ${
         replicas.join(', ')
@@ -136,11 +139,11 @@ interface Members extends Pick<ClusterStatus, 'lastBackup'> {
 
 /** Lists the brokers as the controller sees them or, if it does not respond, from the latest metadata. */
 async function members (survey: Survey): Promise<Members> {
-  const { door } = survey
-  const live = await door.cluster.brokers()
+  const { context } = survey
+  const live = await context.cluster.brokers()
   let response: ClusterStatus | undefined
   const status = await survey.attempt('the facts that the controller keeps', async () => {
-    response = await door.request(clusterStatus, 0, {})
+    response = await context.request(clusterStatus, 0, {})
     if (response.errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) check(response.errorCode, response.errorMessage)
     return response
   })
@@ -178,8 +181,8 @@ async function probe (
     'nodeId' | 'name' | 'host' | 'port' | 'rack' | 'fenced'
   >
 ): Promise<Member> {
-  const ask = async () => await survey.door.request(describeBroker, 0, { withSettings: false }, id)
-  const isUp = id === survey.door.nodeId || (!fenced && await survey.attempt('the details', ask, id) !== undefined)
+  const ask = async () => await survey.context.request(describeBroker, 0, { withSettings: false }, id)
+  const isUp = id === survey.context.nodeId || (!fenced && await survey.attempt('the details', ask, id) !== undefined)
   const unknown = { isController: false, isVoter: false, replicas: null, leaders: null, behind: null }
   return { id, name, host, port, rack, state: isUp ? 'up' : fenced ? 'down' : 'unknown', ...unknown }
 }
@@ -193,7 +196,7 @@ async function describe (
   const { id, state } = member
   if (state === 'down') survey.note('BROKER_NOT_AVAILABLE', `broker ${id} is down`)
   const ask = async (withSettings: boolean) => {
-    const response = await survey.door.request(describeBroker, 0, { withSettings }, id)
+    const response = await survey.context.request(describeBroker, 0, { withSettings }, id)
     check(response.errorCode, response.errorMessage)
     return response
   }
@@ -228,7 +231,7 @@ const unknownBroker = (id: number): Error => notFound(`there is no broker ${id}`
 
 /** Returns an admin client and the cluster's status. @throws Refusal  if a broker in `ids` does not exist */
 async function about (
-  { cluster }: Door,
+  { cluster }: RouteContext,
   ids: readonly number[]
 ): Promise<{ admin: ClusterAdmin, status: ClusterStatus }> {
   const admin = new ClusterAdmin(cluster)
@@ -239,11 +242,11 @@ async function about (
 
 /** Returns the replicas of a partition, or its target replicas if it is being reassigned. */
 async function replicasOf (
-  door: Door,
+  context: RouteContext,
   admin: ClusterAdmin,
   { topic, partition }: { readonly topic: string, readonly partition: number }
 ): Promise<readonly number[]> {
-  const info = await topicOf(door, topic)
+  const info = await topicOf(context, topic)
   requirePartitions(info, [partition])
   const moving = (await admin.moving()).find(move => move.topic === topic && move.partition === partition)
   return moving?.target ?? info.partitions[partition]!.replicas

@@ -6,7 +6,7 @@ import { choiceOf } from '../../../client/retries/dead-letters.ts'
 import type { DeadLetter } from '../../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../../client/retries/find-dead-letters.ts'
 import { type RetryNames, retryNames, retryOf } from '../../../client/retries/retry-names.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { type Showing, showContent } from '../bytes.ts'
 import { chunksOf, cursorOf, keyIn, padded, pageOf } from '../paging.ts'
 import { invalid, notFound, problemOf } from '../problem.ts'
@@ -21,9 +21,9 @@ const patternsMax = 100
 const pageBytesMax = 4 * 2 ** 20
 
 export const deadLetterRoutes = [
-  route(schemas.listBoxes, async (door, { query }) => {
-    const survey = new Survey(door)
-    const page = pageOf(await findDeadLetters(door.cluster), retryOf, query)
+  route(schemas.listBoxes, async (context, { query }) => {
+    const survey = new Survey(context)
+    const page = pageOf(await findDeadLetters(context.cluster), retryOf, query)
     const items: schemas.DeadLetterBox[] = []
     const timeout = AbortSignal.timeout(countingMs)
     for (const some of chunksOf(page.items, 8)) {
@@ -32,20 +32,20 @@ export const deadLetterRoutes = [
     return { ...page, items, incomplete: survey.gaps }
   }),
 
-  route(schemas.getBox, async (door, { params }) => {
-    const survey = new Survey(door)
-    const [box] = await count(survey, await find(door, params), AbortSignal.timeout(countingMs))
+  route(schemas.getBox, async (context, { params }) => {
+    const survey = new Survey(context)
+    const [box] = await count(survey, await find(context, params), AbortSignal.timeout(countingMs))
     if (box === undefined) throw notFound('the dead letters can no longer be read')
     return { ...box, incomplete: survey.gaps }
   }),
 
-  route(schemas.listLetters, async (door, { params, query }) => {
+  route(schemas.listLetters, async (context, { params, query }) => {
     const isChosen = choice(query)
     const [after = ''] = query.cursor === undefined ? [] : keyIn(query.cursor)
     // Dead letters from different partitions arrive unsorted, so read them all to find the first ones after the cursor.
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
     let [beyond, pageBytes] = ['z', 0]
-    for await (const letter of new DeadLetterBox(door.parts, await find(door, params)).letters(door.signal)) {
+    for await (const letter of new DeadLetterBox(context.parts, await find(context, params)).letters(context.signal)) {
       const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()
       if (key <= after || key >= beyond || !isChosen(letter)) continue
       const bytes = Math.min(letter.value?.length ?? 0, query.truncate ?? Infinity)
@@ -61,25 +61,28 @@ export const deadLetterRoutes = [
     return { items: page.map(({ letter }) => letter), cursor, incomplete: [] }
   }),
 
-  route(schemas.settleLetters, async (door, { params, body: { all = false, dryRun, ...filter } }) => {
+  route(schemas.settleLetters, async (context, { params, body: { all = false, dryRun, ...filter } }) => {
     if (all === Object.values(filter).some(value => value !== undefined)) {
       throw invalid('choose the letters with either {"all": true} or a filter: ids, key, error or pattern')
     }
     const isChosen = choice(filter)
-    const box = new DeadLetterBox(door.parts, await find(door, params))
-    if (!dryRun) return { executed: true, count: await box.settle(params.action, isChosen, door.signal) }
+    const box = new DeadLetterBox(context.parts, await find(context, params))
+    if (!dryRun) return { executed: true, count: await box.settle(params.action, isChosen, context.signal) }
     let count = 0
-    for await (const letter of box.letters(door.signal)) if (isChosen(letter)) count++
+    for await (const letter of box.letters(context.signal)) if (isChosen(letter)) count++
     return { executed: false, count }
   })
 ]
 
-async function find (door: Door, { topic, group }: Pick<RetryNames, 'topic' | 'group'>): Promise<RetryNames> {
-  const names = (await findDeadLetters(door.cluster)).find(names => names.topic === topic && names.group === group)
+async function find (
+  context: RouteContext,
+  { topic, group }: Pick<RetryNames, 'topic' | 'group'>
+): Promise<RetryNames> {
+  const names = (await findDeadLetters(context.cluster)).find(names => names.topic === topic && names.group === group)
   const { deadLetters } = names ?? retryNames(topic, group)
-  await explainDenial(door, 'Read', 'topic', deadLetters)
+  await explainDenial(context, 'Read', 'topic', deadLetters)
   if (names !== undefined) return names
-  await explainDenial(door, 'DescribeConfigs', 'topic', deadLetters)
+  await explainDenial(context, 'DescribeConfigs', 'topic', deadLetters)
   throw notFound(`group ${shown(group)} has no dead letters of topic ${topic}`)
 }
 
@@ -99,7 +102,7 @@ function choice (
 /** Counts a group's dead letters by kind of error. Returns an empty list if the caller may not read them. */
 async function count (survey: Survey, names: RetryNames, timeout: AbortSignal): Promise<schemas.DeadLetterBox[]> {
   const { topic, group, deadLetters } = names
-  const { parts, signal } = survey.door
+  const { parts, signal } = survey.context
   const errors = new Map<string, { -readonly [Name in keyof schemas.ErrorGroup]: schemas.ErrorGroup[Name] }>()
   let [count, lastMs] = [0, null as number | null]
   try {

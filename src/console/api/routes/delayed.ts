@@ -8,7 +8,7 @@ import { timelineOf } from '../../../client/delayed/delayed-timeline.ts'
 import { parseMessageId } from '../../../client/delayed/message-id.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { showContent } from '../bytes.ts'
 import { keyIn, padded, pageOf, takePage } from '../paging.ts'
 import { conflict, invalid, notFound } from '../problem.ts'
@@ -20,17 +20,17 @@ import { explainDenial } from '../survey/rights.ts'
 import { Survey } from '../survey/survey.ts'
 
 export const delayedRoutes = [
-  route(schemas.countDelayed, async (door, { query }) => {
-    const survey = new Survey(door)
-    const found = await allTotals(survey, await door.cluster.userTopics())
+  route(schemas.countDelayed, async (context, { query }) => {
+    const survey = new Survey(context)
+    const found = await allTotals(survey, await context.cluster.userTopics())
     const used = Array.from(Map.groupBy(found, ({ topic }) => topic), ([topic, own]) => totalsOf(topic, own))
       .filter(({ pending, delivered, cancelled, failed }) => pending + delivered + cancelled + failed > 0)
     return { ...pageOf(used, ({ topic }) => topic, query), incomplete: survey.gaps }
   }),
 
-  route(schemas.listDelayed, async (door, { params, query: { since = 0, until = -1, limit, cursor } }) => {
-    const { router } = door.parts
-    const topic = await router.find((await userTopic(door, params.topic)).name, false)
+  route(schemas.listDelayed, async (context, { params, query: { since = 0, until = -1, limit, cursor } }) => {
+    const { router } = context.parts
+    const topic = await router.find((await userTopic(context, params.topic)).name, false)
     const after = cursor === undefined
       ? undefined
       : keyIn(cursor, /^(\d{1,16}) (\d{1,9}) (\d{1,15})$/).slice(1).map(Number)
@@ -44,53 +44,59 @@ export const delayedRoutes = [
     return { items: items.map(show), cursor: next, incomplete: [], totals: totalsOf(topic.name, totals) }
   }),
 
-  route(schemas.getDelayed, async (door, { params, query }) => {
+  route(schemas.getDelayed, async (context, { params, query }) => {
     const [message, content] = splitContent(
-      await door.client.delayedProducer().query(await nameIn(door, params, query))
+      await context.client.delayedProducer().query(await nameIn(context, params, query))
     )
-    const history = await timelineOf(door.cluster, message, systemClock.wallMs())
+    const history = await timelineOf(context.cluster, message, systemClock.wallMs())
     if (message.state === 'unknown') {
       throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
     }
     return { ...show(message), ...content && showContent(content, query), history }
   }),
 
-  route(schemas.cancelDelayed, async (door, { params, query }) => {
-    return changed(await door.client.delayedProducer().cancel(await nameIn(door, params, query)), 'cancelled')
+  route(schemas.cancelDelayed, async (context, { params, query }) => {
+    return changed(await context.client.delayedProducer().cancel(await nameIn(context, params, query)), 'cancelled')
   }),
 
-  route(schemas.releaseDelayed, async (door, { params, query }) => {
-    return changed(await door.client.delayedProducer().release(await nameIn(door, params, query)), 'waiting')
+  route(schemas.releaseDelayed, async (context, { params, query }) => {
+    return changed(await context.client.delayedProducer().release(await nameIn(context, params, query)), 'waiting')
   }),
 
-  route(schemas.rescheduleDelayed, async (door, { params, query, body }) => {
+  route(schemas.rescheduleDelayed, async (context, { params, query, body }) => {
     const atMs = 'at' in body ? body.at : systemClock.wallMs() + body.delay
-    return changed(await door.client.delayedProducer().reschedule(await nameIn(door, params, query), atMs), 'waiting')
+    return changed(
+      await context.client.delayedProducer().reschedule(await nameIn(context, params, query), atMs),
+      'waiting'
+    )
   })
 ]
 
 export const halfRoutes = [
-  route(schemas.listAllHalves, async (door, { query }) => await halves(door, await door.cluster.userTopics(), query)),
+  route(
+    schemas.listAllHalves,
+    async (context, { query }) => await halves(context, await context.cluster.userTopics(), query)
+  ),
 
-  route(schemas.listHalves, async (door, { params, query }) => {
-    await explainDenial(door, 'Read', 'topic', params.topic)
-    return await halves(door, [await userTopic(door, params.topic)], query)
+  route(schemas.listHalves, async (context, { params, query }) => {
+    await explainDenial(context, 'Read', 'topic', params.topic)
+    return await halves(context, [await userTopic(context, params.topic)], query)
   }),
 
-  route(schemas.decideHalf, async (door, { params }) => {
-    await nameIn(door, params)
-    const message = await door.parts.transactions.decide(params.id, params.decision)
+  route(schemas.decideHalf, async (context, { params }) => {
+    await nameIn(context, params)
+    const message = await context.parts.transactions.decide(params.id, params.decision)
     return changed(message, params.decision === 'commit' ? 'delivered' : 'rolledBack')
   })
 ]
 
 /** Parses the message id or idempotency key in a URL, and checks that an id belongs to the URL's topic. */
 async function nameIn (
-  door: Door,
+  context: RouteContext,
   { topic, id }: { readonly topic: string, readonly id: string },
   { partitionBy }: { readonly partitionBy?: string | undefined } = {}
 ): Promise<MessageName> {
-  const found = await userTopic(door, topic)
+  const found = await userTopic(context, topic)
   if (id.startsWith('own:')) return { topic, ownId: id.slice('own:'.length), partitionBy }
   const place = parseMessageId(id)
   if (place === undefined) {
@@ -134,8 +140,12 @@ function totalsOf (topic: string, partitions: readonly PartitionTotals[]): schem
   }
 }
 
-async function halves (door: Door, topics: readonly TopicInfo[], query: InputOf<typeof schemas.listHalves>['query']) {
-  const survey = new Survey(door)
+async function halves (
+  context: RouteContext,
+  topics: readonly TopicInfo[],
+  query: InputOf<typeof schemas.listHalves>['query']
+) {
+  const survey = new Survey(context)
   const keyOf = (topic: string, partition: number): string => `${topic} ${padded(partition)}`
   const [, afterKey = '', afterOffset] = query.cursor === undefined ? [] : keyIn(query.cursor, /^(.*) (\d{1,15})$/)
   // Skip partitions without `pendingBytes`, which includes all messages that await their producer's commit.
@@ -144,11 +154,11 @@ async function halves (door: Door, topics: readonly TopicInfo[], query: InputOf<
     .filter(({ key }) => key >= afterKey).sort((a, b) => a.key < b.key ? -1 : 1)
   async function* all (): AsyncGenerator<schemas.HalfMessage> {
     for (const { topic: name, partition, key } of used) {
-      const topic = await door.parts.router.find(name, false)
+      const topic = await context.parts.router.find(name, false)
       const one = { ...topic, partitions: topic.partitions.slice(partition, partition + 1) }
-      const found = listHalves(door.parts.router, one, query.inDoubt, key === afterKey ? Number(afterOffset) : -1)
+      const found = listHalves(context.parts.router, one, query.inDoubt, key === afterKey ? Number(afterOffset) : -1)
       for await (const { due, ...message } of found) yield { ...message, dueMs: due.getTime() }
-      door.signal.throwIfAborted()
+      context.signal.throwIfAborted()
     }
   }
   const page = await takePage(

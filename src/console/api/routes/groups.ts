@@ -7,7 +7,7 @@ import { openStates } from '../../../client/admin/transaction-admin.ts'
 import { topicsOf } from '../../../client/cluster/topic-ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { pageOf } from '../paging.ts'
 import { conflict, invalid, notFound, type Refusal } from '../problem.ts'
 import { route } from '../route.ts'
@@ -29,15 +29,15 @@ import { transactionsIn } from '../survey/transactions.ts'
 const sampled = ['topic.messagesIn', 'group.messagesOut', 'group.lagSeconds'] as const
 
 export const groupRoutes = [
-  route(schemas.listGroups, async (door, { query }) => {
-    const survey = new Survey(door)
+  route(schemas.listGroups, async (context, { query }) => {
+    const survey = new Survey(context)
     const page = pageOf(await allGroups(survey), ({ name }) => name, query)
     const [positions, counts, sample] = await Promise.all([
       groupPositions(survey, page.items),
       memberCounts(survey, page.items.filter(({ state }) => state !== 'Empty')),
       currentSamples(survey, sampled)
     ])
-    const logs = await logsOf(survey, await door.cluster.existingTopics(topicsOf(positions)))
+    const logs = await logsOf(survey, await context.cluster.existingTopics(topicsOf(positions)))
     const lags = Map.groupBy(await lagsOf(survey, logs, positions, ageLimits.list), ({ group }) => group)
     const items = page.items.map(group => ({
       ...summaryOf(group, lags.get(group.name) ?? [], logs, sample),
@@ -46,12 +46,12 @@ export const groupRoutes = [
     return { ...page, items, incomplete: survey.gaps }
   }),
 
-  route(schemas.getGroup, async (door, { params }) => await describe(door, params.group)),
+  route(schemas.getGroup, async (context, { params }) => await describe(context, params.group)),
 
-  route(schemas.deleteGroup, async (door, { params: { group } }) => {
-    await explainDenial(door, 'Delete', 'group', group)
-    await findGroup(new Survey(door), group)
-    await withoutMembers(group, new GroupAdmin(door.cluster).delete(group))
+  route(schemas.deleteGroup, async (context, { params: { group } }) => {
+    await explainDenial(context, 'Delete', 'group', group)
+    await findGroup(new Survey(context), group)
+    await withoutMembers(group, new GroupAdmin(context.cluster).delete(group))
   }),
 
   route(schemas.getGroupSettings, async ({ cluster }, { params }) => {
@@ -62,26 +62,26 @@ export const groupRoutes = [
     await client.admin().alterGroup(params.group, asTexts(body))
   }),
 
-  route(schemas.readAsGroup, async (door, { params: { group }, body }) => {
+  route(schemas.readAsGroup, async (context, { params: { group }, body }) => {
     const { topic, isolation } = body
-    const admin = new GroupAdmin(door.cluster)
-    await explainDenial(door, 'Read', 'group', group)
+    const admin = new GroupAdmin(context.cluster)
+    await explainDenial(context, 'Read', 'group', group)
     const { state = 'Empty', type } = await admin.find(group) ?? {}
     if (type === 'share') throw wrongType(group, 'share')
     if (state !== 'Empty') throw hasMembers(group)
     const committed = (await admin.offsets(group)).filter(offset => offset.topic === topic)
     const cursor = new Map(committed.map(({ partition, offset }) => [partition, offset]))
-    const { page, positions } = await searchOrWait(door, topic, { isolation, cursor }, body)
+    const { page, positions } = await searchOrWait(context, topic, { isolation, cursor }, body)
     const offsets = Array.from(positions, ([partition, offset]) => ({ topic, partition, offset }))
-    door.signal.throwIfAborted()
+    context.signal.throwIfAborted()
     if (body.commit) {
-      await commit(door, group, offsets.filter(({ partition, offset }) => cursor.get(partition) !== offset))
+      await commit(context, group, offsets.filter(({ partition, offset }) => cursor.get(partition) !== offset))
     }
     return { items: page.items.map(found => showMessage(found, body)), offsets, incomplete: page.incomplete }
   }),
 
-  route(schemas.commitOffsets, async (door, { params: { group }, body }) => {
-    await commit(door, group, body.offsets).catch((error: unknown) => {
+  route(schemas.commitOffsets, async (context, { params: { group }, body }) => {
+    await commit(context, group, body.offsets).catch((error: unknown) => {
       // A commit creates a missing group, so this error means that the name belongs to a share group.
       throw error instanceof BrokerError && error.code === 'GROUP_ID_NOT_FOUND' ? wrongType(group, 'share') : error
     })
@@ -94,8 +94,8 @@ export const groupRoutes = [
     await withoutMembers(group, admin.deleteOffsets(group, offsets, (await admin.find(group))?.type))
   }),
 
-  route(schemas.resetOffsets, async (door, { params: { group }, body }) => {
-    const { cluster } = door
+  route(schemas.resetOffsets, async (context, { params: { group }, body }) => {
+    const { cluster } = context
     const admin = new GroupAdmin(cluster)
     const [found, committed] = await Promise.all([admin.find(group), admin.offsets(group)])
     const type = found?.type ?? (body.share ? 'share' : 'classic')
@@ -103,7 +103,7 @@ export const groupRoutes = [
     if (body.topic === undefined && body.partitions !== undefined) throw invalid('body.partitions needs body.topic')
     const topics = body.topic === undefined
       ? await cluster.existingTopics(topicsOf(committed))
-      : [await topicOf(door, body.topic)]
+      : [await topicOf(context, body.topic)]
     if (topics.length === 0) throw notFound(`group ${shown(group)} has no committed offsets; name a topic`)
     const target = targetOf(body.to)
     const partitions = await Promise.all(
@@ -115,7 +115,7 @@ export const groupRoutes = [
     const offsets = changes.flatMap(({ topic, partition, after }) =>
       after === null ? [] : [{ topic, partition, offset: after }]
     )
-    if (!body.dryRun) await commit(door, group, offsets, type)
+    if (!body.dryRun) await commit(context, group, offsets, type)
     return { executed: !body.dryRun, members: found?.members?.length ?? 0, changes }
   })
 ]
@@ -146,15 +146,15 @@ function summaryOf (
 async function findGroup (survey: Survey, name: string): Promise<ListedGroup> {
   const group = (await allGroups(survey)).find(group => group.name === name)
   if (group !== undefined) return group
-  await explainDenial(survey.door, 'Describe', 'group', name)
+  await explainDenial(survey.context, 'Describe', 'group', name)
   survey.requireComplete()
   throw notFound(`there is no group ${shown(name)}; a group begins with its first consumer`, 'GROUP_ID_NOT_FOUND')
 }
 
-async function describe (door: Door, name: string): Promise<schemas.GroupDetails> {
-  const listed = await findGroup(new Survey(door), name)
-  const survey = new Survey(door)
-  const admin = new GroupAdmin(door.cluster)
+async function describe (context: RouteContext, name: string): Promise<schemas.GroupDetails> {
+  const listed = await findGroup(new Survey(context), name)
+  const survey = new Survey(context)
+  const admin = new GroupAdmin(context.cluster)
   const [found, offsets, sample] = await Promise.all([
     admin.find(name),
     admin.offsets(name, listed.type),
@@ -168,7 +168,7 @@ async function describe (door: Door, name: string): Promise<schemas.GroupDetails
   )
   const positions = positionsOf({ members }, offsets).map(position => ({ ...position, group: name }))
   // Filter the visible topics instead of asking by name: members may read topics that the caller may not describe.
-  const topics = (await door.cluster.topics(null)).filter(topic => positions.some(one => one.topic === topic.name))
+  const topics = (await context.cluster.topics(null)).filter(topic => positions.some(one => one.topic === topic.name))
   const stableEnds = await offsetsAt(survey, topics, logEnd, 'read-committed')
   const logs = await logsOf(survey, topics)
   const lags = (await lagsOf(survey, logs, positions, ageLimits.details)).sort(byPartition)
@@ -202,7 +202,7 @@ function targetOf (to: InputOf<typeof schemas.resetOffsets>['body']['to']): Targ
 }
 
 async function commit (
-  { cluster }: Door,
+  { cluster }: RouteContext,
   group: string,
   offsets: readonly GroupOffset[],
   type?: string

@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
 import type { NewJob } from '../../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../../client/jobs/job-status.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { attachment, bytesFrom, showBytes, type Showing } from '../bytes.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
@@ -17,32 +17,32 @@ export const jobResultRoutes = [
     return (await jobs.put(flowOf(root, onChildFailure, ownId))).at(-1)!
   }),
 
-  route(schemas.getStatus, async (door, { params: { id }, query }) => {
-    return showStatus(await requireStatus(door, id, query.wait), query)
+  route(schemas.getStatus, async (context, { params: { id }, query }) => {
+    return showStatus(await requireStatus(context, id, query.wait), query)
   }),
 
-  route(schemas.listChildren, async (door, { params: { id }, query }) => {
+  route(schemas.listChildren, async (context, { params: { id }, query }) => {
     const after = Number(query.cursor ?? 0)
     if (!Number.isSafeInteger(after) || after < 0) throw invalid('cursor is not that of a previous page')
-    await requireStatus(door, id)
-    const { jobs, hasMore } = await door.jobs.childrenPage(id, after, query.limit)
+    await requireStatus(context, id)
+    const { jobs, hasMore } = await context.jobs.childrenPage(id, after, query.limit)
     const cursor = hasMore ? String(jobs.at(-1)!.id) : null
     return { items: jobs.map(job => showStatus(job, query)), cursor, incomplete: [] }
   }),
 
-  route(schemas.downloadResult, async (door, { params: { id } }) => {
-    const { verdict, result = new Uint8Array(), resultDropped } = await requireStatus(door, id)
+  route(schemas.downloadResult, async (context, { params: { id } }) => {
+    const { verdict, result = new Uint8Array(), resultDropped } = await requireStatus(context, id)
     if (verdict !== 'done') throw notFound(`job ${id} has no result: it is ${verdict}`)
     if (resultDropped) throw notFound(`job ${id} is done, but its result could not be stored`)
     return attachment(result, 'application/octet-stream', `result-${id}.bin`)
   }),
 
-  route(schemas.putResult, async (door, { params: { id }, query: { token }, body }) => {
-    await changeJob(door, { id, token, to: 'deleted', value: body })
+  route(schemas.putResult, async (context, { params: { id }, query: { token }, body }) => {
+    await changeJob(context, { id, token, to: 'deleted', value: body })
   }),
 
-  route(schemas.putProgress, async (door, { params: { id }, query: { token }, body }) => {
-    await changeJob(door, { id, token, to: 'extended', value: body })
+  route(schemas.putProgress, async (context, { params: { id }, query: { token }, body }) => {
+    await changeJob(context, { id, token, to: 'extended', value: body })
   })
 ]
 
@@ -73,12 +73,12 @@ function flowNode (
   return { job: { ...job, ...times, body: bytes, uniqueId }, children }
 }
 
-async function requireStatus (door: Door, id: number, waitMs = 0): Promise<JobStatus> {
-  if (!await hasQueue(door)) throw unknownJob(id)
+async function requireStatus (context: RouteContext, id: number, waitMs = 0): Promise<JobStatus> {
+  if (!await hasQueue(context)) throw unknownJob(id)
   const settled = waitMs === 0
     ? undefined
-    : await door.jobs.wait(id, AbortSignal.any([door.signal, AbortSignal.timeout(waitMs)]))
-  const status = settled ?? (await door.jobs.statuses([id]))[0]!
+    : await context.jobs.wait(id, AbortSignal.any([context.signal, AbortSignal.timeout(waitMs)]))
+  const status = settled ?? (await context.jobs.statuses([id]))[0]!
   if (status.state === 'unknown') throw unknownJob(id)
   return status
 }

@@ -5,7 +5,7 @@ import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
 import { searchSteps } from '../../../client/jobs/search-steps.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { attachment, showBytes, type Showing } from '../bytes.ts'
 import { pageOf } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
@@ -37,35 +37,35 @@ const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked
 const searchPage = { count: 100, stepsMax: 100 }
 
 export const jobRoutes = [
-  route(schemas.listTubes, async (door, { query }) => {
-    const survey = new Survey(door)
+  route(schemas.listTubes, async (context, { query }) => {
+    const survey = new Survey(context)
     const canList = await survey.mayHave('tubes', jobsTopic) && survey.gaps.length === 0
     const [tubes = [], sample] = await Promise.all([
-      canList ? survey.attempt('the tubes', async () => await door.jobs.tubes()) : [],
+      canList ? survey.attempt('the tubes', async () => await context.jobs.tubes()) : [],
       currentSamples(survey, sampled)
     ])
     const page = pageOf(tubes, ({ name }) => name, query)
     return { ...page, items: page.items.map(tube => showTube(tube, sample)), incomplete: survey.gaps }
   }),
 
-  route(schemas.getTube, async (door, { params }) => {
-    return showTube(await requireTube(door, params.tube), await currentSamples(new Survey(door), sampled))
+  route(schemas.getTube, async (context, { params }) => {
+    return showTube(await requireTube(context, params.tube), await currentSamples(new Survey(context), sampled))
   }),
 
-  route(schemas.listJobs, async (door, { params, query }) => {
-    await explainDenial(door, 'Read', 'tube', params.tube)
-    const tube = await findTube(door, params.tube)
+  route(schemas.listJobs, async (context, { params, query }) => {
+    await explainDenial(context, 'Read', 'tube', params.tube)
+    const tube = await findTube(context, params.tube)
     const states = (query.state === undefined ? unfinished : [query.state])
       .filter(state => tube !== undefined && tube[state] > 0)
-    const jobs = await Promise.all(states.map(async state => await door.jobs.first(params.tube, state, query.limit)))
+    const jobs = await Promise.all(states.map(async state => await context.jobs.first(params.tube, state, query.limit)))
     const total = states.reduce((sum, state) => sum + tube![state], 0)
     return { items: jobs.flat().map(job => showJob(job, query)), total, incomplete: [] }
   }),
 
-  route(schemas.searchJobs, async (door, { params: { tube }, query }) => {
-    await explainDenial(door, 'Read', 'tube', tube)
-    if (!await hasQueue(door)) return { items: [], cursor: null, incomplete: [] }
-    const { jobs, cursor = null } = await searchSteps(door.jobs, tube, query, searchPage)
+  route(schemas.searchJobs, async (context, { params: { tube }, query }) => {
+    await explainDenial(context, 'Read', 'tube', tube)
+    if (!await hasQueue(context)) return { items: [], cursor: null, incomplete: [] }
+    const { jobs, cursor = null } = await searchSteps(context.jobs, tube, query, searchPage)
     return { items: jobs.map(job => showJob(job, query)), cursor, incomplete: [] }
   }),
 
@@ -87,11 +87,11 @@ export const jobRoutes = [
     return { items: claimed.map(job => ({ ...job, ...textsOf(job), body: showBytes(job.body, query), token })) }
   }),
 
-  route(schemas.kickJobs, async (door, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
-    await explainDenial(door, 'Alter', 'tube', tube)
+  route(schemas.kickJobs, async (context, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
+    await explainDenial(context, 'Alter', 'tube', tube)
     // Send no kick if no job is buried. Like beanstalkd, an older broker would then make delayed jobs run early.
-    const count = Math.min(limit, (await requireTube(door, tube)).buried)
-    return { executed: !dryRun, count: dryRun || count === 0 ? count : await door.jobs.kick(tube, count) }
+    const count = Math.min(limit, (await requireTube(context, tube)).buried)
+    return { executed: !dryRun, count: dryRun || count === 0 ? count : await context.jobs.kick(tube, count) }
   }),
 
   route(schemas.pauseTube, async ({ jobs }, { params: { tube }, body }) => {
@@ -106,35 +106,35 @@ export const jobRoutes = [
     await jobs.setLimits(tube, { ...limits, perMs: limits.rate === 0 ? 0 : per })
   }),
 
-  route(schemas.getJob, async (door, { params, query }) => showJob(await requireJob(door, params.id), query)),
+  route(schemas.getJob, async (context, { params, query }) => showJob(await requireJob(context, params.id), query)),
 
-  route(schemas.downloadJob, async (door, { params: { id } }) => {
-    const { state, body } = await requireJob(door, id)
+  route(schemas.downloadJob, async (context, { params: { id } }) => {
+    const { state, body } = await requireJob(context, id)
     if (state === 'done') throw notFound(`job ${id} is done, and only its result is kept`)
     return attachment(body, 'application/octet-stream', `job-${id}.bin`)
   }),
 
-  route(schemas.changeJob, async (door, { params: { id, action }, query, body }) => {
-    if (action === 'cancel') return await cancelJob(door, id)
+  route(schemas.changeJob, async (context, { params: { id, action }, query, body }) => {
+    if (action === 'cancel') return await cancelJob(context, id)
     const { token = 0, delay, priority, error } = query
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
     // With `stream: true`, the decoder drops a last character that the size limit has cut in half.
     const stack = error && new TextDecoder().decode(body.subarray(0, jobBounds.stackBytesMax), { stream: true })
-    await changeJob(door, { id, token, to, delayMs: delay, priority, error, stack })
+    await changeJob(context, { id, token, to, delayMs: delay, priority, error, stack })
   }),
 
   ...ownIdRoutes,
   ...jobResultRoutes
 ]
 
-const findTube = async (door: Door, name: string): Promise<TubeCounts | undefined> =>
-  await hasQueue(door) ? (await door.jobs.tubes(name))[0] : undefined
+const findTube = async (context: RouteContext, name: string): Promise<TubeCounts | undefined> =>
+  await hasQueue(context) ? (await context.jobs.tubes(name))[0] : undefined
 
 const unknownTube = (name: string): Error => notFound(`tube ${shown(name)} has no jobs and no workers`)
 
-async function requireTube (door: Door, name: string): Promise<TubeCounts> {
-  const tube = await findTube(door, name)
+async function requireTube (context: RouteContext, name: string): Promise<TubeCounts> {
+  const tube = await findTube(context, name)
   if (tube === undefined) throw unknownTube(name)
   return tube
 }

@@ -4,7 +4,7 @@ import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { conditionNames, conditionsProblem, partitionChoosers } from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { attachment, bytesFrom, headersFrom } from '../bytes.ts'
 import { invalid, notFound, ProblemError, problemOf, Refusal } from '../problem.ts'
 import { route } from '../route.ts'
@@ -15,15 +15,15 @@ import { Search, searchOrWait } from '../search/search.ts'
 import { download, tail } from '../search/streams.ts'
 
 export const messageRoutes = [
-  route(schemas.produce, async (door, { params: { topic }, query: { header, key, ...sending }, body }) => {
+  route(schemas.produce, async (context, { params: { topic }, query: { header, key, ...sending }, body }) => {
     const headers = header.map(splitHeader).map(([name, value]) => ({ name, value: value ?? null }))
-    return await prepare(door, { topic, key, value: body, headers: headersFrom(headers) }, sending)()
+    return await prepare(context, { topic, key, value: body, headers: headersFrom(headers) }, sending)()
   }),
 
-  route(schemas.produceBatch, async (door, { params: { topic }, body }) => {
+  route(schemas.produceBatch, async (context, { params: { topic }, body }) => {
     const sends = body.messages.map(({ key = null, value, headers, ...sending }) => {
       const raw = headersFrom(headers)
-      return prepare(door, { topic, key: bytesFrom(key), value: bytesFrom(value), headers: raw }, sending)
+      return prepare(context, { topic, key: bytesFrom(key), value: bytesFrom(value), headers: raw }, sending)
     })
     const outcomes = await Promise.allSettled(sends.map(async send => await send()))
     const results = outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : problemOf(outcome.reason))
@@ -34,22 +34,25 @@ export const messageRoutes = [
     throw new ProblemError({ ...worst, detail, results })
   }),
 
-  route(schemas.searchMessages, async (door, { params, query }) => {
-    const { page } = await searchOrWait(door, params.topic, query, query)
+  route(schemas.searchMessages, async (context, { params, query }) => {
+    const { page } = await searchOrWait(context, params.topic, query, query)
     return { ...page, items: page.items.map(found => showMessage(found, query)) }
   }),
 
-  route(schemas.tailMessages, async (door, { params, query }, { headers }) => {
-    return await tail(door, params.topic, { ...query, cursor: headers.get('last-event-id') ?? query.cursor })
+  route(schemas.tailMessages, async (context, { params, query }, { headers }) => {
+    return await tail(context, params.topic, { ...query, cursor: headers.get('last-event-id') ?? query.cursor })
   }),
 
-  route(schemas.exportMessages, async (door, { params, query }) => await download(door, params.topic, query)),
+  route(schemas.exportMessages, async (context, { params, query }) => await download(context, params.topic, query)),
 
-  route(schemas.getMessage, async (door, { params, query }) => showMessage(await find(door, params, query), query)),
+  route(
+    schemas.getMessage,
+    async (context, { params, query }) => showMessage(await find(context, params, query), query)
+  ),
 
-  route(schemas.downloadMessage, async (door, { params, query }) => {
+  route(schemas.downloadMessage, async (context, { params, query }) => {
     const { topic, partition, offset, part } = params
-    const bytes = (await find(door, params, query))[part]
+    const bytes = (await find(context, params, query))[part]
     if (bytes === null) throw notFound(`the ${part} of this message is null`)
     return attachment(bytes, 'application/octet-stream', `${topic}-${partition}-${offset}.${part}.bin`)
   })
@@ -58,7 +61,7 @@ export const messageRoutes = [
 type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers'>
 
 /** Validates a message and returns a function that sends it, so that a batch can be validated before any send. */
-function prepare ({ client }: Door, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
+function prepare ({ client }: RouteContext, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
   const { partition, timestamp, delay: givenDelay, at, messageGroup, ...conditions } = sending
   const { ownId, hold, cancel, release } = conditions
   const needsNoTime = (hold ?? cancel ?? release) !== undefined && at === undefined
@@ -98,11 +101,11 @@ const sentOf = ({ partition, offset, id }: SentMessage): schemas.Sent => ({
 })
 
 async function find (
-  door: Door,
+  context: RouteContext,
   { topic, partition, offset }: { readonly topic: string, readonly partition: number, readonly offset: number },
   { isolation }: { readonly isolation: Isolation }
 ): Promise<Found> {
-  const search = await Search.open(door, topic, { partition: [partition], from: String(offset), isolation })
+  const search = await Search.open(context, topic, { partition: [partition], from: String(offset), isolation })
   const { items: [found], incomplete: [gap] } = await search.page(1)
   if (found?.offset === offset) return found
   if (gap !== undefined) throw new Refusal(503, gap.code, gap.detail)

@@ -11,7 +11,7 @@ import type { JobSchedule, ScheduledChild } from '../../../client/schedules/job-
 import { tickOf } from '../../../client/schedules/schedule-pages.ts'
 import type { Schedule, ScheduleTick } from '../../../client/schedules/schedule.ts'
 import { childTrees, scheduledFlow } from '../../../client/schedules/scheduled-flow.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { bytesFrom, headersFrom, showBytes, showContent } from '../bytes.ts'
 import { chunksOf, padded, pageOf, type PageQuery } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
@@ -26,17 +26,17 @@ import { flowOf } from './job-results.ts'
 const partitionsAtOnce = 64
 
 export const scheduleRoutes = [
-  route(schemas.listSchedules, async (door, { query }) => {
-    const survey = new Survey(door)
+  route(schemas.listSchedules, async (context, { query }) => {
+    const survey = new Survey(context)
     const canList = await survey.mayHave('schedules', jobsTopic) && survey.gaps.length === 0
     const [ofTubes = [], ofTopics] = await Promise.all([
-      canList ? survey.attempt('the schedules of jobs', async () => await door.jobs.schedules.list()) : [],
-      topicSchedules(survey, await door.cluster.userTopics())
+      canList ? survey.attempt('the schedules of jobs', async () => await context.jobs.schedules.list()) : [],
+      topicSchedules(survey, await context.cluster.userTopics())
     ])
     return { ...pageOfSchedules([...ofTopics, ...ofTubes], query), incomplete: survey.gaps }
   }),
 
-  route(schemas.previewTimetable, async (_door, { query }) => {
+  route(schemas.previewTimetable, async (_context, { query }) => {
     const timing = timingOf(query, 'messages')
     const problem = timingProblem(timing)
     if (problem !== undefined) throw invalid(problem)
@@ -46,10 +46,10 @@ export const scheduleRoutes = [
     return { nextRuns: positions.map(({ dueMs: atMs, utcOffsetMs }) => showTick(tickOf({ atMs, utcOffsetMs }))) }
   }),
 
-  route(schemas.listTopicSchedules, async (door, { params, query }) => {
-    await explainDenial(door, 'Read', 'topic', params.topic)
-    const survey = new Survey(door)
-    const schedules = await topicSchedules(survey, [await userTopic(door, params.topic)])
+  route(schemas.listTopicSchedules, async (context, { params, query }) => {
+    await explainDenial(context, 'Read', 'topic', params.topic)
+    const survey = new Survey(context)
+    const schedules = await topicSchedules(survey, [await userTopic(context, params.topic)])
     return { ...pageOfSchedules(schedules, query), incomplete: survey.gaps }
   }),
 
@@ -83,9 +83,9 @@ export const scheduleRoutes = [
     return { items }
   }),
 
-  route(schemas.listTubeSchedules, async (door, { params, query }) => {
-    await explainDenial(door, 'Read', 'tube', params.tube)
-    const schedules = await hasQueue(door) ? await door.jobs.schedules.list(params.tube) : []
+  route(schemas.listTubeSchedules, async (context, { params, query }) => {
+    await explainDenial(context, 'Read', 'tube', params.tube)
+    const schedules = await hasQueue(context) ? await context.jobs.schedules.list(params.tube) : []
     return { ...pageOfSchedules(schedules, query), incomplete: [] }
   }),
 
@@ -96,27 +96,27 @@ export const scheduleRoutes = [
     return show(await jobs.schedules.set(name, job, timingOf(timing, 'jobs')))
   }),
 
-  route(schemas.getTubeSchedule, async (door, { params, query }) => {
-    const { job, ...schedule } = await inTube(door, params, (name, tube) => door.jobs.schedules.find(name, tube))
+  route(schemas.getTubeSchedule, async (context, { params, query }) => {
+    const { job, ...schedule } = await inTube(context, params, (name, tube) => context.jobs.schedules.find(name, tube))
     const { body, priority, ttrMs, key = null, keepMs = null, keepFailedMs = null, flow } = job
     const options = { priority, ttrMs, key, keepMs, keepFailedMs, onChildFailure: flow?.onChildFailure ?? null }
     return { ...show(schedule), body: showBytes(body, query), ...options, children: childTrees(job, showChild) }
   }),
 
-  route(schemas.deleteTubeSchedule, async (door, { params }) => {
-    await inTube(door, params, (name, tube) => door.jobs.schedules.delete(name, tube))
+  route(schemas.deleteTubeSchedule, async (context, { params }) => {
+    await inTube(context, params, (name, tube) => context.jobs.schedules.delete(name, tube))
   }),
 
-  route(schemas.pauseTubeSchedule, async (door, { params }) => {
-    await inTube(door, params, (name, tube) => door.jobs.schedules.setPaused(name, true, tube))
+  route(schemas.pauseTubeSchedule, async (context, { params }) => {
+    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, true, tube))
   }),
 
-  route(schemas.resumeTubeSchedule, async (door, { params }) => {
-    await inTube(door, params, (name, tube) => door.jobs.schedules.setPaused(name, false, tube))
+  route(schemas.resumeTubeSchedule, async (context, { params }) => {
+    await inTube(context, params, (name, tube) => context.jobs.schedules.setPaused(name, false, tube))
   }),
 
-  route(schemas.triggerTubeSchedule, async (door, { params }) => {
-    return { id: await inTube(door, params, (name, tube) => door.jobs.schedules.trigger(name, tube)) }
+  route(schemas.triggerTubeSchedule, async (context, { params }) => {
+    return { id: await inTube(context, params, (name, tube) => context.jobs.schedules.trigger(name, tube)) }
   })
 ]
 
@@ -125,11 +125,11 @@ const notInTopic = ({ topic, name }: { topic: string, name: string }): Error =>
 
 /** Runs `call` on a tube's schedule. Throws a 404 if it returns false or undefined, meaning no such schedule. */
 async function inTube<T> (
-  door: Door,
+  context: RouteContext,
   { tube, name }: { tube: string, name: string },
   call: (name: string, tube: string) => Promise<T | false | undefined>
 ): Promise<T> {
-  const result = await hasQueue(door) && await call(name, tube)
+  const result = await hasQueue(context) && await call(name, tube)
   if (result === false || result === undefined) throw notFound(`tube ${shown(tube)} has no schedule ${shown(name)}`)
   return result
 }
@@ -144,7 +144,7 @@ function showChild ({ tube, body, priority, delayMs, ttrMs, key, keepMs, keepFai
 
 /** Lists the topics' schedules. They count towards `pendingBytes`, so partitions where that is 0 are skipped. */
 async function topicSchedules (survey: Survey, topics: readonly TopicInfo[]): Promise<Schedule[]> {
-  const { schedules } = survey.door.parts.delayed
+  const { schedules } = survey.context.parts.delayed
   const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
   const lists: Array<Schedule[] | undefined> = []
   for (const chunk of chunksOf(used, partitionsAtOnce)) {

@@ -13,29 +13,29 @@ import { asTexts, kindsOf, settingsOf } from '../survey/settings.ts'
 import { largest, requirePartitions, Survey, topicOf, total } from '../survey/survey.ts'
 
 export const topicRoutes = [
-  route(schemas.listTopics, async (door, { query }) => {
-    const survey = new Survey(door)
-    const all = (await door.cluster.topics(null)).filter(({ internal }) => query.internal || !internal)
+  route(schemas.listTopics, async (context, { query }) => {
+    const survey = new Survey(context)
+    const all = (await context.cluster.topics(null)).filter(({ internal }) => query.internal || !internal)
     const page = pageOf(all, ({ name }) => name, query)
     const { summaries } = await describe(survey, page.items, ageLimits.list)
     return { ...page, items: summaries, incomplete: survey.gaps }
   }),
 
-  route(schemas.createTopic, async (door, { body: { settings, ...topic } }) => {
-    await door.client.admin().createTopic({ ...topic, config: asTexts(settings) })
-    const { name, id, partitions } = await topicOf(door, topic.name)
+  route(schemas.createTopic, async (context, { body: { settings, ...topic } }) => {
+    await context.client.admin().createTopic({ ...topic, config: asTexts(settings) })
+    const { name, id, partitions } = await topicOf(context, topic.name)
     return { name, id, partitions: partitions.length, replicas: partitions[0]!.replicas.length }
   }),
 
-  route(schemas.getTopic, async (door, { params }) => {
-    const survey = new Survey(door)
-    const topic = await topicOf(door, params.topic)
+  route(schemas.getTopic, async (context, { params }) => {
+    const survey = new Survey(context)
+    const topic = await topicOf(context, params.topic)
     // Read the last stable offsets before the end offsets, so that a stable offset is never shown above the end.
     const stableEnds = await offsetsAt(survey, [topic], logEnd, 'read-committed')
     const [{ summaries, logs, sizes }, settings, ordered] = await Promise.all([
       describe(survey, [topic], ageLimits.details),
       settingsOf(survey, topic.name),
-      topic.internal ? undefined : survey.attempt('the slots', async () => await orderedTopic(door.cluster, topic))
+      topic.internal ? undefined : survey.attempt('the slots', async () => await orderedTopic(context.cluster, topic))
     ])
     const partitions = topic.partitions.map(({ index, leader, replicas, inSync, offline }) => ({
       partition: index,
@@ -79,9 +79,9 @@ export const topicRoutes = [
     return await client.admin().releaseSlots(params.topic, body)
   }),
 
-  route(schemas.placeMessageGroup, async (door, { params: { topic, messageGroup } }) => {
-    await topicOf(door, topic)
-    return (await placedGroups(door.cluster, topic, [messageGroup]))[0]!
+  route(schemas.placeMessageGroup, async (context, { params: { topic, messageGroup } }) => {
+    await topicOf(context, topic)
+    return (await placedGroups(context.cluster, topic, [messageGroup]))[0]!
   })
 ]
 

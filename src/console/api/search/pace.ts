@@ -4,7 +4,7 @@
  */
 import { systemClock } from '../../../base/clock.ts'
 import { sleep } from '../../../client/timers.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 
 const bytesPerMs = 24 * 2 ** 20 / 1000
 /** A reader may save up this many milliseconds of its read rate, so an ordinary page of messages never waits. */
@@ -33,7 +33,7 @@ export class ReadBudget {
 const budget = new ReadBudget()
 
 /** Charges a fetch to the caller's share of the read rate, and waits until the caller may fetch again. */
-export async function pace ({ caller, signal }: Door, bytes: number): Promise<void> {
+export async function pace ({ caller, signal }: RouteContext, bytes: number): Promise<void> {
   const waitMs = budget.charge(caller.principal, bytes, systemClock.monotonicMs())
   if (waitMs > 0) await sleep(waitMs, signal)
 }

@@ -6,7 +6,7 @@ import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchPartition } from '../../../client/cluster/wire.ts'
 import { BrokerError, checkTopic, isDenial, lookupFailure } from '../../../client/errors/broker-error.ts'
 import { endOf } from '../../../client/reader/topic-reader.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { sizeOf } from '../bytes.ts'
 import { invalid } from '../problem.ts'
 import type { SearchResult } from '../schemas/messages.ts'
@@ -46,14 +46,14 @@ export class Search {
   #hasUnread = false
 
   /** Starts a search and fixes the offset range of each partition. Messages that arrive later are not searched. */
-  static async open (door: Door, name: string, query: SearchQuery): Promise<Search> {
-    const topic = await topicOf(door, name).catch((error: unknown) => {
+  static async open (context: RouteContext, name: string, query: SearchQuery): Promise<Search> {
+    const topic = await topicOf(context, name).catch((error: unknown) => {
       throw lookupFailure(error, name, 'Read', undefined)
     })
     if (topic.internal) throw invalid(`topic ${name} is internal, and has no messages that clients can read`)
     // Check the Read permission explicitly, because for an empty topic there is no fetch that the broker could deny.
-    await explainDenial(door, 'Read', 'topic', name)
-    const search = new Search(new Survey(door), topic, query)
+    await explainDenial(context, 'Read', 'topic', name)
+    const search = new Search(new Survey(context), topic, query)
     await search.#findRanges(query)
     return search
   }
@@ -133,7 +133,7 @@ export class Search {
         continue
       }
       await scan.step(limit - items.length)
-      this.#survey.door.signal.throwIfAborted()
+      this.#survey.context.signal.throwIfAborted()
       heldBytes += scan.heldBytes
       if (this.#context.bytes >= budget.bytes || heldBytes - pageBytes >= budget.heldBytes) spent = 'bytes'
       else if (systemClock.monotonicMs() - startedMs >= budget.ms) spent = 'time'
@@ -169,7 +169,7 @@ export class Search {
   }
 
   async #fetch (partition: number, offset: number, maxBytes: number): Promise<Uint8Array | undefined> {
-    const { cluster } = this.#survey.door
+    const { cluster } = this.#survey.context
     const { name, partitions } = this.topic
     const { leader } = partitions[partition]!
     const limits = { maxWaitMs: 0, maxBytes, partitionMaxBytes: maxBytes, isolation: this.#isolation }
@@ -191,26 +191,26 @@ export class Search {
       }
     }, leader)
     if (denial !== undefined) throw denial
-    await pace(this.#survey.door, bytes?.length ?? 0)
+    await pace(this.#survey.context, bytes?.length ?? 0)
     return bytes
   }
 }
 
 /** Returns a page of matches. If the search reaches the end without any, it waits up to `waitMs` for messages. */
 export async function searchOrWait (
-  door: Door,
+  context: RouteContext,
   name: string,
   query: SearchQuery,
   { limit, wait: waitMs }: { readonly limit: number, readonly wait: number }
 ): Promise<{ page: Page, positions: Positions }> {
-  const waiting = AbortSignal.any([door.signal, AbortSignal.timeout(waitMs)])
+  const waiting = AbortSignal.any([context.signal, AbortSignal.timeout(waitMs)])
   const canWait = waitMs > 0 && query.order !== 'newest' && query.until === undefined
   for (let { cursor } = query;;) {
-    const search = await Search.open(door, name, { ...query, cursor })
+    const search = await Search.open(context, name, { ...query, cursor })
     const page = await search.page(limit)
     const { positions } = search
     if (!canWait || page.items.length > 0 || !page.done || waiting.aborted) return { page, positions }
-    const batches = arrivals(door.cluster, name, positions, waiting, query)
+    const batches = arrivals(context.cluster, name, positions, waiting, query)
     const { done } = await batches.next()
     await batches.return(undefined)
     if (done === true) return { page, positions }

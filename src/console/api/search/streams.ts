@@ -4,7 +4,7 @@ import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { sleep } from '../../../client/timers.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { attachment, type Showing } from '../bytes.ts'
 import { problemOf, Refusal } from '../problem.ts'
 import type { Bytes } from '../schemas/common.ts'
@@ -49,9 +49,9 @@ function streamOf (texts: AsyncGenerator<string, void>, heartbeat?: string): Rea
 
 type TailQuery = SearchQuery & Showing & { readonly rate?: number | undefined }
 
-export async function tail (door: Door, topic: string, query: TailQuery): Promise<Response> {
+export async function tail (context: RouteContext, topic: string, query: TailQuery): Promise<Response> {
   const from = query.from ?? (query.since === undefined ? 'latest' : undefined)
-  const search = await Search.open(door, topic, { ...query, from })
+  const search = await Search.open(context, topic, { ...query, from })
   const { positions } = search
   // Fail now if a partition is unreachable, because the stream would never show that partition's messages.
   const missing = requirePartitions(search.topic, query.partition).find(partition => !positions.has(partition))
@@ -59,7 +59,7 @@ export async function tail (door: Door, topic: string, query: TailQuery): Promis
     const detail = `partition ${missing} of ${topic} has no reachable leader; retry, or choose other partitions`
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, detail)
   }
-  return new Response(streamOf(tailEvents(door, search, query), ': still open\n\n'), {
+  return new Response(streamOf(tailEvents(context, search, query), ': still open\n\n'), {
     // `x-accel-buffering: no` keeps nginx from buffering the events.
     headers: { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
   })
@@ -69,11 +69,11 @@ export async function tail (door: Door, topic: string, query: TailQuery): Promis
 const event = (name: string, data: object): string => `event: ${name}\ndata: ${writeJson(data)}\n\n`
 
 async function* tailEvents (
-  door: Door,
+  context: RouteContext,
   { topic, positions: first }: Search,
   query: TailQuery
 ): AsyncGenerator<string, void> {
-  const { cluster, signal } = door
+  const { cluster, signal } = context
   const { rate = Infinity, isolation } = query
   const filter = filterOf(query)
   const positions = new Map(first)
@@ -102,7 +102,7 @@ async function* tailEvents (
         positions.set(partition, nextOffset)
       }
       if (text !== '') yield `${text}${id()}\n`
-      await pace(door, fetched.bytes.length)
+      await pace(context, fetched.bytes.length)
     }
   }
 
@@ -110,7 +110,7 @@ async function* tailEvents (
     yield id() + event('ready', { partitions: [...positions.keys()] })
     for (yield* follow(); !signal.aborted; yield* follow()) {
       await sleep(secondEndMs - systemClock.monotonicMs(), signal)
-      const latest = await Search.open(door, topic.name, { isolation, partition: query.partition, from: 'latest' })
+      const latest = await Search.open(context, topic.name, { isolation, partition: query.partition, from: 'latest' })
       let offsets = 0
       for (const [partition, end] of latest.positions) {
         offsets += Math.max(0, end - (positions.get(partition) ?? end))
@@ -125,9 +125,9 @@ async function* tailEvents (
 
 type ExportQuery = SearchQuery & Showing & { readonly format: 'ndjson' | 'csv', readonly limit?: number | undefined }
 
-export async function download (door: Door, topic: string, query: ExportQuery): Promise<Response> {
+export async function download (context: RouteContext, topic: string, query: ExportQuery): Promise<Response> {
   const { format, limit = Infinity } = query
-  const search = await Search.open(door, topic, query)
+  const search = await Search.open(context, topic, query)
   const nextPage = async (left: number): Promise<Page> => {
     const page = await search.page(Math.min(left, 1000))
     const [gap] = page.incomplete

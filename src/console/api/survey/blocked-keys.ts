@@ -14,7 +14,7 @@ export async function holdupsOf (
   group: string,
   topics: readonly TopicInfo[]
 ): Promise<Pick<GroupDetails, 'blockedKeys' | 'waits'>> {
-  const { cluster } = survey.door
+  const { cluster } = survey.context
   const lists = topics.flatMap(topic =>
     leadersOf(topic).filter(leader => leader >= 0).map(async leader =>
       await survey.attempt('the blocked keys', () => holdupsAt(cluster, group, topic, leader), leader) ?? []

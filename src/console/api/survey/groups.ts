@@ -24,7 +24,7 @@ const groupsAtOnce = 500
 export async function allGroups (survey: Survey): Promise<ListedGroup[]> {
   await survey.mayHave('groups', groupsTopic)
   const groups = await survey.fromBrokers('the groups', async ({ id }) => {
-    const { errorCode, groups } = await survey.door.request(listGroups, 5, {}, id)
+    const { errorCode, groups } = await survey.context.request(listGroups, 5, {}, id)
     if (errorCode !== 0) survey.note(errorName(errorCode), `broker ${id} did not report all its groups`)
     return groups.map(({ groupId, groupType, groupState }) => (
       { name: groupId, type: groupType.toLowerCase(), state: groupState, coordinator: id }
@@ -69,7 +69,7 @@ export async function groupPositions (
 const shareOffsets = async (survey: Survey, groups: readonly ListedGroup[]): Promise<Map<string, GroupOffset[]>> =>
   await fromCoordinators(survey, 'the offsets of share groups', groups, async (names, coordinator) => {
     const request = { groups: names.map(groupId => ({ groupId, topics: null })) }
-    const { groups } = await survey.door.request(describeShareGroupOffsets, 1, request, coordinator)
+    const { groups } = await survey.context.request(describeShareGroupOffsets, 1, request, coordinator)
     return groups.map(group => ({ ...group, result: shareOffsetsIn(group) }))
   })
 
@@ -79,7 +79,7 @@ const committedOffsets = async (
 ): Promise<Map<string, GroupOffset[]>> =>
   await fromCoordinators(survey, 'the committed offsets', groups, async (names, coordinator) => {
     const request = { groups: names.map(groupId => ({ groupId, topics: null })) }
-    return (await survey.door.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...row }) => ({
+    return (await survey.context.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...row }) => ({
       ...row,
       result: topics.flatMap(({ name, partitions }) =>
         partitions.filter(({ committedOffset }) => committedOffset >= 0)
@@ -90,6 +90,6 @@ const committedOffsets = async (
 
 export const memberCounts = async (survey: Survey, groups: readonly ListedGroup[]): Promise<Map<string, number>> =>
   await fromCoordinators(survey, 'the members', groups, async (names, coordinator) => {
-    const { groups } = await survey.door.request(describeGroups, 5, { groups: names }, coordinator)
+    const { groups } = await survey.context.request(describeGroups, 5, { groups: names }, coordinator)
     return groups.map(({ groupId, errorCode, members }) => ({ groupId, errorCode, result: members.length }))
   })

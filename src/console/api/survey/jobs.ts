@@ -2,14 +2,14 @@
 import { jobsTopic } from '../../../domain/internal-topics.ts'
 import type { JobToFinish, SeenJob } from '../../../client/jobs/job-client.ts'
 import { whyUnchanged } from '../../../client/jobs/unchanged-job.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { conflict, notFound } from '../problem.ts'
 import { explainDenial } from './rights.ts'
 import { Survey } from './survey.ts'
 
 /** Whether the job queue's internal topic may exist. Routes check first, because a job request would create it. */
-export async function hasQueue (door: Door): Promise<boolean> {
-  const survey = new Survey(door)
+export async function hasQueue (context: RouteContext): Promise<boolean> {
+  const survey = new Survey(context)
   const exists = await survey.mayHave('jobs', jobsTopic)
   survey.requireComplete()
   return exists
@@ -18,26 +18,26 @@ export async function hasQueue (door: Door): Promise<boolean> {
 export const unknownJob = (id: number, right = 'Read'): Error =>
   notFound(`there is no job ${id}: it was cancelled or has finished, and is not kept; or you lack ${right} on its tube`)
 
-export async function requireJob (door: Door, id: number): Promise<SeenJob> {
-  const job = await hasQueue(door) ? await door.jobs.find(id) : undefined
+export async function requireJob (context: RouteContext, id: number): Promise<SeenJob> {
+  const job = await hasQueue(context) ? await context.jobs.find(id) : undefined
   if (job === undefined) throw unknownJob(id)
   return job
 }
 
-export async function changeJob (door: Door, change: JobToFinish): Promise<void> {
+export async function changeJob (context: RouteContext, change: JobToFinish): Promise<void> {
   const { id, token, to } = change
-  const [result] = await door.jobs.finish([change])
+  const [result] = await context.jobs.finish([change])
   if (result!.isDone) return
-  const job = await requireJob(door, id)
+  const job = await requireJob(context, id)
   if (token !== 0 && job.outcome === 'cancelled') throw conflict('CANCELLED', `job ${id} was cancelled`)
-  if (token === 0) await explainDenial(door, to === 'deleted' ? 'Delete' : 'Alter', 'tube', job.tube)
+  if (token === 0) await explainDenial(context, to === 'deleted' ? 'Delete' : 'Alter', 'tube', job.tube)
   const needsCancel = token === 0 && to === 'deleted' && job.state === 'reserved'
   const advice = needsCancel ? `; stop it with POST /jobs/${id}/cancel` : ''
   throw conflict('NOT_RESERVED', whyUnchanged(id, job, token) + advice)
 }
 
-export async function cancelJob (door: Door, id: number): Promise<void> {
-  const found = await hasQueue(door) ? await door.jobs.cancel(id) : 'unknown'
+export async function cancelJob (context: RouteContext, id: number): Promise<void> {
+  const found = await hasQueue(context) ? await context.jobs.cancel(id) : 'unknown'
   if (found === 'unknown') throw unknownJob(id, 'Delete')
   if (found === 'finished') throw conflict('FINISHED', `job ${id} has already ended, so nothing was cancelled`)
 }

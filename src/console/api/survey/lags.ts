@@ -61,7 +61,7 @@ async function measureAge (survey: Survey, topic: TopicInfo, lag: Lag): Promise<
   const { partition, committed, start, end } = lag
   const next = Math.max(committed!, start!)
   const found = await survey.attempt('the ages of messages', async () => ({
-    age: await ageOfNext(survey.door.cluster, topic, partition, next, end!, systemClock.wallMs())
+    age: await ageOfNext(survey.context.cluster, topic, partition, next, end!, systemClock.wallMs())
   }), topic.partitions[partition]!.leader)
   if (found === undefined) return
   // The remaining offsets may hold only commit or abort records, or messages not due yet. That counts as no lag.

@@ -63,7 +63,7 @@ export async function offsetsAt (
   const offsets = new PartitionValues()
   // Brokers withhold the offsets of internal topics.
   await askLeaders(survey, 'the offsets', topics.filter(({ internal }) => !internal), async (led, leader) => {
-    const response = await survey.door.request(listOffsets, 6, {
+    const response = await survey.context.request(listOffsets, 6, {
       isolationLevel: isolationLevels[isolation],
       acceptsStale: true,
       topics: led.map(({ name, partitions }) => ({ name, partitions: partitions.map(index => ({ index, timestamp })) }))
@@ -82,7 +82,7 @@ export async function offsetsAt (
 export async function sizesOf (survey: Survey, topics: readonly TopicInfo[]): Promise<PartitionValues> {
   const sizes = new PartitionValues()
   await askLeaders(survey, 'the sizes', topics, async (led, leader) => {
-    const { errorCode, results } = await survey.door.request(describeLogDirs, 4, { topics: led }, leader)
+    const { errorCode, results } = await survey.context.request(describeLogDirs, 4, { topics: led }, leader)
     check(errorCode)
     for (const { name, partitions } of results.flatMap(({ topics }) => topics)) {
       for (const { index, partitionSize } of partitions) sizes.set(name, index, partitionSize)

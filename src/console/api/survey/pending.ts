@@ -4,13 +4,13 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { idOf, idsOf } from '../../../client/cluster/topic-ids.ts'
 import type { PartitionTotals } from '../../../client/delayed/delayed-list.ts'
 import { delayedList } from '../../../protocol/apis/delayed-list.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { invalid } from '../problem.ts'
 import { askLeaders } from './partitions.ts'
 import { type Survey, topicOf } from './survey.ts'
 
-export async function userTopic (door: Door, name: string): Promise<TopicInfo> {
-  const topic = await topicOf(door, name)
+export async function userTopic (context: RouteContext, name: string): Promise<TopicInfo> {
+  const topic = await topicOf(context, name)
   if (topic.internal) {
     throw invalid(`topic ${name} is internal, and has no delayed messages, half messages or schedules`)
   }
@@ -30,7 +30,7 @@ export async function allTotals (
       topicId: ids.get(name)!,
       partitions: partitions.map(index => ({ index }))
     }))
-    const response = await survey.door.request(delayedList, 0, { limit: 0, topics: wanted }, leader)
+    const response = await survey.context.request(delayedList, 0, { limit: 0, topics: wanted }, leader)
     for (const { topicId, partitions } of response.topics) {
       const topic = names.get(topicId)!
       for (const { index, errorCode, ...totals } of partitions) {

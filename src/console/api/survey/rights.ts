@@ -3,7 +3,7 @@ import { Operation, ResourceType, tubeResource } from '../../../domain/acl.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { brokerError } from '../../../client/errors/broker-error.ts'
 import { explainAccess } from '../../../protocol/apis/explain-access.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 
 const kinds = {
   topic: [ResourceType.Topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED],
@@ -14,13 +14,13 @@ const kinds = {
 
 /** Throws a BrokerError if the caller lacks a right. Brokers enforce rights anyway; this just makes errors clearer. */
 export async function explainDenial (
-  door: Door,
+  context: RouteContext,
   operation: keyof typeof Operation,
   kind: keyof typeof kinds,
   name: string
 ): Promise<void> {
   const [resourceType, denial] = kinds[kind]
-  const { isEnforced, isAllowed } = await door.request(explainAccess, 0, {
+  const { isEnforced, isAllowed } = await context.request(explainAccess, 0, {
     principal: null,
     host: null,
     resourceType,

@@ -12,10 +12,12 @@ export async function currentSamples (survey: Survey, names: readonly SeriesName
   const history = await survey.attempt(
     'the rates',
     async () =>
-      await new MonitorAdmin(survey.door.cluster).history({ names, range: 'now', broker }).catch((error: unknown) => {
-        // Ignore a permanent error: a broker with its metrics history turned off rejects the request, but is not down.
-        if (!(error instanceof BrokerError) || error.canRetry) throw error
-      }),
+      await new MonitorAdmin(survey.context.cluster).history({ names, range: 'now', broker }).catch(
+        (error: unknown) => {
+          // Ignore a permanent error: a broker whose metrics history is off rejects the request, but is not down.
+          if (!(error instanceof BrokerError) || error.canRetry) throw error
+        }
+      ),
     broker
   )
   if (history === undefined) return () => null

@@ -21,7 +21,7 @@ export async function kindsOf (
   const configurationKeys = ['ringmq.retry.of', 'ringmq.delay', 'cleanup.policy']
   for (const chunk of chunksOf(topics.filter(({ internal }) => !internal), 1000)) {
     const resources = chunk.map(({ name }) => ({ resourceType: topicResource, resourceName: name, configurationKeys }))
-    const ask = async () => await survey.door.request(describeConfigs, 4, { resources })
+    const ask = async () => await survey.context.request(describeConfigs, 4, { resources })
     for (const { resourceName, configs } of (await survey.attempt('the settings', ask))?.results ?? []) {
       const [retryOf, delay, policy] = configurationKeys.map(key =>
         configs.find(({ name }) => name === key)?.value ?? ''
@@ -35,7 +35,7 @@ export async function kindsOf (
 
 export async function settingsOf (survey: Survey, topic: string): Promise<Setting[]> {
   const configs = await survey.attempt('the settings', async () => {
-    const { results: [result] } = await survey.door.request(describeConfigs, 4, {
+    const { results: [result] } = await survey.context.request(describeConfigs, 4, {
       resources: [{ resourceType: topicResource, resourceName: topic, configurationKeys: null }],
       includeSynonyms: true,
       includeDocumentation: true

@@ -9,7 +9,7 @@ import { beforeDeadline } from '../../../client/deadlines.ts'
 import { BrokerError, isDenial } from '../../../client/errors/broker-error.ts'
 import { ConnectionError } from '../../../client/errors/connection-error.ts'
 import { RingMQError } from '../../../client/errors/error.ts'
-import type { Door } from '../../door.ts'
+import type { RouteContext } from '../../route-context.ts'
 import { notFound } from '../problem.ts'
 import type { Gap } from '../schemas/common.ts'
 
@@ -17,13 +17,13 @@ const waitMs = 2000
 const gapsMax = 20
 
 export class Survey {
-  readonly door: Door
+  readonly context: RouteContext
   readonly gaps: Gap[] = []
   /** The brokers that did not respond. They are not asked again, so that their timeouts do not add up. */
   readonly #silent = new Set<number>()
 
-  constructor (door: Door) {
-    this.door = door
+  constructor (context: RouteContext) {
+    this.context = context
   }
 
   note (code: string, detail: string): void {
@@ -35,7 +35,7 @@ export class Survey {
    * authorization error is not recorded, just as brokers silently omit from lists what the caller may not see.
    */
   async attempt<T> (what: string, work: () => Promise<T>, broker?: number): Promise<T | undefined> {
-    this.door.signal.throwIfAborted()
+    this.context.signal.throwIfAborted()
     if (broker !== undefined && this.#silent.has(broker)) return undefined
     const timeout = new RingMQError('TIMEOUT', `no response within ${waitMs / 1000} s`)
     try {
@@ -51,7 +51,7 @@ export class Survey {
 
   /** Asks all live brokers at once, and joins the lists of those that respond. */
   async fromBrokers<T> (what: string, ask: (broker: BrokerInfo) => Promise<readonly T[]>): Promise<T[]> {
-    const brokers = await this.door.cluster.brokers()
+    const brokers = await this.context.cluster.brokers()
     const lists = brokers.map(async broker => await this.attempt(what, async () => await ask(broker), broker.id) ?? [])
     return (await Promise.all(lists)).flat()
   }
@@ -61,7 +61,7 @@ export class Survey {
    * create the topic. If one of its partitions has no leader, the response will say that some `things` are missing.
    */
   async mayHave (things: string, { name }: { readonly name: string }): Promise<boolean> {
-    const topics = await this.door.cluster.existingTopics([name]).catch((error: unknown) => {
+    const topics = await this.context.cluster.existingTopics([name]).catch((error: unknown) => {
       if (!isDenial(error)) throw error
     })
     if (topics?.[0]?.partitions.some(({ leader }) => leader < 0) === true) {
@@ -77,7 +77,8 @@ export class Survey {
 }
 
 /** Returns a topic's metadata, without auto-creating the topic. @throws BrokerError  if it does not exist */
-export const topicOf = async ({ cluster }: Door, name: string): Promise<TopicInfo> => (await cluster.topics([name]))[0]!
+export const topicOf = async ({ cluster }: RouteContext, name: string): Promise<TopicInfo> =>
+  (await cluster.topics([name]))[0]!
 
 /** Returns the chosen partitions, or all. @throws Refusal  if the topic lacks one */
 export function requirePartitions ({ name, partitions }: TopicInfo, chosen?: readonly number[]): number[] {

@@ -13,16 +13,16 @@ export async function transactionsIn (
   statesFilter: readonly string[],
   isWanted = (_id: string): boolean => true
 ): Promise<TransactionInfo[]> {
-  const { door } = survey
+  const { context } = survey
   if (!await survey.mayHave('transactions', transactionsTopic)) return []
   const found = await survey.fromBrokers('the transactions', async broker => {
-    const listed = await door.request(listTransactions, 1, { statesFilter, producerIdsFilter: [] }, broker.id)
+    const listed = await context.request(listTransactions, 1, { statesFilter, producerIdsFilter: [] }, broker.id)
     check(listed.errorCode)
     const infos: TransactionInfo[] = []
     for (
       const transactionalIds of chunksOf(listed.transactions.map(row => row.transactionalId).filter(isWanted), 500)
     ) {
-      const { transactions } = await door.request(describeTransactions, 0, { transactionalIds }, broker.id)
+      const { transactions } = await context.request(describeTransactions, 0, { transactionalIds }, broker.id)
       infos.push(...transactions.filter(({ errorCode }) => errorCode === 0).map(row => infoOf(row, broker)))
     }
     return infos

@@ -6,7 +6,7 @@
  */
 import type { ApiName } from '../../../protocol/apis.ts'
 import { type Guard, type Handler, routes } from '../routes.ts'
-import { securityRoutes } from '../security-routes.ts'
+import { lazyRoutes } from '../lazy-routes.ts'
 import { clusterRules } from './cluster-rules.ts'
 import { configRules } from './config-rules.ts'
 import { pausingAfterDenials } from './denials.ts'
@@ -41,7 +41,7 @@ export const rules: Rules<GuardedApi> = {
 
 export const guard: Guard = {
   routes: Object.fromEntries(
-    Object.entries({ ...routes, ...securityRoutes }).map(([name, handler]) => [
+    Object.entries({ ...routes, ...lazyRoutes }).map(([name, handler]) => [
       name,
       pausingAfterDenials((rules[name as GuardedApi] as Rule<any>)(handler as Handler<any>))
     ])

@@ -146,7 +146,7 @@ function securityOf (listener: ListenerConfig): Pick<ReactorSecurity, 'openRight
       gateway.quotas = new Quotas({
         gateway,
         security: gateway.security!,
-        edges: [],
+        gateways: [],
         connections: new ConnectionCounts(createConnectionCounts(1), 0),
         clock: systemClock,
         metrics: row

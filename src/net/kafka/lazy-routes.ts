@@ -23,7 +23,7 @@ import {
 } from './requests/security/security-status.ts'
 import { handleAlterUserScramCredentials, handleDescribeUserScramCredentials } from './requests/security/users.ts'
 
-export const securityRoutes = {
+export const lazyRoutes = {
   whoAmI: handleWhoAmI,
   ownAcls: handleOwnAcls,
   listConnections: handleListConnections,

@@ -21,7 +21,7 @@ import {
 } from '../../src/security/delegation.ts'
 import { bodyOf, everything, patient, request, Server, statusOf } from '../net/http/kit.ts'
 import { until } from '../until.ts'
-import { hasEnded, open, send } from './door-kit.ts'
+import { hasEnded, open, send } from './http-kit.ts'
 import { digestOf, echoApps, flood, seen } from './echo-apps.ts'
 
 // A busy machine is no failure.
@@ -43,7 +43,7 @@ async function openGate (t: Test, socket: LocalSocket, featureLevel = consoleLev
 }
 
 /** Runs the console's server in this process. */
-async function openDoor (t: Test, featureLevel?: number) {
+async function openServer (t: Test, featureLevel?: number) {
   const socket = newLocalSocket()
   const inner = new ConsoleServer(echoApps, socket.key)
   const listener = await listenLocally(socket, accepted => inner.accept(accepted.resume()))
@@ -59,7 +59,7 @@ async function readUntil (client: net.Socket, pattern: RegExp): Promise<string> 
 }
 
 t.test('a route gets the method, the body and the caller, whatever the client claims', async t => {
-  const { address, socket } = await openDoor(t)
+  const { address, socket } = await openServer(t)
   const body = 'ü'.repeat(bodyBytesMax / 2)
   const forged = writeDelegation({ caller: admin, hasCookie: true, broker, dialAt: socket })
   for (const method of ['POST', 'PUT', 'PATCH', 'DELETE']) {
@@ -81,7 +81,7 @@ t.test('a route gets the method, the body and the caller, whatever the client cl
 })
 
 t.test('a connection serves many requests, also pipelined ones, in order', async t => {
-  const { server } = await openDoor(t)
+  const { server } = await openServer(t)
   const client = await server.connect(t)
   for (let i = 0; i < 3; i++) {
     client.write(request('GET /api/echo'))
@@ -96,7 +96,7 @@ t.test('a connection serves many requests, also pipelined ones, in order', async
 })
 
 t.test('HEAD, HTTP/1.0, an offered upgrade, and a visit to the root', async t => {
-  const { server, address } = await openDoor(t)
+  const { server, address } = await openServer(t)
   const head = await server.ask(t, request('HEAD /api/echo') + request('HEAD /ui'))
   t.same([statusesOf(head), head.includes('{'), head.includes('page')], [[200, 200], false, false])
   t.match(JSON.parse(bodyOf(await server.ask(t, 'GET /api/echo HTTP/1.0\r\n\r\n'))), { method: 'GET' })
@@ -108,7 +108,7 @@ t.test('HEAD, HTTP/1.0, an offered upgrade, and a visit to the root', async t =>
 })
 
 t.test('a client that expects 100 gets it only if its body is wanted', async t => {
-  const { server } = await openDoor(t)
+  const { server } = await openServer(t)
   const expecting = (bytes: number): string =>
     request('POST /api/echo', `expect: 100-continue\r\ncontent-length: ${bytes}\r\n`)
   const client = await server.connect(t)
@@ -121,7 +121,7 @@ t.test('a client that expects 100 gets it only if its body is wanted', async t =
 })
 
 t.test('a body that is too large, cut off or framed in two ways reaches no route', async t => {
-  const { server, address } = await openDoor(t)
+  const { server, address } = await openServer(t)
   const body = 'x'.repeat(bodyBytesMax + 1)
   for (const headers of [{}, { 'transfer-encoding': 'chunked' }]) {
     t.match(await send(address, '/api/echo', { method: 'POST', body, headers }), { status: 413, json: { status: 413 } })
@@ -147,7 +147,7 @@ t.test('a body that is too large, cut off or framed in two ways reaches no route
 })
 
 t.test('a foreign origin or host reaches no route', async t => {
-  const { address } = await openDoor(t)
+  const { address } = await openServer(t)
   const status = async (headers: Record<string, string>): Promise<number> =>
     (await send(address, '/api/echo', { method: 'POST', headers })).status
   const origins = ['null', 'http://evil.example', 'http://127.0.0.1:1', `http://${address}.evil.example`, 'file://']
@@ -169,14 +169,14 @@ t.test('a foreign origin or host reaches no route', async t => {
 })
 
 t.test('below its feature level the console says what it waits for', async t => {
-  const { address } = await openDoor(t, consoleLevel - 1)
+  const { address } = await openServer(t, consoleLevel - 1)
   for (const path of ['/ui', '/api/echo']) {
     t.match(await send(address, path), { status: 503, json: { detail: /needs feature level 12.* is at 11/ } })
   }
 })
 
 t.test('a route learns that its client has left, and waits for one that does not read', async t => {
-  const { server, address } = await openDoor(t)
+  const { server, address } = await openServer(t)
   const client = await server.connect(t)
   client.write(request('GET /api/hang'))
   const silent = await open(address, '/api/silent')
@@ -194,7 +194,7 @@ t.test('a route learns that its client has left, and waits for one that does not
 })
 
 t.test('a request may have 64 KiB of headers', async t => {
-  const { address } = await openDoor(t)
+  const { address } = await openServer(t)
   const long = 'a'.repeat(65_000)
   for (const name of ['authorization', 'cookie', 'last-event-id']) {
     t.equal((await send(address, '/api/echo', { headers: { [name]: long } })).status, 200, name)
@@ -203,7 +203,7 @@ t.test('a request may have 64 KiB of headers', async t => {
 })
 
 t.test('a principal keeps only its share of idle connections', async t => {
-  const { server } = await openDoor(t)
+  const { server } = await openServer(t)
   const clients: net.Socket[] = []
   const isKept = async (): Promise<boolean> => {
     const client = await server.connect(t)
@@ -218,7 +218,7 @@ t.test('a principal keeps only its share of idle connections', async t => {
 })
 
 t.test('waiting requests leave room for others', async t => {
-  const { address } = await openDoor(t)
+  const { address } = await openServer(t)
   const polls = await Promise.all(Array.from({ length: 128 }, async () => await open(address, '/api/silent?wait=1s')))
   t.match(await send(address, '/api/silent?wait=1s'), { status: 429, json: { detail: /128 long polls/ } })
   t.equal((await send(address, '/api/v1/groups/g/read', { method: 'POST', body: { wait: '1s' } })).status, 429)
@@ -228,7 +228,7 @@ t.test('waiting requests leave room for others', async t => {
 })
 
 t.test('the local sockets serve no peer without their key', async t => {
-  const { socket } = await openDoor(t)
+  const { socket } = await openServer(t)
   const responseTo = async ({ path }: LocalSocket, bytes: string | Uint8Array): Promise<string> => {
     const peer = net.connect(path)
     peer.write(bytes)
@@ -305,7 +305,7 @@ t.test('an idle process ends, but never under a request', async t => {
 })
 
 t.test('a process that cannot start gives a clear response, and is not started for each request', async t => {
-  const { socket, warnings } = await openProcess(t, './door-kit.ts', { pauseMs: 600_000 })
+  const { socket, warnings } = await openProcess(t, './http-kit.ts', { pauseMs: 600_000 })
   const { address } = await openGate(t, socket)
   for (let i = 0; i < 3; i++) t.match(await send(address, '/ui'), { status: 503, json: { detail: /cannot start/ } })
   t.same(warnings, ["the console's process could not start"])

@@ -26,7 +26,7 @@ export interface Clients {
   ): Promise<ResponseToRead<A>>
 }
 
-export interface Door extends Clients {
+export interface RouteContext extends Clients {
   readonly caller: Caller
   /** Whether the caller is authenticated by a cookie from the console's login form. */
   readonly hasCookie?: boolean
@@ -39,9 +39,9 @@ export interface Door extends Clients {
   readonly signal: AbortSignal
 }
 
-/** The environment type for the Hono router. Handlers find the caller and its clients at `context.env.door`. */
-export interface DoorEnv {
-  readonly Bindings: { readonly door: Door }
+/** The environment type for the Hono router. Handlers find the caller and its clients at `env.context`. */
+export interface RouteEnv {
+  readonly Bindings: { readonly context: RouteContext }
 }
 
 export function clientsOn (cluster: Cluster): Clients {
