@@ -8,6 +8,7 @@
 /// <reference types="node" preserve="true" />
 import type { ListenerEntry } from './config/listeners.ts'
 import { brokerNodeProblem } from './base/node-version.ts'
+import { copyArgument } from './base/copy-argument.ts'
 import type { BoundListener, Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
 import type { BrokerOptions } from './broker/broker-options.ts'
@@ -33,6 +34,7 @@ export type { BoundListener, Broker, BrokerClock, BrokerHooks, BrokerOptions, Li
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
   if (brokerNodeProblem !== undefined) throw new Error(brokerNodeProblem)
+  options = copyArgument(options)
   const [broker, { optionWarnings }] = await Promise.all([
     import('./broker/broker.ts'),
     import('./config/config.ts')

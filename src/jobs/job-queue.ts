@@ -1,4 +1,5 @@
 /** The public job queue. It validates arguments, and delegates the jobs to a storage. */
+import { copyArgument } from '../base/copy-argument.ts'
 import { searchBounds } from '../domain/job-search.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
@@ -290,6 +291,7 @@ export class JobQueue {
    */
   async deleteBatch (jobs: readonly Job[]): Promise<Job[]> {
     checkBatch(jobs)
+    jobs = [...jobs]
     for (const job of jobs) checkJob(job)
     const areDone = await this.#core.call(() => Promise.all(jobs.map(job => this.#core.store(job, deleted))))
     return jobs.filter((_, index) => areDone[index] === false)
@@ -466,7 +468,10 @@ export class JobQueue {
   async waitFor (id: number, options: WaitForOptions = {}): Promise<JobStatus> {
     this.#core.checkAccepting()
     currentHandler.getStore()?.awaits(id)
-    if (this.#core.mustStart) await this.start()
+    if (this.#core.mustStart) {
+      options = copyArgument(options)
+      await this.start()
+    }
     return await this.#core.waiters.wait(id, options)
   }
 
@@ -556,7 +561,8 @@ export class JobQueue {
 
   /** Returns a schedule with the job that it puts, or undefined if there is none with this name. */
   async getSchedule (name: string, options: ScheduleChoice = {}): Promise<StoredSchedule | undefined> {
-    return await this.#core.use('scheduleControl', storage => storage.findSchedule(name, chosenTopic(name, options)))
+    const topic = chosenTopic(name, options)
+    return await this.#core.use('scheduleControl', storage => storage.findSchedule(name, topic))
   }
 
   /**

@@ -1,4 +1,5 @@
 /** The public API for topics, groups, users, ACLs, quotas and alerts. The first call loads the implementation. */
+import { copyArgument } from '../../base/copy-argument.ts'
 import type { Silence } from '../../domain/alert.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
@@ -79,6 +80,7 @@ export class Admin {
    * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
   async createTopic (topic: NewTopic): Promise<void> {
+    topic = copyArgument(topic)
     const create = creationOf(topic)
     await this.#run(async ({ router: { cluster } }) => {
       await create(cluster)
@@ -95,6 +97,7 @@ export class Admin {
    * @example await client.admin().ensureTopic({ name: 'orders', partitions: 3 })
    */
   async ensureTopic (topic: NewTopic): Promise<boolean> {
+    topic = copyArgument(topic)
     const create = creationOf(topic)
     return await this.#admit(async ({ router: { cluster } }) => {
       let wasMissing = false
@@ -178,6 +181,7 @@ export class Admin {
    * @example await admin.alterTopic('orders', { 'retention.ms': '86400000', 'max.message.bytes': null })
    */
   async alterTopic (name: string, config: Readonly<Record<string, string | null>>): Promise<void> {
+    config = copyArgument(config)
     requireObject('config', config, "{ 'retention.ms': '86400000' }")
     await this.#ofTopic(
       name,
@@ -214,6 +218,7 @@ export class Admin {
    * @example const { freed } = await admin.releaseSlots('orders', { deleteMessages: true })
    */
   async releaseSlots (name: string, options: ReleaseSlotsOptions = {}): Promise<ReleasedSlots> {
+    options = copyArgument(options)
     requireObject('options', options, '{ deleteMessages: true }')
     const problem = optionsProblem(options, ['deleteMessages', 'oldProducersStopped'])
     if (problem !== undefined) throw problem
@@ -305,6 +310,7 @@ export class Admin {
    * @example await admin.setUser('shop', { password })
    */
   async setUser (name: string, options: UserOptions): Promise<void> {
+    options = copyArgument(options)
     await this.#security(async admin => await admin.setUser(name, options))
   }
 
@@ -325,6 +331,7 @@ export class Admin {
    * ])
    */
   async createAcls (acls: readonly Acl[]): Promise<void> {
+    acls = copyArgument(acls)
     await this.#security(async admin => await admin.createAcls(acls))
   }
 
@@ -333,6 +340,7 @@ export class Admin {
    * @example const acls = await admin.listAcls({ principal: 'User:shop' })
    */
   async listAcls (filter?: AclFilter): Promise<Acl[]> {
+    filter = copyArgument(filter)
     return await this.#security(async admin => await admin.listAcls(filter))
   }
 
@@ -342,6 +350,7 @@ export class Admin {
    * @example await admin.deleteAcls({ principal: 'User:shop' })
    */
   async deleteAcls (filter: AclFilter): Promise<Acl[]> {
+    filter = copyArgument(filter)
     return await this.#security(async admin => await admin.deleteAcls(filter))
   }
 
@@ -355,6 +364,8 @@ export class Admin {
    * @example await admin.setQuotas({ user: 'shop' }, { producer_byte_rate: 1_000_000, consumer_byte_rate: null })
    */
   async setQuotas (entity: QuotaEntity, values: QuotaChanges): Promise<void> {
+    entity = copyArgument(entity)
+    values = copyArgument(values)
     await this.#security(async admin => await admin.setQuotas(entity, values))
   }
 
@@ -374,6 +385,7 @@ export class Admin {
    * @example const { id } = await admin.createSilence({ rule: 'JobsWaiting', subject: 'mails', durationMs: 600_000 })
    */
   async createSilence (silence: NewSilence): Promise<Silence> {
+    silence = copyArgument(silence)
     requireObject('silence', silence, "{ rule: 'BrokerDown', durationMs: 600_000 }")
     const problem = optionsProblem(silence, ['durationMs', 'rule', 'subject', 'comment'])
     if (problem !== undefined) throw problem

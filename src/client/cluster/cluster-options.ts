@@ -1,5 +1,6 @@
 /** The client's options for reaching a cluster, and their validation. */
 import { type HostPort, parseAddress } from '../../base/address.ts'
+import { copyArgument } from '../../base/copy-argument.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
 import type { ClusterOptions } from './cluster.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
@@ -80,7 +81,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
     clientId,
     rack,
     tls: securityOf(options).tls,
-    sasl: options.sasl
+    sasl: copyArgument(options.sasl)
   }
 }
 

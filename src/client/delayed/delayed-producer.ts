@@ -1,6 +1,7 @@
 /** The public API for delayed messages. It validates arguments, and the first call loads the implementation. */
 import { delayLevels } from '../../domain/delay-levels.ts'
 import { scheduleNameProblem } from '../../base/timing/timing.ts'
+import { copyArgument } from '../../base/copy-argument.ts'
 import {
   allowedDuration,
   allowedMoment,
@@ -48,6 +49,7 @@ import { type AnySerializers, checkSerializers, serialized, type SerializerOptio
 import { type ScheduleTiming, timingOf } from '../schedule-timing.ts'
 import type { MessageSchedules } from '../schedules/message-schedules.ts'
 import type { Schedule, ScheduleName, ScheduleWithMessage } from '../schedules/schedule.ts'
+import { copyMessage } from '../producer/copy-message.ts'
 
 /** One of the predefined delays, given by its duration or by its level from 1 to 18. */
 export type DelayLevel =
@@ -159,7 +161,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     const checked = checkedMessage(serialized(message, this.#serializers), 'key')
     const delay = checked[delivery]
     if (delay === undefined) throw invalidArgument('delay', delay, `a Date, or ${allowedDuration}`)
-    return await this.#parts.use(parts => this.#send(parts, checked, delay))
+    return await this.#sendOnceLoaded(checked, delay)
   }
 
   /** Takes one of the predefined delays. @prefer Producer.send */
@@ -314,9 +316,10 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
       optionsProblem(options, callOptionNames)
     if (problem !== undefined) throw problem
     const checked = timingOf(timing, 'messages')
+    const copy = copyMessage(raw)
     return await unlessAborted(
       options?.signal,
-      () => this.#parts.use(({ schedules }) => schedules.set(name, raw, checked))
+      () => this.#parts.use(({ schedules }) => schedules.set(name, copy, checked))
     )
   }
 
@@ -327,7 +330,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example await delayed.deleteSchedule({ topic: 'reports', name: 'report' })
    */
   async deleteSchedule (schedule: ScheduleName, options?: CallOptions): Promise<boolean> {
-    return await this.#withSchedule(schedule, options, schedules => schedules.delete(schedule))
+    return await this.#withSchedule(schedule, options, (all, name) => all.delete(name))
   }
 
   /**
@@ -336,7 +339,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example console.log(String((await delayed.getSchedule({ topic: 'reports', name: 'report' }))?.value))
    */
   async getSchedule (schedule: ScheduleName, options?: CallOptions): Promise<ScheduleWithMessage | undefined> {
-    return await this.#withSchedule(schedule, options, schedules => schedules.find(schedule))
+    return await this.#withSchedule(schedule, options, (all, name) => all.find(name))
   }
 
   /**
@@ -346,7 +349,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example await delayed.pauseSchedule({ topic: 'reports', name: 'report' })
    */
   async pauseSchedule (schedule: ScheduleName, options?: CallOptions): Promise<void> {
-    if (!await this.#withSchedule(schedule, options, all => all.setPaused(schedule, true))) throw noSchedule(schedule)
+    await this.#setPaused(schedule, true, options)
   }
 
   /**
@@ -356,7 +359,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example await delayed.resumeSchedule({ topic: 'reports', name: 'report' })
    */
   async resumeSchedule (schedule: ScheduleName, options?: CallOptions): Promise<void> {
-    if (!await this.#withSchedule(schedule, options, all => all.setPaused(schedule, false))) throw noSchedule(schedule)
+    await this.#setPaused(schedule, false, options)
   }
 
   /**
@@ -370,7 +373,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     schedule: ScheduleName,
     options?: CallOptions
   ): Promise<Array<{ partition: number, offset: number }>> {
-    const sent = await this.#withSchedule(schedule, options, schedules => schedules.trigger(schedule))
+    const sent = await this.#withSchedule(schedule, options, (all, name) => all.trigger(name))
     if (sent.length === 0) throw noSchedule(schedule)
     return sent
   }
@@ -388,16 +391,23 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return await unlessAborted(signal, () => this.#parts.use(({ schedules }) => schedules.list(topic)))
   }
 
+  async #setPaused (schedule: ScheduleName, isPaused: boolean, options: CallOptions | undefined): Promise<void> {
+    await this.#withSchedule(schedule, options, async (all, name) => {
+      if (!await all.setPaused(name, isPaused)) throw noSchedule(name)
+    })
+  }
+
   async #withSchedule<T> (
     schedule: ScheduleName,
     options: CallOptions | undefined,
-    call: (schedules: MessageSchedules) => Promise<T>
+    call: (schedules: MessageSchedules, name: ScheduleName) => Promise<T>
   ): Promise<T> {
     requireObject('schedule', schedule, "{ topic: 'reports', name: 'report' }")
     const problem = topicProblem(schedule.topic) ?? nameProblem(schedule.name) ??
       optionsProblem(options, callOptionNames)
     if (problem !== undefined) throw problem
-    return await unlessAborted(options?.signal, () => this.#parts.use(({ schedules }) => call(schedules)))
+    const name = copyArgument(schedule)
+    return await unlessAborted(options?.signal, () => this.#parts.use(({ schedules }) => call(schedules, name)))
   }
 
   /** Validates and sends a message. It is not async, to save a promise on a path run up to 100,000 times a second. */
@@ -420,7 +430,12 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     }
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return this.#send(loaded, message, delay)
-    return unlessAborted(options?.signal, () => this.#parts.use(parts => this.#send(parts, message, delay)))
+    return unlessAborted(options?.signal, () => this.#sendOnceLoaded(message, delay))
+  }
+
+  #sendOnceLoaded (given: RawMessage, delay: Delay): Promise<{ id: string }> {
+    const message = this.#parts.loaded === undefined ? copyMessage(given) : given
+    return this.#parts.use(parts => this.#send(parts, message, delay))
   }
 
   #send ({ writer, outcomes }: DelayedParts, message: RawMessage, delay: Delay): Promise<{ id: string }> {
@@ -472,7 +487,7 @@ function nameProblem (name: unknown): RingMQError | undefined {
 const isKeyed = (name: KeyedName | OwnName): name is KeyedName => (name as OwnName)?.ownId === undefined
 
 const ownNameOf = (name: KeyedName | OwnName): OwnName =>
-  name && isKeyed(name) ? { ...name, ownId: name.idempotencyKey } : name
+  name && isKeyed(name) ? { ...name, ownId: name.idempotencyKey } : copyArgument(name)
 
 const keyedNameProblem = (name: KeyedName | OwnName): RingMQError | undefined =>
   topicProblem(name?.topic) ?? keyProblem(isKeyed(name) ? 'idempotencyKey' : 'ownId', ownNameOf(name).ownId) ??

@@ -29,6 +29,7 @@ import { traceSend, tracesSends } from '../tracing/tracing.ts'
 import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import type { PartitionResponse } from '../cluster/partition-request.ts'
+import { copyMessage } from '../producer/copy-message.ts'
 
 interface Batch {
   readonly builder: BatchBuilder
@@ -118,6 +119,7 @@ export class DelayedWriter {
       let topic = this.#router.get(message.topic)
       // Refresh the metadata if it lacks the requested partition, which may have been added since it was cached.
       if (topic === undefined || (named ?? 0) >= topic.partitions.length) {
+        message = copyMessage(message)
         topic = await this.#router.findFor('Write', message.topic, true)
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)

@@ -7,6 +7,7 @@
  *                                  \-> unknown, crash or outage -> any producer of the group: checkLocalTransaction
  * ```
  */
+import { isDeepStrictEqual } from 'node:util'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import {
   allowedDuration,
@@ -28,6 +29,7 @@ import { messageToSendProblem, produceFields } from '../producer/message-to-send
 import type { CheckOptions } from './transaction-checks.ts'
 import type { TransactionParts } from './transaction-parts.ts'
 import { type CheckedMessage, type Decision, TransactionState } from './transaction-state.ts'
+import { copyMessage } from '../producer/copy-message.ts'
 
 /** The state of a half message after a commit or rollback. */
 export type DecidedMessage = Pick<DelayedMessage, 'id' | 'topic' | 'partition' | 'state' | 'deliveredOffset'>
@@ -128,12 +130,13 @@ export class TransactionProducer {
   /** Get an instance from `client.halfMessageProducer()`. @internal */
   constructor (options: TransactionOptions, load: () => Promise<TransactionParts>) {
     checkOptions(options)
-    this.#options = options
+    const { group, topics, listener, onError } = options
+    this.#options = { group, topics: [...topics], listener, onError }
     this.#parts = load()
     const check: CheckOptions['check'] = async (transactionId, messageId, message) =>
       await this.#check(transactionId, messageId, message)
     // A failure to load the implementation is ignored here, because the producer's methods report it when called.
-    this.#parts.then(async parts => await parts.serveChecks({ ...options, check })).catch(() => {})
+    this.#parts.then(async parts => await parts.serveChecks({ ...this.#options, check })).catch(() => {})
   }
 
   /**
@@ -178,6 +181,7 @@ export class TransactionProducer {
     if (this.#open.has(transactionId)) {
       throw invalidArgument('transactionId', transactionId, 'an id whose transaction is not running')
     }
+    const copy = copyMessage(message)
     this.#open.add(transactionId)
     try {
       const parts = await this.#parts
@@ -186,9 +190,11 @@ export class TransactionProducer {
       return await parts.handlers.track(async () => {
         const { id: messageId } = await unlessAborted(
           signal,
-          async () => await parts.prepare(message, name, checkAfterMs)
+          async () => await parts.prepare(copy, name, checkAfterMs)
         )
-        const state = await listener.executeLocalTransaction(transactionId, messageId, message as ProduceMessage)
+        // The listener gets the caller's own object, unless that no longer holds what was sent.
+        const sent = isDeepStrictEqual(copyMessage(message), copy) ? message : copy
+        const state = await listener.executeLocalTransaction(transactionId, messageId, sent as ProduceMessage)
         checkState('executeLocalTransaction', state)
         return {
           transactionId,

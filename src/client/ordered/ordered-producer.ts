@@ -17,6 +17,7 @@ import type { GroupedMessage, OrderedWriter } from './ordered-writer.ts'
 import type { ProducerOptions } from '../producer/producer-options.ts'
 import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
 import { warnOnce } from '../warnings.ts'
+import { detachContent } from '../producer/copy-message.ts'
 
 /**
  * Options of `client.orderedProducer()`. There is no `acks` or `partitioner`, because ordering requires acknowledgement
@@ -145,6 +146,8 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     const message = { ...content, topic, key: content?.key ?? messageGroup, messageGroup, partition: undefined }
     const problem = messageToSendProblem(message, 'key', fields)
     if (problem !== undefined) throw problem
+    // Even a message that joins a batch at once is read again if its group moves to another partition.
+    detachContent(message)
     return message
   }
 }

@@ -3,7 +3,7 @@ import { varintLength, writeVarint } from '../../record/varint.ts'
 import type { Bytes, RawMessage } from '../arguments.ts'
 
 /** A consumed message has the last value of a repeated header in `headers`, and all values in `repeatedHeaders`. */
-interface WithHeaders extends Pick<RawMessage, 'headers'> {
+export interface WithHeaders extends Pick<RawMessage, 'headers'> {
   readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Bytes | null>>> | undefined
 }
 

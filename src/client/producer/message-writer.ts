@@ -18,6 +18,7 @@ import { PartitionChoice } from './partitioner.ts'
 import type { BatchSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
+import { copyMessage } from './copy-message.ts'
 
 type MessageAccumulator = Accumulator<BatchBuilder, BatchResponse>
 
@@ -146,8 +147,9 @@ export class MessageWriter {
 
   async #sendMixed (messages: readonly RawSend[]): Promise<Array<SentMessage | Error>> {
     const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
-    const placed = placing instanceof Promise ? await placing : placing
-    const sending = messages.map(message =>
+    const kept = Array.isArray(placing) ? messages : messages.map(copyMessage)
+    const placed = Array.isArray(placing) ? placing : await placing
+    const sending = kept.map(message =>
       message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError)
     )
     const plain = (await locate(placed)).results.values()
@@ -178,7 +180,8 @@ export class MessageWriter {
     return topics === undefined ? this.#placeLater(messages) : this.#put(messages, topics)
   }
 
-  async #placeLater (messages: readonly RawSend[]): Promise<Placed[]> {
+  async #placeLater (given: readonly RawSend[]): Promise<Placed[]> {
+    const messages = given.map(copyMessage)
     const names = new Set(messages.map(({ topic }) => topic))
     const before = Promise.allSettled(Array.from(names, name => this.#waiting.get(name)))
     // Look up the topics now, without waiting for earlier sends, so that concurrent sends share one metadata request.

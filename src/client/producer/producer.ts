@@ -11,6 +11,7 @@ import type { ProducerWriter } from './producer-writer.ts'
 import { type AnySerializers, checkSerializers, serialized } from './serializers.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { Transaction } from '../transactions/transaction.ts'
+import { copyMessage } from './copy-message.ts'
 
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
 
@@ -45,7 +46,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
 
   /**
    * Sends a message. You can call it many times without awaiting each call: concurrent messages are batched, and stay
-   * in order within each partition.
+   * in order within each partition. You may reuse the message and its buffers as soon as the call returns.
    *
    * @returns the message's partition and offset, once it is acknowledged as `acks` requires
    * @throws RingMQError  OUTCOME_UNKNOWN if the message may or may not be stored. After any other error it is not
@@ -64,7 +65,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
       return Promise.reject(problem)
     }
     // The fast path adds no promise, because there may be hundreds of thousands of calls a second.
-    return this.#parts.loaded?.writer.messages.send(checked) ?? this.#sendOnceLoaded(checked)
+    return this.#parts.loaded?.writer.messages.send(checked) ?? this.#sendOnceLoaded(copyMessage(checked))
   }
 
   /** This is a separate method because a closure in `send` would cost every call an allocation. */
@@ -87,7 +88,8 @@ export class Producer<Key = Bytes, Value = Bytes> {
     }
     const checked: RawSend[] = []
     for (const message of messages) checked.push(this.#checked(message))
-    return await this.#parts.use(({ writer }) => writer.messages.sendBatch(checked))
+    const kept = this.#parts.loaded === undefined ? checked.map(copyMessage) : checked
+    return await this.#parts.use(({ writer }) => writer.messages.sendBatch(kept))
   }
 
   /**
@@ -125,6 +127,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
     }
     const problem = optionsProblem(options, callOptionNames)
     if (problem !== undefined) throw problem
+    const { signal } = options
     const typed = (open: OpenTransaction): Transaction<Key, Value> => ({
       signal: open.signal,
       send: (message, extra?: unknown) => {
@@ -134,7 +137,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
       sendOffsets: (group, offsets) => open.sendOffsets(group, offsets)
     })
     return await this.#parts.use(({ transactions, handlers }) =>
-      handlers.track(() => transactions.run(open => work(typed(open)), options.signal))
+      handlers.track(() => transactions.run(open => work(typed(open)), signal))
     )
   }
 

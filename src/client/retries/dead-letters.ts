@@ -1,4 +1,5 @@
 /** The public API for the messages that a group has given up on. The first call loads the implementation. */
+import { copyArgument } from '../../base/copy-argument.ts'
 import { type CallOptions, messageProblem, optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -7,6 +8,7 @@ import type { Choice, DeadLetterBox } from './dead-letter-box.ts'
 import type { DeadLetter, FailedMessage, FailureInfo } from './failed-message.ts'
 import type { FailureHandler } from './failure-handler.ts'
 import { checkedPolicy, type CheckedPolicy, type RetryPolicy } from './retry-policy.ts'
+import { copyMessage } from '../producer/copy-message.ts'
 
 /** Options of `client.deadLetters()`. */
 export interface DeadLettersOptions {
@@ -90,7 +92,8 @@ export class DeadLetters {
 
   /** Returns the dead letter with this id, or undefined if it does not exist or was already redriven or dropped. */
   async show (id: string, options: CallOptions = {}): Promise<DeadLetter | undefined> {
-    const [letter] = await this.#call(async () => await Array.fromAsync(this.list({ ids: [id], ...options })))
+    const letters = this.list({ ids: [id], ...options })
+    const [letter] = await this.#call(async () => await Array.fromAsync(letters))
     return letter
   }
 
@@ -107,7 +110,8 @@ export class DeadLetters {
    */
   async redrive (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
-    return await this.#call(async ({ box }) => await box.settle('redrive', isChosen, options.signal))
+    const { signal } = options
+    return await this.#call(async ({ box }) => await box.settle('redrive', isChosen, signal))
   }
 
   /**
@@ -120,7 +124,8 @@ export class DeadLetters {
    */
   async drop (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
-    return await this.#call(async ({ box }) => await box.settle('drop', isChosen, options.signal))
+    const { signal } = options
+    return await this.#call(async ({ box }) => await box.settle('drop', isChosen, signal))
   }
 
   /**
@@ -139,7 +144,8 @@ export class DeadLetters {
   ): Promise<{ readonly due: Date | null }> {
     const problem = messageProblem(message) ?? optionsProblem(options, ['transaction'])
     if (problem !== undefined) throw problem
-    return await this.#call(async ({ handler }) => await handler.handle(message, failure, options.transaction))
+    const [copy, reason, { transaction }] = [copyMessage(message), copyArgument(failure), options]
+    return await this.#call(async ({ handler }) => await handler.handle(copy, reason, transaction))
   }
 
   /** Runs `call`, and makes the client's `close` wait until all of its requests have finished. */

@@ -1,4 +1,5 @@
 /** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
+import { copyArgument } from '../../base/copy-argument.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Admission } from '../admission.ts'
@@ -27,6 +28,7 @@ import type { NextOffset } from '../consumer/consumed-message.ts'
 import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
+import { copyMessage } from '../producer/copy-message.ts'
 
 const allReplicas = -1
 
@@ -77,7 +79,7 @@ export class OpenTransaction implements Transaction {
       settings,
       accumulatorOf,
       isPart: true,
-      sendDelayed: async message => await this.#sendDelayed(message)
+      sendDelayed: async message => await this.#sendDelayed(copyMessage(message))
     })
     this.#session = session
     this.#identity = identity
@@ -171,7 +173,7 @@ export class OpenTransaction implements Transaction {
 
   sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void> {
     return this.#track(async () => {
-      const owner = typeof group === 'string' ? { group } : group
+      const owner = typeof group === 'string' ? { group } : copyArgument(group)
       if (typeof owner?.group !== 'string' || owner.group === '') {
         throw invalidArgument('group', group, 'the name of a consumer group, or { group, memberId, generation }')
       }

@@ -1,9 +1,15 @@
 /**
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
-import { bufferOf } from '../../base/buffers.ts'
 import { jobBounds, jobDefaults } from '../../domain/job-bounds.ts'
-import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../../client/arguments.ts'
+import {
+  allowedDuration,
+  type Duration,
+  durationMs,
+  isBytes,
+  optionsProblem,
+  sizeBytes
+} from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { NewJob } from '../storage/storage.ts'
@@ -122,9 +128,9 @@ export function newJob (given: JobToPut): NewJob {
   }
 }
 
+/** Returns a copy, because the caller may reuse its buffer before the storage has written it. */
 export function checkedBuffer (name: string, content: unknown): Buffer {
-  if (typeof content === 'string') return Buffer.from(content)
-  if (content instanceof Uint8Array) return bufferOf(content)
+  if (isBytes(content)) return Buffer.from(content)
   throw invalidArgument(name, content, 'text or a Uint8Array; JSON.stringify makes text of an object')
 }
 

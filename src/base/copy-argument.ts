@@ -1,0 +1,20 @@
+/** A call that uses an argument after an `await` takes a copy first, because its caller may reuse the object. */
+
+/** No argument is nested more deeply, and the limit ends a cycle. */
+const depthMax = 4
+
+/** Copies lists and objects of fields. Anything else, including an invalid argument, is returned as it is. */
+export function copyArgument<T> (value: T, depth = depthMax): T {
+  if (typeof value !== 'object' || value === null || depth === 0) return value
+  if (Array.isArray(value)) return value.map(item => copyArgument(item, depth - 1)) as T
+  if (hasMethods(value)) return value
+  const fields = Object.entries(value).map(([name, field]) => [name, copyArgument(field, depth - 1)])
+  return Object.setPrototypeOf(Object.fromEntries(fields), Object.getPrototypeOf(value))
+}
+
+/** Whether the object's class has methods or getters. They may need private state, which a copy would lack. */
+function hasMethods (value: object): boolean {
+  const prototype = Object.getPrototypeOf(value)
+  if (prototype === null || Object.getPrototypeOf(prototype) === null) return false
+  return Reflect.ownKeys(prototype).some(name => name !== 'constructor') || hasMethods(prototype)
+}
