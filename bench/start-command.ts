@@ -1,10 +1,20 @@
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { projectRoot } from './harness.ts'
+/** The commands that start RingMQ as it is installed, so that tests and benchmarks run what users run. */
+import { execFileSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { brokerV8Flags } from '../src/cli/v8-flags.ts'
+import { root as projectRoot, useCurrentBuild } from '../scripts/build/current.mjs'
+
+/** Returns the file of the `ringmq` command of a checkout, which is built first if necessary. */
+export function builtCommand (root = projectRoot): string {
+  const main = join(root, 'dist/cli/main.js')
+  if (resolve(root) === resolve(projectRoot)) useCurrentBuild()
+  else if (!existsSync(main)) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' })
+  return main
+}
 
 /**
- * The words that start a broker as `npm start` does, without its own flags: what is tested and measured is what users
- * run.
+ * Returns the words that start a broker as `npm start` does, without its own flags.
  * @param root       the checkout
  * @param nodeFlags  more of Node's flags
  */
@@ -13,6 +23,9 @@ export function startCommand (root = projectRoot, nodeFlags: readonly string[] =
     readonly scripts: { readonly start: string }
   }
   const all = scripts.start.split(' ')
-  const words = all.slice(all.indexOf('node') + 1)
-  return [process.execPath, ...nodeFlags, ...words.map(word => /^(\.|src)\//.test(word) ? join(root, word) : word)]
+  // Versions before 0.4.0 start from their sources.
+  const words = all.includes('src/cli/main.ts')
+    ? all.slice(all.indexOf('node') + 1).map(word => /^(\.|src)\//.test(word) ? join(root, word) : word)
+    : [...brokerV8Flags, builtCommand(root), 'broker']
+  return [process.execPath, ...nodeFlags, ...words]
 }

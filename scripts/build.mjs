@@ -1,16 +1,54 @@
 /**
- * Compiles src into dist, and bundles the console's page. It runs on any Node.js: npm calls it with the user's own when
- * it installs the package from git.
+ * Builds `dist`: the library's modules and types, the bundles, and the console's page. It runs on Node.js 20 too,
+ * because npm calls it with the user's own when it installs the package from git. `npm run check` checks the types.
+ *
+ *   --update  keeps the files of earlier builds, which a running broker may still load
+ *   --page    builds only the page
  */
-import { spawnSync } from 'node:child_process'
-import { existsSync, rmSync } from 'node:fs'
-
-const compiler = 'node_modules/typescript-native/bin/tsc'
+import { execFileSync } from 'node:child_process'
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { digestFile, dist, filesIn, hasBuildTools, root, sourcesDigest } from './build/current.mjs'
 
 // An installation without development tools runs from its sources; only packing needs dist.
-const needsNoBuild = !existsSync(compiler) && ['ci', 'install'].includes(process.env.npm_command ?? '')
-if (!needsNoBuild) {
-  rmSync('dist', { recursive: true, force: true })
-  const run = (...args) => spawnSync(process.execPath, args, { stdio: 'inherit' }).status ?? 1
-  process.exitCode = run(compiler, '-p', 'tsconfig.build.json') || run('scripts/build-ui.mjs')
+if (!hasBuildTools() && ['ci', 'install'].includes(process.env.npm_command ?? '')) process.exit()
+const [{ bundlePage }, { bundlePrograms }] = await Promise.all([
+  import('./build/page.mjs'),
+  import('./build/bundles.mjs')
+])
+
+const mode = process.argv[2]
+const digest = sourcesDigest()
+mkdirSync(dist, { recursive: true })
+const folder = mkdtempSync(join(dist, '.new-'))
+try {
+  await bundlePage(root, folder)
+  if (mode !== '--page') {
+    await bundlePrograms(root, folder)
+    chmodSync(join(folder, 'cli/main.js'), 0o755)
+    const compiler = ['node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noCheck']
+    execFileSync(process.execPath, [...compiler, '--outDir', folder], { cwd: root, stdio: 'inherit' })
+  }
+  install(filesIn(folder))
+  if (mode !== '--page' && sourcesDigest() === digest) writeFileSync(digestFile, digest)
+} catch (error) {
+  console.error(error.message)
+  process.exitCode = 1
+} finally {
+  rmSync(folder, { recursive: true, force: true })
+}
+
+/** Renames the changed files into place, so that no running broker or second build sees half of a file. */
+function install (paths) {
+  const isSame = path =>
+    existsSync(join(dist, path)) && readFileSync(join(dist, path)).equals(readFileSync(join(folder, path)))
+  const changed = paths.filter(path => !isSame(path))
+  if (changed.length > 0) rmSync(digestFile, { force: true })
+  for (const path of changed) {
+    mkdirSync(dirname(join(dist, path)), { recursive: true })
+    renameSync(join(folder, path), join(dist, path))
+  }
+  if (mode !== undefined) return
+  const wanted = new Set(paths)
+  for (const path of filesIn(dist)) if (!wanted.has(path)) rmSync(join(dist, path), { force: true })
 }

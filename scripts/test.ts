@@ -4,6 +4,7 @@
  */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { useCurrentBuild } from './build/current.mjs'
 import { planTests, readDurations, saveDurations } from './test-plan.ts'
 import { runTests } from './test-run.ts'
 import { isTier, testFiles, tierOf, tiers } from './test-tiers.ts'
@@ -27,6 +28,7 @@ const jobs = Number(values.jobs)
 if (!chosenTiers.every(isTier)) throw new Error(`--tier takes one or more of ${tiers.join(',')}`)
 if (!Number.isInteger(jobs) || jobs < 1) throw new Error('--jobs takes the number of files that run at the same time')
 
+useCurrentBuild()
 const durations = readDurations()
 const units = positionals.length > 0
   ? positionals

@@ -206,6 +206,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
 const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
   [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/ui/state/clock.ts']],
   [/\bMath\.random\b|\bcrypto\.(randomUUID|getRandomValues)\b/, ['src/base/prng.ts']],
+  [/\bimport\.meta\b/, ['src/base/package-files.ts', 'src/base/load-package.ts', 'src/ui/text/root.ts']],
   [/\bAtomics\.\w/, ['src/runtime/']]
 ]
 
@@ -216,7 +217,7 @@ const entries = [
   'src/cli/main.ts',
   'src/console/main.ts',
   'src/ui/main.tsx',
-  'src/broker/reactor.ts',
+  'src/broker/reactor-thread.ts',
   'src/broker/main/scan-job.ts',
   'src/broker/partitions/cleaner-job.ts',
   'src/runtime/threads/offload-entry.ts',
@@ -240,22 +241,18 @@ interface Import {
   /** Types are gone when the program runs; what is imported late is loaded by who needs it. */
   readonly isType: boolean
   readonly isLate: boolean
-  /** The file only names the module, for another thread to load. */
-  readonly isThreadEntry: boolean
 }
 
 function importsOf (path: string): Import[] {
   const pattern =
-    /(?:^|\n)(?:import|export)\b[^'"`;]*?\bfrom\s*'([^']+)'|(?:^|\n)import\s*'([^']+)'|\bimport\(\s*'([^']+)'(?: as string)?\s*\)|[`'](\.\/[\w/-]+)(?:\.ts'|\$\{)|\bentryUrl\('([\w-]+)'\)/g
+    /(?:^|\n)(?:import|export)\b[^'"`;]*?\bfrom\s*'([^']+)'|(?:^|\n)import\s*'([^']+)'|\bimport\(\s*'([^']+)'(?: as string)?\s*\)/g
   const content = withoutComments(text.get(path)!)
   return [...content.matchAll(pattern)].map(match => ({
     line: content.slice(0, match.index + match[0].length).split('\n').length,
-    // The last two name the module of a thread without its ending, which depends on whether the code was built.
-    target: match[1] ?? match[2] ?? match[3] ?? (match[4] === undefined ? `./${match[5]}.ts` : `${match[4]}.ts`),
+    target: match[1] ?? match[2] ?? match[3]!,
     names: /^\s*\w+ (?:type )?\{([^}]*)\}/.exec(match[0])?.[1]!.replace(/\btype |\bas \w+/g, '').match(/\w+/g) ?? ['*'],
     isType: /^\s*(import|export) type\b/.test(match[0]),
-    isLate: match[1] === undefined && match[2] === undefined,
-    isThreadEntry: (match[4] ?? match[5]) !== undefined
+    isLate: match[1] === undefined && match[2] === undefined
   }))
 }
 
@@ -379,7 +376,7 @@ function loadedWith (paths: readonly string[]): Map<string, string> {
 }
 
 t.test('a broker loads nothing that only clients use', async t => {
-  const loaded = loadedWith(['src/cli/program.ts', 'src/broker/broker.ts', 'src/broker/reactor.ts'])
+  const loaded = loadedWith(['src/cli/program.ts', 'src/broker/broker.ts', 'src/broker/reactor-thread.ts'])
   for (const name of ['src/client/cluster/cluster.ts', 'cli-progress', 'cli-table3']) {
     t.equal(loaded.get(name), undefined, name)
   }
@@ -413,8 +410,8 @@ t.test('no files import each other in a circle', async t => {
     if (importers.includes(path)) circles.push([...importers.slice(importers.indexOf(path)), path].join(' -> '))
     if (visited.has(path) || !text.has(path)) return
     visited.add(path)
-    for (const { target, isThreadEntry } of importsOf(path)) {
-      if (target.startsWith('.') && !isThreadEntry) visit(resolved(path, target), [...importers, path])
+    for (const { target } of importsOf(path)) {
+      if (target.startsWith('.')) visit(resolved(path, target), [...importers, path])
     }
   }
   for (const path of sources) visit(path, [])

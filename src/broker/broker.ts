@@ -19,6 +19,7 @@ import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
 import { type BrokerClock, brokerClock, openClock } from './broker-clock.ts'
 import type { BrokerOptions } from './broker-options.ts'
+import { entryUrl } from '../base/package-files.ts'
 import { version } from '../base/package-version.ts'
 import { type Discovery, openDiscovery } from '../discovery/discovery.ts'
 import type { DiscoveryMetrics } from '../discovery/etcd-registration.ts'
@@ -196,7 +197,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   )
   const consoleSocket = listenersOf(config).some(({ http }) => http !== 'monitoring') ? newLocalSocket() : undefined
   const consoleProcess = consoleSocket &&
-    new ConsoleProcess({ socket: consoleSocket, entry: moduleUrl('../console/main'), logger: log.logger, memoryBytes })
+    new ConsoleProcess({ socket: consoleSocket, entry: entryUrl('console/main'), logger: log.logger, memoryBytes })
   const init = place.then(async found => ({
     ...reactorInit(sizing, words, logging, found),
     consoleSocket,
@@ -218,7 +219,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     const runtime = local ??
       await Supervisor.start({
         threads,
-        program: moduleUrl('./reactor').href,
+        program: entryUrl('broker/reactor-thread'),
         init,
         gateway,
         resourceLimits,
@@ -462,9 +463,4 @@ function discoveryMetrics (row: MetricRow): DiscoveryMetrics {
     registered: yes => row.set(metrics.discoveryRegistered, yes ? 1 : 0),
     failed: () => row.add(metrics.discoveryFailures)
   }
-}
-
-/** Returns a module's URL, with the same extension as this file: `.ts` in a checkout, `.js` when built. */
-function moduleUrl (path: string): URL {
-  return new URL(path + import.meta.url.slice(import.meta.url.lastIndexOf('.')), import.meta.url)
 }

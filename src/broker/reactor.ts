@@ -46,7 +46,7 @@ import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } f
 import { ReactorLogs } from './partitions/reactor-logs.ts'
 import type { ReactorSecurity } from './security/reactor-security.ts'
 import type { ReactorParts } from './reactor/reactor-parts.ts'
-import { nodePorts, type ReactorPorts } from './reactor/reactor-ports.ts'
+import type { ReactorPorts } from './reactor/reactor-ports.ts'
 import type { Actor } from '../runtime/actor.ts'
 import { type ActorContext, Unstartable } from '../runtime/actors/cell.ts'
 import { Credits } from '../runtime/credit.ts'
@@ -105,8 +105,6 @@ export function reactorProgram (
     }
   }
 }
-
-export const program: Program<ReactorInit> = reactorProgram(nodePorts)
 
 class Reactor {
   readonly #context: ThreadContext<ReactorInit>

@@ -1,7 +1,8 @@
 /** Builds command lines that the user can copy. */
+import { runsFromSources } from '../base/package-files.ts'
 
 /** How suggested commands start this program: with npm in a checkout, with npx if that was used, else by name. */
-export const programName = import.meta.filename.endsWith('.ts')
+export const programName = runsFromSources() || process.env.npm_lifecycle_script?.includes('scripts/ringmq.mjs')
   ? 'npm run -s ringmq --'
   : process.env.npm_command === 'exec'
   ? 'npx ringmq'

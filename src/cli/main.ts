@@ -1,4 +1,4 @@
-#!/usr/bin/env -S node --v8-pool-size=0 --no-concurrent-sparkplug
+#!/usr/bin/env node
 /**
  * The program's entry point. Its setup must run before any other module is loaded or any file is used, so the rest is
  * imported dynamically.
@@ -6,12 +6,15 @@
 import module from 'node:module'
 import { availableParallelism } from 'node:os'
 import { nodeProblem } from '../base/node-version.ts'
+import { applyV8Flags } from './v8-flags.ts'
 
 if (nodeProblem !== undefined) {
   console.error(nodeProblem)
   process.exit(1)
 }
 
+const args = process.argv.slice(2)
+applyV8Flags(args[0] === 'broker')
 module.enableCompileCache()
 
 // libuv reads this variable when its thread pool is first used. The pool does the file I/O of all threads, and its
@@ -22,7 +25,6 @@ process.env.UV_THREADPOOL_SIZE ??= String(Math.min(Math.max(16, 4 * availablePar
 process.env.MIMALLOC_ALLOW_THP ??= '0'
 
 // For `ringmq broker`, the other commands are not loaded, because they would stay in memory as long as it runs.
-const args = process.argv.slice(2)
 const { brokerProgram, runWith } = await import('./base-program.ts')
 const program = args[0] === 'broker' ? brokerProgram() : (await import('./program.ts')).buildProgram()
 process.exitCode = await runWith(program, args)

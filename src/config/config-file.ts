@@ -1,11 +1,11 @@
 /** Reads configuration files in YAML, which includes JSON. No other module uses the yaml package. */
-import { createRequire } from 'node:module'
 import type { Document, LineCounter, YAMLError } from 'yaml'
+import { loadPackage } from '../base/load-package.ts'
 import { suggestion } from '../base/text/nearest.ts'
 import { ConfigError, type Given, type Setting, shownValue } from './setting.ts'
 
 /** Loads the yaml package on first use, so that a broker configured only by flags does not pay for loading it. */
-const yaml = (): typeof import('yaml') => createRequire(import.meta.url)('yaml')
+const yaml = (): typeof import('yaml') => loadPackage('yaml')
 
 export interface ConfigFile {
   readonly text: string

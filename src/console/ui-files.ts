@@ -4,9 +4,9 @@
 import { readFile } from 'node:fs/promises'
 import { Hono } from 'hono'
 import { etag } from 'hono/etag'
+import { packageFile } from '../base/package-files.ts'
 
-/** The folder of the built web UI. This relative path works both from src/console and from dist/console. */
-const folder = new URL('../../dist/ui/', import.meta.url)
+const folder = packageFile('dist/ui/')
 
 const assetTypes = new Map([
   ['console.js', 'text/javascript; charset=utf-8'],

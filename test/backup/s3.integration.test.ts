@@ -47,7 +47,7 @@ t.test('S3', needsSeaweed, async t => {
     await running.run('produce orders lamp')
     const page = blocksOf('docs/operations/backup-s3.md', 'sh').map(({ code }) => code).join('\n')
     const script = [
-      'ringmq () { "$0" src/cli/main.ts "$@"; }',
+      'ringmq () { "$0" dist/cli/main.js "$@"; }',
       page.replace(/(AWS_\w+)=(\S+)/g, (_, name: string, shown: string) => `${name}=${server.env[name] ?? shown}`)
     ].join('\n')
     // The endpoint is set here too, so that no change to the page can send requests elsewhere.

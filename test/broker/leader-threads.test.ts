@@ -15,7 +15,7 @@ import { until } from '../until.ts'
 t.setTimeout(600_000)
 
 t.test('each of three threads gets a third of the partitions that one of three brokers leads', async t => {
-  const program = new URL('../threads/program.ts', import.meta.url)
+  const program = new URL('../threads/program-thread.ts', import.meta.url)
   const supervisor = await Supervisor.start({
     threads: 3,
     program,

@@ -1,7 +1,7 @@
 /** Runs the command line as users do: in a process of its own. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
+import { builtCommand } from '../../bench/start-command.ts'
 
 export interface Run {
   readonly code: number | null
@@ -9,7 +9,7 @@ export interface Run {
   readonly stderr: string
 }
 
-const main = join(import.meta.dirname, '../../src/cli/main.ts')
+const main = builtCommand()
 const withinMs = 300_000
 
 // NODE_OPTIONS may make every child load the test runner's hooks.

@@ -1,12 +1,13 @@
 /** Our own command line, as its users start it. */
 import { join } from 'node:path'
+import { builtCommand } from '../../bench/start-command.ts'
 import { projectRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
 import type { Client, Sample } from './client.ts'
 import { runOnFiles } from './line-process.ts'
 
 const node = join(projectRoot, 'node_modules/.bin/node')
-const main = join(projectRoot, 'src/cli/main.ts')
+const main = builtCommand()
 const withinMs = 120_000
 
 export const ringmq: Client = {

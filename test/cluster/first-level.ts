@@ -2,6 +2,7 @@
  * Makes brokers that know the first feature level alone out of this checkout, as `next-version.ts` makes newer ones.
  */
 import { registerHooks } from 'node:module'
+import '../from-sources.ts'
 
 const versions = new URL('../../src/base/versions.ts', import.meta.url).href
 const range = /(featureRange = \{ min: 1, max: )\d+/

@@ -3,6 +3,7 @@
  * descheduled for longer than that. Load it with `--import`.
  */
 import { registerHooks } from 'node:module'
+import '../from-sources.ts'
 
 const longer = { lingerMsMax: 7000, quietMs: 3000 }
 

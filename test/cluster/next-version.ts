@@ -5,6 +5,7 @@
  * changed: all that such a broker does follows from these two numbers.
  */
 import { registerHooks } from 'node:module'
+import '../from-sources.ts'
 
 const versions = new URL('../../src/base/versions.ts', import.meta.url).href
 /** What brokers speak with each other, and the feature levels. */

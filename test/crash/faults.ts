@@ -4,6 +4,7 @@
  * nothing of this.
  */
 import { writeSync } from 'node:fs'
+import '../from-sources.ts'
 import { Partition } from '../../src/actors/partition/partition.ts'
 import { faultWords } from './fault-words.ts'
 

@@ -277,7 +277,7 @@ t.test('npm installs it from git, with nothing but the tools and libraries of th
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     devDependencies: Record<string, string>
   }
-  const build = ['typescript-native', 'esbuild', 'preact', 'preact-iso', '@tanstack/virtual-core', 'uplot']
+  const build = ['typescript-native', 'rolldown', 'esbuild', 'preact', 'preact-iso', '@tanstack/virtual-core', 'uplot']
   const hasTypes = (name: string): boolean => name.startsWith('@types/') || name === '@aws-sdk/client-s3'
   const needed = Object.entries(manifest.devDependencies).filter(([name]) => build.includes(name) || hasTypes(name))
   writeFileSync(

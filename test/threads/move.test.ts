@@ -15,7 +15,7 @@ t.test('streams told from every thread arrive in order, each item once', async t
   const board = new Int32Array(new SharedArrayBuffer(256))
   const supervisor = await Supervisor.start({
     threads: 3,
-    program: new URL('program.ts', import.meta.url),
+    program: new URL('program-thread.ts', import.meta.url),
     init: { board: board.buffer },
     gateway: { type: 'network' },
     ringBytes: 4096
@@ -48,7 +48,7 @@ t.test('requests are answered, or refused and sent again, across moves', async t
   const board = new Int32Array(new SharedArrayBuffer(256))
   const supervisor = await Supervisor.start({
     threads: 2,
-    program: new URL('program.ts', import.meta.url),
+    program: new URL('program-thread.ts', import.meta.url),
     init: { board: board.buffer },
     gateway: { type: 'network' },
     ringBytes: 4096

@@ -15,7 +15,7 @@ async function start (
   const board = new SharedArrayBuffer(256)
   const supervisor = await Supervisor.start({
     threads: 2,
-    program: new URL('program.ts', import.meta.url),
+    program: new URL('program-thread.ts', import.meta.url),
     init: { board },
     gateway: { type: 'network' },
     ringBytes: 4096,

@@ -24,7 +24,7 @@ async function start (t: Test, options: Partial<SupervisorOptions> = {}): Promis
   const heard = new EventEmitter()
   const supervisor = await Supervisor.start({
     threads: 2,
-    program: new URL('program.ts', import.meta.url),
+    program: new URL('program-thread.ts', import.meta.url),
     init: { board },
     gateway: { type: 'network' },
     ringBytes: 4096,

@@ -4,6 +4,7 @@
  * shared a journal may reopen on any thread.
  */
 import { join } from 'node:path'
+import { entryUrl } from '../../base/package-files.ts'
 import { RealDisk } from '../../disk/disk.ts'
 import { JournalIndexes, type TicketGroups } from '../../log/journal/journal-indexes.ts'
 import type { ScanResult } from '../../log/recovery/scan.ts'
@@ -30,7 +31,7 @@ export class SharedScans {
     // The import's promise is not cached, so that an import that failed for lack of file descriptors is retried.
     const { Offload } = await import('../../runtime/threads/offload.ts')
     return await (this.#pool ??= new Offload({ threadsMax: this.#threadsMax, queueMax })).run(
-      new URL(`./scan-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url),
+      entryUrl('broker/main/scan-job'),
       'scan',
       scan.request
     )

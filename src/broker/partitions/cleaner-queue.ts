@@ -3,6 +3,7 @@
  * memory, so only a few may run in the whole broker at once. They use a helper thread of their own, so that the scans
  * for log recovery never wait behind them.
  */
+import { entryUrl } from '../../base/package-files.ts'
 import { Cleaning, type CleaningLimits } from '../../log/compaction/cleaning.ts'
 import type { Cleaner, CleanerTurn, StopFlag } from '../../log/compaction/round.ts'
 import type { Offload } from '../../runtime/threads/offload.ts'
@@ -87,7 +88,7 @@ export class CleanerQueue {
   }
 
   #offloaded (limits: CleaningLimits): CleanerTurn {
-    const url = new URL(`./cleaner-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
+    const url = entryUrl('broker/partitions/cleaner-job')
     const run = async <Result>(step: string, data?: unknown): Promise<Result> => {
       // The import's promise is not cached, so that an import that failed for lack of file descriptors is retried.
       const { Offload } = await import('../../runtime/threads/offload.ts')

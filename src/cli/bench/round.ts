@@ -7,6 +7,7 @@
  * ```
  */
 import { setTimeout } from 'node:timers/promises'
+import { entryUrl } from '../../base/package-files.ts'
 import type { HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
@@ -223,7 +224,7 @@ async function withThreads<T> (
   const offload = new Offload({ threadsMax: threads, queueMax: threads })
   const ended = new AbortController()
   const loads = Promise.all(Array.from({ length: threads }, async (_, thread) => {
-    const url = new URL(`./load-thread${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
+    const url = entryUrl('cli/bench/load-thread')
     const failure = await offload.run(url, 'runLoad', { ...load, thread, counts } satisfies ThreadLoad) as
       ConnectionFailure |
       undefined

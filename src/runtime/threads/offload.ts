@@ -3,7 +3,7 @@
  * demand and stops them when they are idle.
  */
 import { Piscina } from 'piscina'
-import { entryUrl } from './thread.ts'
+import { entryUrl } from '../../base/package-files.ts'
 
 export interface OffloadOptions {
   readonly threadsMax: number
@@ -25,7 +25,7 @@ export class Offload {
 
   constructor ({ threadsMax, queueMax, idleMs = 10_000 }: OffloadOptions) {
     this.#pool = new Piscina({
-      filename: entryUrl('offload-entry').href,
+      filename: entryUrl('runtime/threads/offload-entry').href,
       minThreads: 0,
       maxThreads: threadsMax,
       maxQueue: queueMax,

@@ -1,7 +1,8 @@
 /** The code that runs in a worker thread. Keeping it out of thread.ts saves the main thread from loading actor code. */
 import { flushCompileCache } from 'node:module'
 import { getHeapStatistics } from 'node:v8'
-import { MessageChannel, resourceLimits, type MessagePort } from 'node:worker_threads'
+import { MessageChannel, parentPort, resourceLimits, workerData } from 'node:worker_threads'
+import { assert } from '../../base/assert.ts'
 import { ActorSystem } from '../actors/actor-system.ts'
 import { Codecs } from '../codec.ts'
 import { HeapGuard } from './heap-guard.ts'
@@ -21,10 +22,10 @@ import {
 import { ownTaskId } from './thread-times.ts'
 import { beatWord, closedWord, taskIdWord, utilizationWord } from '../rings/thread-words.ts'
 
-/** Runs inside the worker: loads the program and serves the supervisor's calls. */
-export async function serveThread (data: unknown, port: MessagePort): Promise<void> {
-  const { placer, ...init } = data as WorkerData
-  const { program } = await import(init.program) as { program: Program }
+/** Runs the program in this worker thread, and serves the supervisor's calls. */
+export function serveThread<Init> (program: Program<Init>): void {
+  assert(parentPort !== null, 'this module must run in a worker thread')
+  const { placer, ...init } = workerData as WorkerData
   // Write the compile cache to disk now, so that threads that start later need not compile the same modules.
   flushCompileCache()
   const remote = remoteOf<SupervisorControl>(placer)
@@ -75,7 +76,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
   }
   const control: ThreadControl = {
     open: async programInit => {
-      opening = program.open({ ...context, init: programInit })
+      opening = program.open({ ...context, init: programInit as Init })
       running = await opening
     },
     update: async programInit => (await opening)?.update?.(programInit),
@@ -108,7 +109,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
       return clean
     }
   }
-  expose(control, port)
+  expose(control, parentPort)
 }
 
 function actorControl (

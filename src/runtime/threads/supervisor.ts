@@ -68,8 +68,8 @@ const closeCheckMs = 100
 
 export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly threads: number
-  /** URL of a module that exports a `program`. */
-  readonly program: URL | string
+  /** The threads' entry point, which passes the program to `serveThread`. */
+  readonly program: URL
   /** The program's start-up data, copied to each thread. If it is a promise, threads load their code meanwhile. */
   readonly init: unknown
   /**
@@ -340,13 +340,13 @@ export class Supervisor implements SupervisorControl {
   #spawn (slot: Slot): void {
     const { threads, program, limits = {}, resourceLimits, silentMs, startMs } = this.#options
     slot.thread = new Thread(
+      program,
       {
         thread: slot.index,
         threads,
         placement: this.placement.shared,
         words: this.#mesh.wordsOf(slot.index),
         links: this.#mesh.allEndsOf(slot.index),
-        program: String(program),
         beatMs: beatMsOf(silentMs),
         placeMs: startMs,
         limits

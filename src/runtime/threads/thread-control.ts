@@ -32,8 +32,6 @@ export interface ThreadInit {
   readonly placement: SharedArrayBuffer
   readonly words: SharedArrayBuffer
   readonly links: readonly LinkEnds[]
-  /** URL of a module that exports a `program`. */
-  readonly program: string
   readonly beatMs: number
   readonly placeMs: number
   readonly limits: Partial<SystemLimits>

@@ -42,7 +42,7 @@ export class Thread {
   #gone = false
   #error: Error | undefined
 
-  constructor (init: ThreadInit, placer: SupervisorControl, limits?: ResourceLimits) {
+  constructor (entry: URL, init: ThreadInit, placer: SupervisorControl, limits?: ResourceLimits) {
     this.thread = init.thread
     this.#words = new Int32Array(init.words)
     const { port1, port2 } = new MessageChannel()
@@ -53,7 +53,7 @@ export class Thread {
     // The environment variable enables the compile cache for the worker's very first module.
     const compileCache = getCompileCacheDir()
     const env = compileCache === undefined ? process.env : { ...process.env, NODE_COMPILE_CACHE: dirname(compileCache) }
-    this.#worker = new Worker(entryUrl('thread-entry'), {
+    this.#worker = new Worker(entry, {
       workerData,
       env,
       transferList: [port2],
@@ -127,9 +127,4 @@ export class Thread {
   terminate (): void {
     this.#worker.terminate().catch(() => {})
   }
-}
-
-/** Returns the URL of a sibling module, with this file's extension: `.ts` in a checkout, `.js` in a build. */
-export function entryUrl (name: string): URL {
-  return new URL(`./${name}${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
 }

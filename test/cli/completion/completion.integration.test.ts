@@ -4,13 +4,14 @@ import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { builtCommand } from '../../../bench/start-command.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
 
-const main = join(import.meta.dirname, '../../../src/cli/main.ts')
+const main = builtCommand()
 const broker = await openBroker(t)
 const client = await openClient(t, broker)
 for (const name of ['orders', 'order.lines', 'mails']) await createTopic(client, name)

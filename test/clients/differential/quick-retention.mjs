@@ -1,5 +1,6 @@
 /** Preloaded into brokers, it makes them check retention every second. RingMQ has no setting for that. */
 import { registerHooks } from 'node:module'
+import '../../from-sources.ts'
 
 registerHooks({
   load (url, context, nextLoad) {

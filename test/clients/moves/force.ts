@@ -6,6 +6,7 @@
 import { existsSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isMainThread, type MessagePort, threadId, workerData } from 'node:worker_threads'
+import '../../from-sources.ts'
 import { Connection } from '../../../src/net/connection.ts'
 import { Affinity } from '../../../src/net/kafka/moves/affinity.ts'
 import { ConnectionMoves, type Parcel } from '../../../src/net/kafka/moves/connection-moves.ts'

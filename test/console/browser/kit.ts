@@ -2,11 +2,11 @@
  * Chromium for tests of the console. A test fails on every error in the browser's console, every violation of the
  * content policy, every request to another origin, and every serious finding of axe-core in a state that it audits.
  */
-import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import axe from 'axe-core'
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core'
+import { useCurrentBuild } from '../../../scripts/build/current.mjs'
 
 /** A test or a benchmark, which closes what was opened for it. */
 export interface Owner {
@@ -34,7 +34,7 @@ const waitMsMax = 90_000
 
 /** Bundles the page from its current sources, and starts a browser that ends with the test. */
 export async function openBrowser (t: Owner): Promise<Browser> {
-  execFileSync(process.execPath, [join(import.meta.dirname, '../../../scripts/build-ui.mjs')])
+  useCurrentBuild()
   const browser = await chromium.launch({
     executablePath,
     args: [

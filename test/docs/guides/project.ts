@@ -1,8 +1,8 @@
-/** A reader's project, in which the package is installed. Compiled commands start much faster than the sources. */
-import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+/** A reader's project, in which the package is installed. */
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runProgram } from '../../../bench/process-stats.ts'
+import { useCurrentBuild } from '../../../scripts/build/current.mjs'
 import { root } from '../pages.ts'
 
 let installed: Promise<string> | undefined
@@ -18,17 +18,9 @@ async function install (): Promise<string> {
   symlinkSync(join(root, 'node_modules'), join(parent, 'node_modules'))
   const project = join(parent, 'project')
   const [ringmq, bin] = [join(project, 'node_modules/ringmq'), join(project, 'node_modules/.bin')]
-  // The checkout's own `dist` may be out of date.
-  const flags = ['-p', 'tsconfig.build.json', '--noCheck', '--declaration', 'false', '--outDir', join(ringmq, 'dist')]
-  await runProgram(process.execPath, ['node_modules/typescript-native/bin/tsc', ...flags], {
-    cwd: root,
-    withinMs: 300_000
-  })
-  for (const path of ['package.json', 'dist/ui'].filter(path => existsSync(join(root, path)))) {
-    cpSync(join(root, path), join(ringmq, path), { recursive: true })
-  }
-  mkdirSync(bin)
-  chmodSync(join(ringmq, 'dist/cli/main.js'), 0o755)
+  useCurrentBuild()
+  mkdirSync(bin, { recursive: true })
+  symlinkSync(root, ringmq)
   symlinkSync(join(ringmq, 'dist/cli/main.js'), join(bin, 'ringmq'))
   symlinkSync(process.execPath, join(bin, 'node'))
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')

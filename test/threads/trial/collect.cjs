@@ -5,8 +5,8 @@ const { writeSync } = require('node:fs')
 const { isMainThread, threadId } = require('node:worker_threads')
 
 function collect () {
-  require(`${process.env.COMPILED_ROOT}/src/runtime/threads/start-garbage.js`).collectStartGarbage()
-  require(`${process.env.COMPILED_ROOT}/src/linux/trim-memory.js`).trimMemory()
+  require(`${process.env.COMPILED_ROOT}/dist/runtime/threads/start-garbage.js`).collectStartGarbage()
+  require(`${process.env.COMPILED_ROOT}/dist/linux/trim-memory.js`).trimMemory()
   writeSync(1, `thread ${threadId} has collected\n`)
 }
 

@@ -2,7 +2,6 @@
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import type { RingMQ } from '../../../src/client/index.ts'
 import type { SecurityFolder } from '../../security/kit.ts'
-import type { Sdk } from './compile.ts'
 import type { Ledger, Recipient } from './ledger.ts'
 
 export const topic = 'events'
@@ -17,7 +16,7 @@ const waves = 2
 const delayMs = 1000
 
 export interface LoadOptions {
-  readonly sdk: Sdk
+  readonly sdk: typeof import('../../../src/client/index.ts') & typeof import('../../../src/jobs/index.ts')
   readonly address: string
   /** Undefined without TLS. */
   readonly security: SecurityFolder | undefined

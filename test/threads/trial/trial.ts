@@ -3,8 +3,9 @@
  * many threads, but it shows their results, their memory and where the work lands.
  * All rounds share one data folder, and each starts the broker anew.
  */
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import type { Test } from 'tap'
+import { builtCommand } from '../../../bench/start-command.ts'
 import { projectRoot } from '../../../bench/harness.ts'
 import { memoryOfProcess } from '../../../bench/process-stats.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
@@ -12,7 +13,6 @@ import { BrokerProcess } from '../../crash/broker-process.ts'
 import { securityFolder } from '../../security/kit.ts'
 import { metricIn, securityFlags } from '../../security/trials/stage.ts'
 import { until } from '../../until.ts'
-import { compile } from './compile.ts'
 import { Ledger, Recipient } from './ledger.ts'
 import { Load, partitions, topic } from './load.ts'
 
@@ -32,8 +32,10 @@ export const roundMsMax = 600_000
 
 /** @param checkout  the one whose broker and SDK run */
 export async function runTrial (t: Test, rounds: readonly Round[], checkout = projectRoot): Promise<void> {
-  const root = await temporaryFolder(t)
-  const sdk = await compile(checkout, root)
+  const root = resolve(checkout)
+  builtCommand(root)
+  // The checkout's own SDK is used, because where the work lands depends on both sides.
+  const sdk = { ...await import(join(root, 'dist/jobs/index.js')), ...await import(join(root, 'dist/client/index.js')) }
   const env = {
     NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'collect.cjs'))}`,
     COMPILED_ROOT: root,

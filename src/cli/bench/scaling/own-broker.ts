@@ -1,9 +1,12 @@
 /** Runs a local `ringmq broker` for one measurement. Its parent process, keeper.ts, cleans up after it. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, rmSync } from 'node:fs'
-import { extname, join } from 'node:path'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { entryUrl } from '../../../base/package-files.ts'
+import { brokerV8Flags } from '../../v8-flags.ts'
 import type { HostPort } from '../../../base/address.ts'
 import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
 import { CliError, exitCode } from '../../failure.ts'
@@ -24,7 +27,7 @@ export async function withOwnBroker<T> (
 ): Promise<T> {
   const name = `the broker with ${plural(threads, 'thread')}`
   const folder = join(plan.dir, `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 12)}`)
-  const entry = join(import.meta.dirname, `./keeper${extname(import.meta.filename)}`)
+  const entry = fileURLToPath(entryUrl('cli/bench/scaling/keeper'))
   const keeper = spawn(process.execPath, [entry, folder, ...brokerArguments(threads, folder, plan)], {
     // The cleanup process (keeper.ts) gets its own process group, to survive if this command's group is killed.
     detached: true,
@@ -66,9 +69,7 @@ export async function withOwnBroker<T> (
 }
 
 function brokerArguments (threads: number, folder: string, { flush, threadAddresses }: Plan): string[] {
-  const main = join(import.meta.dirname, '..', '..', `main${extname(import.meta.filename)}`)
-  // Pass the Node.js flags from the main script's shebang line, so that the broker runs like an installed one.
-  const nodeFlags = readFileSync(main, 'utf8').split('\n', 1)[0]!.match(/--\S+/g) ?? []
+  const main = fileURLToPath(entryUrl('cli/main'))
   const settings = {
     threads,
     'thread-addresses': threadAddresses,
@@ -80,7 +81,7 @@ function brokerArguments (threads: number, folder: string, { flush, threadAddres
     'http-console': 'off',
     'logging-level': 'error'
   }
-  return [...nodeFlags, main, 'broker', ...Object.entries(settings).map(([name, value]) => `--${name}=${value}`)]
+  return [...brokerV8Flags, main, 'broker', ...Object.entries(settings).map(([name, value]) => `--${name}=${value}`)]
 }
 
 function killGroup (leader: number): void {

@@ -4,6 +4,7 @@
  * machine. If `FREE_CORES` is set, it replaces the count of free cores.
  */
 import { isMainThread } from 'node:worker_threads'
+import '../../../from-sources.ts'
 import { Traffic } from '../../../../src/actors/partition/traffic.ts'
 import { IdleCores } from '../../../../src/linux/idle-cores.ts'
 

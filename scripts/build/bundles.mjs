@@ -1,0 +1,83 @@
+/**
+ * Bundles what a thread or process starts with, because loading hundreds of modules takes longer than running them.
+ * Packages stay outside the bundles, and names are not shortened, so that stack traces stay readable.
+ */
+import { isAbsolute, join, normalize } from 'node:path'
+import { build } from 'rolldown'
+
+/**
+ * The entry points, each with the sets of modules that it loads together. A set includes its static imports. Without
+ * the sets, every lazy import would cut the code that it shares with them into further small files.
+ */
+const programs = {
+  'broker/reactor-thread': {
+    reactor: ['broker/reactor-thread'],
+    controller: ['broker/reactor/control-actors']
+  },
+  'cli/main': {
+    main: ['cli/main'],
+    arguments: ['cli/base-program'],
+    broker: ['cli/base-program', 'broker/broker', 'broker/main/open-directory'],
+    client: ['cli/program', 'client/cluster/cluster', 'cli/profiles/target', 'cli/profiles/profile']
+  },
+  'console/main': {
+    main: ['console/main'],
+    server: ['console/child', 'console/api/app', 'console/ui-files']
+  }
+}
+
+/** Every file lies two folders below the package's root, which src/base/package-files.ts relies on. */
+export async function bundlePrograms (root, folder) {
+  const source = name => join(root, 'src', `${name}.ts`)
+  const bundle = (input, output) =>
+    build({
+      cwd: root,
+      input,
+      preserveEntrySignatures: output.format === 'cjs' ? 'strict' : false,
+      platform: 'node',
+      external: name => !name.startsWith('.') && !isAbsolute(name),
+      transform: { target: 'node22.15' },
+      checks: { ineffectiveDynamicImport: false, pluginTimings: false },
+      output: { dir: folder, minify: false, minifyInternalExports: false, comments: false, ...output }
+    })
+
+  for (const [entry, sets] of Object.entries(programs)) {
+    await bundle(
+      { [entry]: source(entry) },
+      {
+        // With the hash, a running broker can never load a file of another build.
+        chunkFileNames: `bundles/${entry.split('/')[0]}-[name]-[hash].js`,
+        codeSplitting: { groups: [{ name: chunkNamer(sets, source), includeDependenciesRecursively: false }] }
+      }
+    )
+  }
+  // Jest cannot load ES modules without a flag. Node.js itself never uses these files.
+  await bundle(
+    { index: source('index'), client: source('client/index'), jobs: source('jobs/index') },
+    {
+      format: 'cjs',
+      dynamicImportInCjs: false,
+      entryFileNames: 'cjs/[name].cjs',
+      chunkFileNames: 'cjs/[name]-[hash].cjs'
+    }
+  )
+}
+
+/** Returns a function that names a module's chunk after the sets that contain it. */
+function chunkNamer (sets, source) {
+  let members
+  return (id, context) => {
+    // An entry point may await a lazy import, which would hang if it imported the entry point's own chunk.
+    if (context.getModuleInfo(id)?.isEntry) return null
+    members ??= Object.entries(sets).map(([name, roots]) => {
+      const ids = new Set(roots.map(source))
+      for (const member of ids) {
+        for (const imported of context.getModuleInfo(member).importedIds) if (isAbsolute(imported)) ids.add(imported)
+      }
+      return { name, ids }
+    })
+    const names = members.filter(({ ids }) => ids.has(normalize(id))).map(({ name }) => name)
+    // The first set is always loaded, so nothing is gained by dividing it.
+    return names[0] === members[0].name ? names[0] : names.join('-') || null
+  }
+}

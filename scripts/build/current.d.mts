@@ -1,0 +1,3 @@
+export const root: string
+export function isCurrent (): boolean
+export function useCurrentBuild (): void

@@ -1,0 +1,35 @@
+/** Bundles the console's page with its libraries' licence notices. It uses esbuild, which also bundles CSS. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { build } from 'esbuild'
+
+export async function bundlePage (root, folder) {
+  const outdir = join(folder, 'ui')
+  const { metafile } = await build({
+    absWorkingDir: root,
+    entryPoints: [
+      { in: 'src/ui/main.tsx', out: 'console' },
+      { in: 'src/ui/styles/console.css', out: 'console' },
+      { in: 'src/ui/index.html', out: 'index' },
+      { in: 'src/ui/icon.svg', out: 'icon' }
+    ],
+    loader: { '.html': 'copy', '.svg': 'copy' },
+    outdir,
+    bundle: true,
+    minify: true,
+    format: 'esm',
+    target: ['chrome123', 'firefox128', 'safari17.5'],
+    banner: { js: '/*! The licences of the bundled libraries are in licenses.txt. */' },
+    metafile: true
+  })
+
+  const packages = new Set(
+    Object.keys(metafile.inputs).flatMap(path => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [])
+  )
+  const notices = [...packages].sort().map(folder => {
+    const { name, version } = JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
+    return `${name} ${version}\n\n${readFileSync(join(root, folder, 'LICENSE'), 'utf8').trim()}\n`
+  })
+
+  writeFileSync(join(outdir, 'licenses.txt'), notices.join(`\n${'-'.repeat(80)}\n\n`))
+}
