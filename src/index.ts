@@ -7,7 +7,6 @@
 // The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
 import type { ListenerEntry } from './config/listeners.ts'
-import { brokerNodeProblem } from './base/node-version.ts'
 import { copyArgument } from './base/copy-argument.ts'
 import type { BoundListener, Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
@@ -26,14 +25,13 @@ export type { BoundListener, Broker, BrokerClock, BrokerHooks, BrokerOptions, Li
  * process alive until it is closed.
  *
  * @throws ConfigError  if a setting is invalid
- * @throws Error        if Node.js is older than 24.6, or the port or the folder cannot be used; the message says why
+ * @throws Error        if the port or the folder cannot be used; the message says why
  *
  * @example
  * await using broker = await startBroker({ dataDir: 'memory', port: 0 })
  * // … new Kafka({ brokers: [broker.address] }) …
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
-  if (brokerNodeProblem !== undefined) throw new Error(brokerNodeProblem)
   options = copyArgument(options)
   const [broker, { optionWarnings }] = await Promise.all([
     import('./broker/broker.ts'),

@@ -5,12 +5,7 @@
 const [major, minor] = process.versions.node.split('.').map(Number) as [number, number]
 const advice = `\`npm install node\` brings one (this is ${process.version})`
 
-/** An error message if Node is too old for clients and the job library. Node added Zstandard in 22.15 and 23.8. */
+/** An error message if Node is too old. Node added Zstandard in 22.15 and 23.8. */
 export const nodeProblem: string | undefined = major > 23 || (major >= 22 && minor >= (major === 22 ? 15 : 8))
   ? undefined
-  : `RingMQ needs Node ${major === 23 ? '23.8' : '22.15'} or newer, and its broker 24.6 or newer; ${advice}`
-
-/** Why a broker cannot run here, or undefined if it can. */
-export const brokerNodeProblem: string | undefined = major > 24 || (major === 24 && minor >= 6)
-  ? undefined
-  : `RingMQ's broker needs Node 24.6 or newer, although its clients run on 22.15; ${advice}`
+  : `RingMQ needs Node ${major === 23 ? '23.8' : '22.15'} or newer; ${advice}`

@@ -30,7 +30,7 @@ import type { PeerCalls } from '../discovery/peer-calls.ts'
 import { watchFolder } from './main/folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
-import { advertisedAddresses, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
+import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/http/console/local-socket.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
@@ -174,7 +174,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const stopped = new AbortController()
   const mayMissJobs = hooks.mayMissJobs === true
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
-  const heldPorts = new DisposableStack()
+  const heldPorts = new HeldPorts()
   const mainMetrics = new MetricRow(words, 0)
   const watchParts = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal }
   const securityFiles = watchSecurityFiles(config, watchParts).then(async files => {
@@ -320,7 +320,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     await log.close()
     throw error
   } finally {
-    heldPorts.dispose()
+    heldPorts.release()
   }
 }
 
@@ -350,7 +350,7 @@ async function findPlace (
     sizing: Sizing
     mayMissJobs: boolean
     lowerSecurity: boolean
-    heldPorts: DisposableStack
+    heldPorts: HeldPorts
     logger: Logger
     signal: AbortSignal
     onProgress: ((text: string) => void) | undefined

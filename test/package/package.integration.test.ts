@@ -142,7 +142,7 @@ function oldNode (): string[] {
 
 t.test('an old Node.js is named, with the way out', async t => {
   const [node, ...flags] = oldNode() as [string, ...string[]]
-  const advice = /RingMQ needs Node 22\.15 or newer, and its broker 24\.6 or newer; `npm install node` brings one/
+  const advice = /RingMQ needs Node 22\.15 or newer; `npm install node` brings one/
   for (const text of [
     "import 'ringmq'",
     "import 'ringmq/jobs'",

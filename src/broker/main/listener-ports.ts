@@ -22,12 +22,25 @@ export interface ReservedListener {
   readonly isExclusive?: boolean
 }
 
+/** Collects the handles that keep the ports reserved, because seconds may pass before the threads listen. */
+export class HeldPorts {
+  readonly #handles: Disposable[] = []
+
+  add (handle: Disposable | undefined): Disposable | undefined {
+    if (handle !== undefined) this.#handles.push(handle)
+    return handle
+  }
+
+  release (): void {
+    for (const handle of this.#handles.splice(0)) handle[Symbol.dispose]()
+  }
+}
+
 export interface ReserveOptions {
   readonly threads: number
   /** Whether the broker may start without `jobs_port`. */
   readonly mayMissJobs: boolean
-  /** Collects the handles that keep the ports reserved, because seconds may pass before the threads listen. */
-  readonly heldPorts: DisposableStack
+  readonly heldPorts: HeldPorts
   readonly logger: Logger
 }
 
@@ -52,7 +65,7 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
         throw explained(error, listener, wanted)
       })
       owners.set(port, ownerName(listener))
-      if (wanted === 0) heldPorts.use(holdPort(bind.host, port))
+      if (wanted === 0) heldPorts.add(holdPort(bind.host, port))
       return port
     }
     try {
@@ -63,7 +76,7 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
       // So a broker may use that option only if it gets a lock. Take the lock before checking the port, because its
       // previous holder is listening by then. With two threads, only one listens, so no lock is needed.
       const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 2 &&
-        heldPorts.use(await claimSharing(bind.port)) === undefined
+        heldPorts.add(await claimSharing(bind.port)) === undefined
       const port = await reserve(bind.port)
       const threadPorts: number[] = []
       for (const wanted of wantedThreadPorts(listener, threads, owners)) threadPorts.push(await reserve(wanted))

@@ -16,7 +16,6 @@ import {
 import { settingGroups } from '../../config/setting-groups.ts'
 import { type Setting, withoutEffect } from '../../config/setting.ts'
 import { type Command, Option } from 'commander'
-import { brokerNodeProblem } from '../../base/node-version.ts'
 import { collectStartGarbage } from '../../runtime/threads/start-garbage.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -62,7 +61,6 @@ export function loadBrokerConfig (flags: BrokerFlags, file: ConfigFile | undefin
 }
 
 export async function runBroker (flags: BrokerFlags): Promise<void> {
-  if (brokerNodeProblem !== undefined) throw new CliError(brokerNodeProblem)
   const { config, given, warnings } = loadBrokerConfig(
     flags,
     typeof flags.config === 'string' ? readConfigFile(flags.config) : undefined

@@ -52,10 +52,4 @@ export async function testOnNode22 (t: Test, app: string): Promise<void> {
       output: 'hello\n'
     })
   })
-
-  await t.test('a broker says that it needs more', async t => {
-    const refusal = { code: 1, output: /broker needs Node 24\.6 or newer, .* \(this is v22\.15\.0\)/ }
-    t.match(await runOnNode22(app, [cli, 'broker', '--bind-port', '0']), refusal)
-    t.match(await runOnNode22(app, ['-e', "require('ringmq').startBroker({ dataDir: 'memory', port: 0 })"]), refusal)
-  })
 }

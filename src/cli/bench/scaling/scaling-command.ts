@@ -2,7 +2,6 @@
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { formatAddress, type HostPort } from '../../../base/address.ts'
-import { brokerNodeProblem } from '../../../base/node-version.ts'
 import { brokerFlag } from '../../command-line.ts'
 import { CliError, describeFailure } from '../../failure.ts'
 import { printJson, printLine, printNote } from '../../terminal/output.ts'
@@ -31,7 +30,6 @@ const warming = { warmUpsPerRun: 5, runsMax: 8, steadyGain: 1.05 }
 const chartColumnsMax = 100
 
 export async function benchScaling (flags: ScalingFlags): Promise<void> {
-  if (brokerNodeProblem !== undefined) throw new CliError(brokerNodeProblem)
   const plan = planScaling(flags, availableParallelism())
   const { compare } = plan.steps[0]!
   if (compare !== undefined) {

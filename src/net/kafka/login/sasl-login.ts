@@ -72,7 +72,7 @@ export class SaslLogin implements SessionLogin {
   /** Who the client is if it skips SASL, for example the user in its certificate. Undefined if SASL is required. */
   readonly #implied: Caller | undefined
   /** Everything that the connection must undo when it closes. */
-  readonly #cleanups = new DisposableStack()
+  readonly #cleanups: Array<() => void> = []
   #leaveStrangers: (() => void) | undefined
   #isLoggedIn = false
   #strangerRequests = 0
@@ -158,7 +158,7 @@ export class SaslLogin implements SessionLogin {
 
   closed (): void {
     this.endDeadline()
-    this.#cleanups.dispose()
+    while (this.#cleanups.length > 0) this.#cleanups.pop()!()
   }
 
   get #remainingMs (): number {
@@ -295,7 +295,7 @@ export class SaslLogin implements SessionLogin {
   #lendAs ({ principal, mechanism }: Caller): void {
     const { memory } = this.#parts
     this.#memory.pool = mechanism === 'none' ? memory.whole : memory.join(principal)
-    if (mechanism !== 'none') this.#cleanups.defer(() => memory.leave(principal))
+    if (mechanism !== 'none') this.#cleanups.push(() => memory.leave(principal))
   }
 
   /** Marks the connection as logged in. If it is over a connection limit, closes it instead and returns false. */
@@ -311,12 +311,12 @@ export class SaslLogin implements SessionLogin {
     const { logins, gateway: { audit } } = this.#parts
     this.#session.caller = caller
     this.#isLoggedIn = true
-    this.#cleanups.defer(logins.watch(caller, reason => connection.destroy(reason)))
+    this.#cleanups.push(logins.watch(caller, reason => connection.destroy(reason)))
     const where = { host: caller.host, listener: listener.name }
     if (listener.tls === 'expected' && !caller.isTls) {
-      this.#cleanups.defer(audit.insecure({ kind: 'plaintext-client', ...where }))
+      this.#cleanups.push(audit.insecure({ kind: 'plaintext-client', ...where }))
     }
-    if (caller.mechanism === 'none') this.#cleanups.defer(audit.insecure({ kind: 'anonymous-client', ...where }))
+    if (caller.mechanism === 'none') this.#cleanups.push(audit.insecure({ kind: 'anonymous-client', ...where }))
     const failure = isSurplus && caller.principal !== adminPrincipal
       ? surplusReason
       : throttle?.logIn(caller.principal)
