@@ -65,6 +65,10 @@ const trial: Choices = {
     about: 'checks the HTTP API against its OpenAPI document with Schemathesis',
     command: 'test/console/api/contract/run.ts'
   },
+  platforms: {
+    about: 'runs the packed package on other runtimes and systems, and under test runners and bundlers',
+    command: 'test/platforms/run.ts'
+  },
 
   crash: { about: 'kills, floods and fills a broker under load', command: 'test/crash/run.ts' },
   cluster: {
