@@ -38,7 +38,10 @@ export async function bundlePrograms (root, folder) {
       external: name => !name.startsWith('.') && !isAbsolute(name),
       transform: { target: 'node22.15' },
       checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-      output: { dir: folder, minify: false, minifyInternalExports: false, comments: false, ...output }
+      output: {
+ dir: folder, minify: false, minifyInternalExports: false, comments: false,
+// Each thread keeps the text, and one character beyond Latin-1 would double its size.
+charset: 'ascii', ...output }
     })
 
   for (const [entry, sets] of Object.entries(programs)) {
