@@ -16,8 +16,6 @@ type Choices = Readonly<Record<string, Program | Series>>
 
 /** Simulations make many short-lived objects, which a larger young generation collects less often. */
 const largeYoungHeap = '--max-semi-space-size=64'
-/** kafkajs sets timers with negative delays. */
-const quietTimers = '--disable-warning=TimeoutNegativeWarning'
 
 const trial: Choices = {
   clients: {
@@ -73,7 +71,7 @@ const trial: Choices = {
   crash: { about: 'kills, floods and fills a broker under load', command: 'test/crash/run.ts' },
   cluster: {
     about: 'breaks a cluster of real processes while clients work on it',
-    command: `${quietTimers} test/cluster/run.ts`
+    command: 'test/cluster/run.ts'
   },
   disks: {
     about: "cuts a file system's power, fails its writes and fills it; needs root",
@@ -81,11 +79,11 @@ const trial: Choices = {
   },
   upgrade: {
     about: 'upgrades three brokers of the last version while consumers of six clients wait',
-    command: `${quietTimers} test/clients/upgrade/run.ts`
+    command: 'test/clients/upgrade/run.ts'
   },
   backup: {
     about: 'backs up a cluster under load and faults, and restores and checks every backup',
-    command: `${quietTimers} test/backup/trial/run.ts`
+    command: 'test/backup/trial/run.ts'
   },
   deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
   kubernetes: {
@@ -102,11 +100,11 @@ const trial: Choices = {
   },
   threads: {
     about: 'runs all kinds of work on many threads, and checks results and memory',
-    command: `${quietTimers} test/threads/trial/run.ts`
+    command: 'test/threads/trial/run.ts'
   },
   moves: {
     about: 'forces 100,000 moves of connections between threads, under five clients',
-    command: `${quietTimers} test/clients/moves/run.ts`
+    command: 'test/clients/moves/run.ts'
   },
   balance: {
     about: 'overloads one of four threads, with and without a free core; its CPU quota needs root',
@@ -156,7 +154,7 @@ const bench: Choices = {
   compare: { about: "the broker's CPU time beside an earlier commit's", command: 'bench/compare.ts' },
   'compare-sdk': { about: "the SDK's CPU time beside an earlier commit's", command: 'bench/compare-sdk.ts' },
   peers: { about: 'one broker beside Apache Kafka, Redis, NATS and others', command: 'bench/peers/run.ts' },
-  cluster: { about: 'three brokers beside Apache Kafka and NATS', command: `${quietTimers} bench/cluster/run.ts` },
+  cluster: { about: 'three brokers beside Apache Kafka and NATS', command: 'bench/cluster/run.ts' },
   security: { about: 'the cost of TLS, logins and ACLs beside Apache Kafka', command: 'bench/security.ts' },
   compaction: { about: 'compacting a topic, beside Apache Kafka', command: 'bench/compaction/run.ts' },
   delayed: { about: 'delayed messages beside beanstalkd and BullMQ', command: 'bench/delayed/run.ts' },

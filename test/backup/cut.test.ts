@@ -1,5 +1,4 @@
 /** Cuts of one broker with several threads. */
-import kafkajs from 'kafkajs'
 import t from 'tap'
 import { type Cut, TopicDeleted } from '../../src/backup/source.ts'
 import { decode } from '../../src/base/encoding/msgpack.ts'
@@ -10,6 +9,7 @@ import { ErrorCode } from '../../src/domain/error-code.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { append, batchOf, createTopic, deleteTopic } from '../broker/requests.ts'
+import kafkajs from '../kafkajs.ts'
 import { until } from '../until.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 

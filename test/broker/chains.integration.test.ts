@@ -1,5 +1,4 @@
 /** Consume, process, produce: offsets that count with the transaction in which the results are. */
-import kafkajs, { type Consumer, type Kafka } from 'kafkajs'
 import t from 'tap'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import type { Broker } from '../../src/index.ts'
@@ -8,6 +7,7 @@ import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
 import { txnOffsetCommit } from '../../src/protocol/apis/txn-offset-commit.ts'
+import kafkajs, { type Consumer, type Kafka } from '../kafkajs.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from './raw-client.ts'

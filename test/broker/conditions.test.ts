@@ -1,9 +1,9 @@
 /** Conditions and chains through a whole broker in virtual time, from the SDK and from kafkajs. */
-import kafkajs from 'kafkajs'
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { readRecords } from '../../src/record/records.ts'
 import { batchBytesOf, batchHeaderBytes, recordCountOf } from '../../src/record/record-batch.ts'
+import kafkajs from '../kafkajs.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient } from './kit.ts'
 import { createTopic, fetchFrom, messagesOf, partitionsOf } from './requests.ts'

@@ -1,7 +1,7 @@
 /** Delayed messages inside transactions, through a whole broker that is restarted in between. */
-import kafkajs, { type Kafka, type Transaction } from 'kafkajs'
 import t from 'tap'
 import { type Broker, startBroker } from '../../src/index.ts'
+import kafkajs, { type Kafka, type Transaction } from '../kafkajs.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 import { temporaryFolder } from './kit.ts'

@@ -1,5 +1,4 @@
 /** Transactions, `sendfile` and the death of a thread, while a broker moves connections after nearly every request. */
-import kafkajs from 'kafkajs'
 import t, { type Test } from 'tap'
 import { Client } from '../../bench/loads/client.ts'
 import { TransactionalProducer } from '../../bench/loads/kafka-transactions.ts'
@@ -9,6 +8,7 @@ import { ffiProblem } from '../../src/linux/ffi.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import type { Death } from '../clients/moves/force.ts'
 import { ForcedBroker } from '../clients/moves/forced-broker.ts'
+import kafkajs from '../kafkajs.ts'
 import { expectsSendfile } from '../linux/kit.ts'
 import { until } from '../until.ts'
 import { RawClient } from './raw-client.ts'

@@ -1,8 +1,8 @@
 /** Transactions through a whole broker, from InitProducerId to a reader of committed messages. */
-import kafkajs, { type Kafka } from 'kafkajs'
 import t from 'tap'
 import type { Broker } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
+import kafkajs, { type Kafka } from '../kafkajs.ts'
 import { until } from '../until.ts'
 import { openBroker } from './kit.ts'
 import { RawClient } from './raw-client.ts'

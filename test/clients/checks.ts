@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
-import { Kafka, type KafkaConfig, logLevel } from 'kafkajs'
+import { Kafka, type KafkaConfig, logLevel } from '../kafkajs.ts'
 import { type Client, type Member, type Sample, type Target, until } from './client.ts'
 import { storedBatches } from './stored-batches.ts'
 import { sha256OfFile, type TextFile } from './text-file.ts'

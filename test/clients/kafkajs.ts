@@ -5,6 +5,7 @@ import { createReadStream, createWriteStream } from 'node:fs'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { Codec, compress, decompress } from '../../src/record/compression.ts'
 import kafkajs, {
   type IHeaders,
   type KafkaConfig,
@@ -12,8 +13,7 @@ import kafkajs, {
   type Message,
   type SASLOptions,
   type Transaction
-} from 'kafkajs'
-import { Codec, compress, decompress } from '../../src/record/compression.ts'
+} from '../kafkajs.ts'
 import { quietKafka } from './checks.ts'
 import { type Client, type Isolation, Member, type Sample, type Target } from './client.ts'
 import { nodeTlsOptions } from './login-settings.ts'

@@ -4,8 +4,8 @@
  * see.
  */
 import { Producer as PlatformaticProducer } from '@platformatic/kafka'
-import kafkajs, { type Consumer, type Producer } from 'kafkajs'
 import type { RandomSource } from '../../src/base/prng.ts'
+import kafkajs, { type Consumer, type Producer } from '../kafkajs.ts'
 import { sleep } from './cluster-client.ts'
 import { type History, textOf, valueIn } from './history.ts'
 import { Pulse } from './pulse.ts'

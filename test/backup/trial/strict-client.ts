@@ -1,6 +1,6 @@
 /** A kafkajs client that never retries, so it reports every error that other clients would hide. */
-import kafkajs from 'kafkajs'
 import { type Rig, waitMsMax } from '../../ecosystem/rig.ts'
+import kafkajs from '../../kafkajs.ts'
 import { Loop } from './load.ts'
 
 const topic = 'strict'

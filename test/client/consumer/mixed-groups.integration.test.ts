@@ -1,7 +1,7 @@
 /** The SDK shares a group with kafkajs, whichever of them leads it. */
 import { once } from 'node:events'
-import kafkajs, { type PartitionAssigner } from 'kafkajs'
 import t, { type Test } from 'tap'
+import kafkajs, { type PartitionAssigner } from '../../kafkajs.ts'
 import { until } from '../../until.ts'
 import { connect, group, openNumbers, put } from '../consumer-kit.ts'
 

@@ -1,8 +1,8 @@
 /** Spans of a real OpenTelemetry SDK, and traces that go through a real broker. */
 import { context, propagation, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
-import { Kafka, logLevel } from 'kafkajs'
 import t from 'tap'
 import { type ConsumedMessage, type RetriedMessage, RingMQError } from '../../../src/index.ts'
+import { Kafka, logLevel } from '../../kafkajs.ts'
 import { until } from '../../until.ts'
 import { group, openNumbers } from '../consumer-kit.ts'
 import { run } from '../retries/kit.ts'

@@ -2,7 +2,7 @@
  * Copies a topic with kafkajs, in transactions with the group's offsets: BROKERS INPUT OUTPUT GROUP ID. Ends at the
  * first error: the next one begins at the committed offsets.
  */
-import kafkajs from 'kafkajs'
+import kafkajs from '../../kafkajs.ts'
 
 const [brokers, input, output, groupId, transactionalId] = process.argv.slice(2)
 const kafka = new kafkajs.Kafka({ clientId: 'chain', brokers: brokers.split(','), logLevel: kafkajs.logLevel.NOTHING })

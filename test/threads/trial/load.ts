@@ -1,6 +1,6 @@
 /** The clients of one round. All have default settings, and together they treat all partitions alike. */
-import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import type { RingMQ } from '../../../src/client/index.ts'
+import { Kafka, logLevel, Partitioners } from '../../kafkajs.ts'
 import type { SecurityFolder } from '../../security/kit.ts'
 import type { Ledger, Recipient } from './ledger.ts'
 
