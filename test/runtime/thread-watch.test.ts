@@ -28,7 +28,7 @@ function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined, g
 }
 
 t.test('time in which a thread waits for a core is no silence, up to a bound', async t => {
-  t.equal(secondsToReport(() => undefined), 5, 'the system does not tell')
+  t.equal(secondsToReport(() => undefined), 60, 'the system does not tell')
   t.equal(secondsToReport(now => ({ isRunnable: true, ranMs: now, waitedMs: 0 })), 5, 'it spins')
   t.equal(secondsToReport(() => ({ isRunnable: false, ranMs: 1, waitedMs: 0 })), 5, 'it is blocked')
   t.equal(secondsToReport(now => ({ isRunnable: true, ranMs: now / 10, waitedMs: 0 })), 41, 'it gets a tenth of a core')
@@ -37,7 +37,7 @@ t.test('time in which a thread waits for a core is no silence, up to a bound', a
 })
 
 t.test('stalls of the watchdog itself neither count as silence nor hide it', async t => {
-  t.equal(secondsToReport(() => undefined, [1000, 1000, 10_000]), 25)
+  t.equal(secondsToReport(() => ({ isRunnable: false, ranMs: 1, waitedMs: 0 }), [1000, 1000, 10_000]), 25)
 })
 
 t.test('the kernel reports this thread as running', { skip: !existsSync('/proc/self/schedstat') }, async t => {

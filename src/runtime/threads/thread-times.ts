@@ -30,9 +30,13 @@ export function threadTimes (taskId: number): ThreadTimes | undefined {
   }
 }
 
-/** Returns how much of the time between two readings the thread spent waiting for a core. */
+/**
+ * Returns how much of the time between two readings the thread spent waiting for a core. Where the system does not
+ * tell, that may be all of it.
+ */
 export function starvedMs (before: ThreadTimes | undefined, after: ThreadTimes | undefined, elapsedMs: number): number {
-  if (before === undefined || after === undefined) return 0
+  if (after === undefined) return elapsedMs
+  if (before === undefined) return 0
   const offCoreMs = Math.max(0, elapsedMs - (after.ranMs - before.ranMs))
   return after.isRunnable ? offCoreMs : Math.min(offCoreMs, after.waitedMs - before.waitedMs)
 }
