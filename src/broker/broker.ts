@@ -198,7 +198,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const consoleSocket = listenersOf(config).some(({ http }) => http !== 'monitoring') ? newLocalSocket() : undefined
   const consoleProcess = consoleSocket &&
     new ConsoleProcess({ socket: consoleSocket, entry: entryUrl('console/main'), logger: log.logger, memoryBytes })
-  const init = place.then(async found => ({
+  // The threads need the socket's address, which may be known only once it listens.
+  const consoleListens = consoleProcess?.listen()
+  const init = Promise.all([place, consoleListens]).then(async ([found]) => ({
     ...reactorInit(sizing, words, logging, found),
     consoleSocket,
     shownSettings: shownSettings(config, hooks.sources, sizing.defaults),
@@ -232,7 +234,6 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     shareSecurityFiles(await securityFiles, await init, runtime)
     let discovery: Discovery
     try {
-      await consoleProcess?.listen()
       await placeActors(runtime, config, listeners, threads)
       discovery = await openDiscovery({
         config,
@@ -310,6 +311,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   } catch (error) {
     stopped.abort(error)
     await scans?.close()
+    await consoleListens
     await consoleProcess?.close()
     // Without a log file, the caller prints the error on the same terminal, so it is not logged twice.
     if (logging.file !== undefined) {

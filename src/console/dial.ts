@@ -13,8 +13,8 @@ const openingBytesMax = 64 * 1024
 const openingMsMax = 10_000
 
 /** @throws Error  the broker is unreachable, or has rejected the connection */
-export async function dial ({ path, key }: LocalSocket, caller: Caller, to: HostPort): Promise<net.Socket> {
-  const socket = limited(net.connect(path))
+export async function dial ({ address, key }: LocalSocket, caller: Caller, to: HostPort): Promise<net.Socket> {
+  const socket = limited(net.connect(address))
   const response = JSON.parse(String(await exchange(socket, dialFrame({ key, caller, to })))) as DialResponse
   if (response.kind === 'connected') return socket.setTimeout(0)
   socket.destroy()

@@ -11,9 +11,10 @@
 import type { HostPort } from '../base/address.ts'
 import type { Caller } from './caller.ts'
 
-/** A Unix socket and its random key. Any local user can connect, so only peers that know the key are served. */
+/** A local socket and its random key. Any local user can connect, so only peers that know the key are served. */
 export interface LocalSocket {
-  readonly path: string
+  /** A Unix socket, or a loopback port, which is 0 until its server listens. */
+  address: { readonly path: string } | HostPort
   readonly key: string
 }
 

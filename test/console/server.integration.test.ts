@@ -229,8 +229,8 @@ t.test('waiting requests leave room for others', async t => {
 
 t.test('the local sockets serve no peer without their key', async t => {
   const { socket } = await openServer(t)
-  const responseTo = async ({ path }: LocalSocket, bytes: string | Uint8Array): Promise<string> => {
-    const peer = net.connect(path)
+  const responseTo = async ({ address }: LocalSocket, bytes: string | Uint8Array): Promise<string> => {
+    const peer = net.connect(address)
     peer.write(bytes)
     return await text(peer).catch(() => '')
   }
@@ -288,7 +288,7 @@ t.test('an idle process ends, but never under a request', async t => {
   const { socket, warnings } = await openProcess(t, './echo-main.ts', { idleMs: 1 })
   const delegation = writeDelegation({ caller: admin, hasCookie: false, broker, dialAt: socket })
   const pidNow = async (): Promise<number> => {
-    const peer = net.connect(socket.path)
+    const peer = net.connect(socket.address)
     peer.write(
       request('GET /api/pid', `${keyHeader}: ${socket.key}\r\n${delegationHeader}: ${delegation}\r\n${closing}`)
     )

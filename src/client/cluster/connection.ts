@@ -151,7 +151,6 @@ export class Connection {
   #use (socket: Socket): Socket {
     return (this.#socket = socket)
       .setNoDelay(true)
-      .setKeepAlive(true, keepAliveMs)
       .on('data', chunk => this.#onData(chunk as Buffer))
       .on('error', this.#onError)
       .on('close', () => this.#break('ENDED'))
@@ -210,6 +209,8 @@ export class Connection {
   }
 
   async #onConnected (): Promise<void> {
+    // Wine fails a connection that asks for keep-alive before it is made.
+    this.#socket!.setKeepAlive(true, keepAliveMs)
     this.#silentSinceMs = systemClock.monotonicMs()
     await this.#logIn()
     if (this.#failure !== undefined) return

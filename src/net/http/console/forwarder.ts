@@ -1,5 +1,6 @@
 /** Streams requests to the console's process, and its responses back. Neither is ever held in memory as a whole. */
 import http from 'node:http'
+import net from 'node:net'
 import {
   type Delegation,
   delegationHeader,
@@ -48,6 +49,7 @@ export class Forwarder {
 
   constructor (socket: LocalSocket) {
     this.#socket = socket
+    this.#agent.createConnection = () => net.connect(socket.address).setNoDelay(true)
   }
 
   /**
@@ -58,7 +60,6 @@ export class Forwarder {
     const { request, response, stream } = exchange
     const upstream = http.request({
       agent: this.#agent,
-      socketPath: this.#socket.path,
       method: request.method,
       path: request.url,
       headers: this.#headersOf(request, delegation)

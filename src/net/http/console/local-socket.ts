@@ -1,27 +1,28 @@
-/** The Unix sockets between a broker and its console. */
+/** The sockets between a broker and its console. */
 import net from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
 import type { LocalSocket } from '../../../security/delegation.ts'
 
 /**
- * Picks a socket path and key. On Linux the socket is abstract (has no file), so it works on a read-only file system
- * and leaves nothing after a kill. Other systems use the temporary folder, because socket paths must fit in 100 bytes.
+ * Picks an address and a key. Linux has abstract Unix sockets, which need no file. Other systems use a loopback port:
+ * Windows can pass no other connection to a child process, and a socket file would depend on a short temporary folder
+ * that is never cleaned.
  */
 export function newLocalSocket (): LocalSocket {
-  const name = `ringmq-${uuidHex(cryptoRandom)}`
+  const path = `\0ringmq-${uuidHex(cryptoRandom)}`
   return {
-    path: process.platform === 'linux' ? `\0${name}` : join(tmpdir(), name),
+    address: process.platform === 'linux' ? { path } : { host: '127.0.0.1', port: 0 },
     key: uuidHex(cryptoRandom) + uuidHex(cryptoRandom)
   }
 }
 
-/** Listens on a Unix socket. `accept` gets each connection paused, before anything has been read from it. */
-export async function listenLocally ({ path }: LocalSocket, accept: (socket: net.Socket) => void): Promise<net.Server> {
-  const server = net.createServer({ pauseOnConnect: true }, accept).unref()
-  return await new Promise((resolve, reject) => {
+/** Listens, and fills in the socket's port. `accept` gets each connection paused, before anything is read from it. */
+export async function listenLocally (local: LocalSocket, accept: (socket: net.Socket) => void): Promise<net.Server> {
+  const server = net.createServer({ pauseOnConnect: true, noDelay: true }, accept).unref()
+  await new Promise<void>((resolve, reject) => {
     // Keep the error handler after listening, so that an accept that runs out of descriptors cannot crash the thread.
-    server.on('error', reject).listen({ path, exclusive: true }, () => resolve(server))
+    server.on('error', reject).listen({ ...local.address, exclusive: true }, resolve)
   })
+  if ('port' in local.address) local.address = { ...local.address, port: (server.address() as net.AddressInfo).port }
+  return server
 }
