@@ -151,6 +151,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/monitor/post.ts',
     'src/broker/security/read-security-files.ts',
     'src/disk/disk.ts',
+    'src/disk/folder-lock.ts',
     'src/disk/private-folder.ts',
     'src/base/logging/log-file.ts'
   ],
@@ -158,7 +159,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ioredis: ['src/jobs/redis/connection.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql/connection.ts'],
-  'node:sqlite': ['src/jobs/sqlite/file.ts'],
+  'node:sqlite': ['src/jobs/sqlite/file.ts', 'src/disk/file-lock.ts'],
   'node:net': [
     'src/net/',
     'src/client/cluster/connection.ts',
@@ -190,7 +191,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/discovery/membership.ts'
   ],
   'node:ffi': ['src/linux/ffi.ts'],
-  'node:worker_threads': ['src/runtime/'],
+  'node:worker_threads': ['src/runtime/', 'src/disk/busy-paths.ts'],
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
     'src/broker/security/token-keys-watch.ts',
@@ -207,7 +208,7 @@ const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
   [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/ui/state/clock.ts']],
   [/\bMath\.random\b|\bcrypto\.(randomUUID|getRandomValues)\b/, ['src/base/prng.ts']],
   [/\bimport\.meta\b/, ['src/base/package-files.ts', 'src/base/load-package.ts', 'src/ui/text/root.ts']],
-  [/\bAtomics\.\w/, ['src/runtime/']]
+  [/\bAtomics\.\w/, ['src/runtime/', 'src/disk/busy-paths.ts']]
 ]
 
 /** Read by the outside world: nobody in src imports them. */

@@ -14,6 +14,7 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { decodeText, markedEncoding } from '../base/text/text-encoding.ts'
+import { whenFreeNow } from '../disk/busy-paths.ts'
 import { CliError, exitCode } from './failure.ts'
 
 export interface NewFile {
@@ -116,7 +117,7 @@ export function replaceFiles (files: readonly NewFile[]): void {
       moves.push([temporary, target])
       writeFileSync(temporary, text, { flag: 'wx', mode: old?.mode ?? (isPublic ? 0o644 : 0o600), flush: true })
     }
-    for (const [from, to] of moves) renameSync(from, to)
+    for (const [from, to] of moves) whenFreeNow(() => renameSync(from, to))
   } catch (error) {
     for (const [from] of moves) if (existsSync(from)) rmSync(from)
     throw new CliError(`cannot write ${files.map(({ path }) => path).join(' and ')}: ${(error as Error).message}`)

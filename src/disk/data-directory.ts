@@ -3,6 +3,7 @@
  *
  * ```
  * data_dir/lock              socket of the process that holds the folder
+ * data_dir/meta/lock         an empty file that the same process has locked
  * data_dir/meta/identity     cluster id, directory UUID, node, member, founders: a checked file of MessagePack
  * data_dir/meta/running      boot id of the present run; removed by a clean stop
  * data_dir/meta/hard-state   Raft terms and votes
@@ -13,15 +14,16 @@
  * data_dir/topics/<topic id>-<partition>/
  * ```
  */
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { assert } from '../base/assert.ts'
 import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { Founder, PeerAddress } from '../base/address.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { readBootId } from './boot-id.ts'
 import { readChecked, syncFile, writeAt, writeChecked } from './checked-file.ts'
-import { errorCode, type Disk, type FileStat, RealDisk } from './disk.ts'
+import { errorCode, type Disk, type FileStat, ignoreUnreadable, RealDisk } from './disk.ts'
 import { type FolderLock, lockFolder } from './folder-lock.ts'
+import { probeFolder } from './folder-probe.ts'
 import { endRemovals } from './folder-removal.ts'
 
 const formatVersion = 1
@@ -259,11 +261,17 @@ interface LockedFolder {
 
 async function makeAndLock ({ path, disk, lock }: DataDirectoryOptions): Promise<LockedFolder> {
   try {
+    if (lock && await disk.stat(join(path, 'meta')) === undefined) {
+      const isNew = await disk.stat(path) === undefined
+      await disk.makeFolder(path)
+      if (isNew) await disk.syncFolder(dirname(path)).catch(ignoreUnreadable)
+      await probeFolder(disk, path)
+    }
     await disk.makeFolder(join(path, 'meta'))
     await disk.makeFolder(join(path, 'topics'))
     const folder = await disk.stat(path)
     const name = folder === undefined ? '' : nameOf(folder)
-    return { name, lock: lock ? await lockFolder(path, name, file => disk.remove(file)) : undefined }
+    return { name, lock: lock ? await lockFolder(disk, path, name) : undefined }
   } catch (error) {
     const reason = unusable[errorCode(error) ?? '']
     throw reason === undefined ? error : new Error(`data_dir ${path} cannot be used: ${reason}`, { cause: error })
@@ -272,9 +280,9 @@ async function makeAndLock ({ path, disk, lock }: DataDirectoryOptions): Promise
 
 /**
  * Returns a name for a folder that is unique on this machine and does not depend on its path. Inodes are unique only
- * within a device.
+ * within a device. The lock is named after it, so it must be what earlier versions compute.
  */
-const nameOf = ({ device, id }: FileStat): string => `${device}:${id}`
+const nameOf = ({ device, id, roundedId = id }: FileStat): string => `${device}:${roundedId}`
 
 /** Names the user by number, because a container's user has another name, or none, on the host that owns the folder. */
 const notPermitted = process.getuid === undefined

@@ -10,8 +10,11 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 import { assert } from '../base/assert.ts'
+import { KeptFiles, whenFree } from './busy-paths.ts'
 import { Descriptors } from './descriptors.ts'
+import { errorCode } from './errors.ts'
 import { IoQuota, type IoJob } from './io-quota.ts'
+import { blockBytesOf, ifFoldersSync, isLinux, isUnsupported, isWindows } from './systems.ts'
 
 /** A completion callback with the count of bytes read or written. Errors have Node's `code`; see {@link isDiskFull}. */
 export type DiskDone = (error: Error | undefined, bytes: number) => void
@@ -20,6 +23,8 @@ export interface FileStat {
   readonly size: number
   /** The inode number. It distinguishes two files that had the same path, as long as either is open. */
   readonly id: number
+  /** Set if the inode has too many bits for a number. `id` then has its low bits, and this is the nearest number. */
+  readonly roundedId?: number
   /** The device that holds the file. `id` is unique only within it. */
   readonly device?: number
   /** The time of the last write, in milliseconds since 1970. */
@@ -58,6 +63,8 @@ export interface OpenOptions {
    * long as the file system accepts the alignment of each write's memory, position and length.
    */
   readonly isDirect?: boolean
+  /** For a file that stays open between reads: called when it must be closed soon. See {@link KeptFiles}. */
+  readonly onWanted?: () => void
 }
 
 export interface Disk {
@@ -65,15 +72,19 @@ export interface Disk {
   open(path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile>
   /** Creates a folder and any missing parents. Only the creation of the parents is synced to disk. */
   makeFolder(path: string): Promise<void>
-  /** Makes creations, renames and removals in this folder durable. */
+  /** Makes creations, renames and removals in this folder durable, where the system has a way to do so. */
   syncFolder(path: string): Promise<void>
   /** Returns the sorted names in the folder, or an empty list if it is missing. */
   list(path: string): Promise<string[]>
   /** Returns undefined if there is no such file. */
   stat(path: string): Promise<FileStat | undefined>
-  /** Atomically renames a file, or a folder with its contents. @throws ENOENT */
+  /**
+   * Atomically renames a file, or a folder with its contents. Windows needs the replaced file and the folder's files
+   * to be closed first, except those opened with `onWanted`.
+   * @throws ENOENT
+   */
   rename(from: string, to: string): Promise<void>
-  /** Sets the time of a file's last write, in milliseconds since 1970. @throws ENOENT */
+  /** Sets the time of a file's last write, in milliseconds since 1970, if the file system allows it. @throws ENOENT */
   setModified(path: string, modifiedMs: number): Promise<void>
   /** Removes a file. A missing file is not an error. */
   remove(path: string): Promise<void>
@@ -91,9 +102,7 @@ export interface DiskUsage {
   readonly freeBytes: number
 }
 
-export function errorCode (error: unknown): string | undefined {
-  return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined
-}
+export { errorCode }
 
 /** Returns whether the error means a lack of space or quota, which ends when space is freed. */
 export function isDiskFull (error: unknown): boolean {
@@ -104,6 +113,11 @@ export function isDiskFull (error: unknown): boolean {
 /** Swallows a disk-full error and rethrows any other. It is for writing files that the broker can do without. */
 export function ignoreDiskFull (error: unknown): void {
   if (!isDiskFull(error)) throw error
+}
+
+/** For the sync of a folder above the broker's own, which fails without permission to read that folder. */
+export function ignoreUnreadable (error: unknown): void {
+  if (errorCode(error) !== 'EACCES') throw error
 }
 
 /** Whether the process or the system has no file descriptor left. */
@@ -146,8 +160,21 @@ function lengthOf (parts: readonly Uint8Array[]): number {
   return bytes
 }
 
-function statOf (stats: fs.Stats): FileStat {
-  return { size: stats.size, id: stats.ino, device: stats.dev, modifiedMs: stats.mtimeMs, createdMs: stats.birthtimeMs }
+/** The inodes of NTFS have 64 bits. Rounded to a number, those of neighbouring files can be equal. */
+const exact = { bigint: true } as const
+
+const millisecondsOf = (ns: bigint): number => Number(ns / 1_000_000_000n) * 1000 + Number(ns % 1_000_000_000n) / 1e6
+
+function statOf ({ size, ino, dev, mtimeNs, birthtimeNs }: fs.BigIntStats): FileStat {
+  const id = BigInt.asUintN(53, ino)
+  return {
+    size: Number(size),
+    id: Number(id),
+    ...id !== ino && { roundedId: Number(BigInt.asUintN(64, ino)) },
+    device: Number(dev),
+    modifiedMs: millisecondsOf(mtimeNs),
+    createdMs: millisecondsOf(birthtimeNs)
+  }
 }
 
 /** How many syncs, reads and other disk operations one thread may have in libuv's thread pool at a time. */
@@ -240,7 +267,7 @@ class RealFile implements DiskFile, IoJob {
    * Whether a synced write is a plain write followed by fdatasync, instead of an O_DSYNC write. It is if descriptors
    * are scarce, and where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
    */
-  #syncsSeparately = process.platform !== 'linux'
+  #syncsSeparately = !isLinux
   #isDirect: boolean
   #inFlight = 0
   #whenIdle: (() => void) | undefined
@@ -251,6 +278,7 @@ class RealFile implements DiskFile, IoJob {
   #sync = false
   #done: DiskDone | undefined
   #closed: Promise<void> | undefined
+  onClose: (() => void) | undefined
 
   constructor (path: string, fd: number, quotas: Quotas, descriptors: Descriptors, isDirect: boolean) {
     this.#isDirect = isDirect
@@ -369,7 +397,7 @@ class RealFile implements DiskFile, IoJob {
   }
 
   async stat (): Promise<FileStat> {
-    return statOf(await underQuota<fs.Stats>(this.quotas.rest, done => fs.fstat(this.fd, done)))
+    return statOf(await underQuota<fs.BigIntStats>(this.quotas.rest, done => fs.fstat(this.fd, exact, done)))
   }
 
   async truncate (size: number): Promise<void> {
@@ -391,6 +419,7 @@ class RealFile implements DiskFile, IoJob {
   }
 
   async #close (): Promise<void> {
+    this.onClose?.()
     if (this.#inFlight > 0) {
       await new Promise<void>(resolve => {
         this.#whenIdle = resolve
@@ -403,6 +432,8 @@ class RealFile implements DiskFile, IoJob {
     }
   }
 }
+
+const keptFiles = new KeptFiles()
 
 export class RealDisk implements Disk {
   readonly #quotas: Quotas
@@ -429,7 +460,15 @@ export class RealDisk implements Disk {
   async open (path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile> {
     const flags = mode === 'read' ? fs.constants.O_RDONLY : fs.constants.O_RDWR | fs.constants.O_CREAT
     const isDirect = this.#allowsDirect && options?.isDirect === true
-    return new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors, isDirect)
+    const onClose = options?.onWanted && await keptFiles.keep(path, options.onWanted)
+    try {
+      const file = new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors, isDirect)
+      file.onClose = onClose
+      return file
+    } catch (error) {
+      onClose?.()
+      throw error
+    }
   }
 
   async makeFolder (path: string): Promise<void> {
@@ -441,29 +480,29 @@ export class RealDisk implements Disk {
     }
     await this.makeFolder(dirname(path))
     await this.#makeOneFolder(path)
-    // Make the new parent folder durable. Ignore EACCES, because syncing a folder needs permission to read it.
-    await this.syncFolder(dirname(dirname(path))).catch(error => {
-      if (errorCode(error) !== 'EACCES') throw error
-    })
+    // Make the new parent folder durable.
+    await this.syncFolder(dirname(dirname(path))).catch(ignoreUnreadable)
   }
 
   async #makeOneFolder (path: string): Promise<void> {
     try {
       await this.#rest<void>(done => fs.mkdir(path, this.#modes.folder, error => done(error, undefined)))
     } catch (error) {
-      if (errorCode(error) !== 'EEXIST' || !(await this.#rest<fs.Stats>(done => fs.stat(path, done))).isDirectory()) {
-        throw error
-      }
+      // An existing folder does not always give EEXIST: for the root of a drive, Windows reports EPERM.
+      const found = await this.#rest<fs.Stats>(done => fs.stat(path, done)).catch(() => undefined)
+      if (found?.isDirectory() !== true) throw error
     }
   }
 
   async syncFolder (path: string): Promise<void> {
-    const fd = await this.#open(path, fs.constants.O_RDONLY)
-    try {
-      await underQuota<void>(this.#quotas.syncs, done => fs.fsync(fd, error => done(error, undefined)))
-    } finally {
-      await this.#rest<void>(done => fs.close(fd, error => done(error ?? null, undefined)))
-    }
+    await ifFoldersSync(async () => {
+      const fd = await this.#open(path, fs.constants.O_RDONLY)
+      try {
+        await underQuota<void>(this.#quotas.syncs, done => fs.fsync(fd, error => done(error, undefined)))
+      } finally {
+        await this.#rest<void>(done => fs.close(fd, error => done(error ?? null, undefined)))
+      }
+    })
   }
 
   async list (path: string): Promise<string[]> {
@@ -477,7 +516,7 @@ export class RealDisk implements Disk {
 
   async stat (path: string): Promise<FileStat | undefined> {
     try {
-      return statOf(await this.#rest<fs.Stats>(done => fs.stat(path, done)))
+      return statOf(await this.#lookUp<fs.BigIntStats>(path, done => fs.stat(path, exact, done)))
     } catch (error) {
       if (isMissing(error)) return undefined
       throw error
@@ -485,20 +524,24 @@ export class RealDisk implements Disk {
   }
 
   async rename (from: string, to: string): Promise<void> {
-    await this.#rest<void>(done => fs.rename(from, to, error => done(error, undefined)))
+    await this.#whenFree<void>([from, to], done => fs.rename(from, to, error => done(error, undefined)))
   }
 
   async setModified (path: string, modifiedMs: number): Promise<void> {
     const seconds = modifiedMs / 1000
-    await this.#rest<void>(done => fs.utimes(path, seconds, seconds, error => done(error, undefined)))
+    await this.#rest<void>(done => fs.utimes(path, seconds, seconds, error => done(error, undefined))).catch(error => {
+      // Only a file's owner may set its time, and on exFAT and SMB all files belong to the user named in the mount.
+      if (!isUnsupported(error) && errorCode(error) !== 'EPERM') throw error
+    })
   }
 
   async remove (path: string): Promise<void> {
-    await this.#rest<void>(done => fs.rm(path, { force: true }, error => done(error, undefined)))
+    await this.#whenFree<void>([path], done => fs.rm(path, { force: true }, error => done(error, undefined)))
   }
 
   async removeFolder (path: string): Promise<void> {
-    await this.#rest<void>(done => fs.rm(path, { force: true, recursive: true }, error => done(error, undefined)))
+    const options = { force: true, recursive: true }
+    await this.#whenFree<void>([path], done => fs.rm(path, options, error => done(error, undefined)))
   }
 
   async freeBytes (path: string): Promise<number> {
@@ -506,8 +549,9 @@ export class RealDisk implements Disk {
   }
 
   async usage (path: string): Promise<DiskUsage> {
-    const { blocks, bfree, bavail, bsize } = await this.#rest<fs.StatsFs>(done => fs.statfs(path, done))
-    return { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize }
+    const stats = await this.#rest<fs.StatsFs>(done => fs.statfs(path, done))
+    const blockBytes = blockBytesOf(stats)
+    return { usedBytes: (stats.blocks - stats.bfree) * blockBytes, freeBytes: stats.bavail * blockBytes }
   }
 
   /**
@@ -517,12 +561,21 @@ export class RealDisk implements Disk {
   async #open (path: string, flags: number): Promise<number> {
     for (let attempt = 1;; attempt++) {
       try {
-        return await this.#rest<number>(done => fs.open(path, flags, this.#modes.file, done))
+        return await this.#lookUp<number>(path, done => fs.open(path, flags, this.#modes.file, done))
       } catch (error) {
         if (!isOutOfDescriptors(error) || attempt === descriptorAttemptsMax) throw error
       }
       await new Promise(resolve => setTimeout(resolve, descriptorRetryMs))
     }
+  }
+
+  /** Windows may deny access to a path whose file was removed but is still open. */
+  #lookUp<T> (path: string, start: (done: NodeDone<T>) => void): Promise<T> {
+    return isWindows ? this.#whenFree([path], start) : this.#rest(start)
+  }
+
+  #whenFree<T> (paths: readonly string[], start: (done: NodeDone<T>) => void): Promise<T> {
+    return whenFree(paths, () => this.#rest(start))
   }
 
   #rest<T> (start: (done: NodeDone<T>) => void): Promise<T> {

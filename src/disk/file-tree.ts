@@ -1,6 +1,6 @@
 /**
  * The namespace of an in-memory disk: the file at each path, and the folders that were created. A folder also exists
- * implicitly while it contains a file.
+ * implicitly while it contains a file. As on Windows, a backslash in a path is the same as a slash.
  */
 export class FileTree<File> {
   readonly #files = new Map<string, File>()
@@ -12,15 +12,17 @@ export class FileTree<File> {
   readonly #names = new Map<string, Map<string, number>>()
 
   get (path: string): File | undefined {
-    return this.#files.get(path)
+    return this.#files.get(withSlashes(path))
   }
 
   set (path: string, file: File): void {
+    path = withSlashes(path)
     if (!this.#files.has(path)) this.#count(path, 1)
     this.#files.set(path, file)
   }
 
   delete (path: string): void {
+    path = withSlashes(path)
     if (this.#files.delete(path)) this.#count(path, -1)
   }
 
@@ -29,21 +31,24 @@ export class FileTree<File> {
   }
 
   makeFolder (path: string): void {
+    path = withSlashes(path)
     if (!this.#folders.has(path)) this.#count(path, 1)
     this.#folders.add(path)
   }
 
   hasFolder (path: string): boolean {
+    path = withSlashes(path)
     if (this.#folders.has(path)) return true
     for (const name of this.#files.keys()) if (isIn(name, path)) return true
     return false
   }
 
   list (path: string): string[] {
-    return [...this.#names.get(path)?.keys() ?? []].sort()
+    return [...this.#names.get(withSlashes(path))?.keys() ?? []].sort()
   }
 
   moveFolder (from: string, to: string): void {
+    from = withSlashes(from)
     for (const [name, file] of [...this.#files]) {
       if (!isIn(name, from)) continue
       this.delete(name)
@@ -58,6 +63,7 @@ export class FileTree<File> {
   }
 
   removeFolder (path: string): void {
+    path = withSlashes(path)
     for (const name of [...this.#files.keys()]) if (isIn(name, path)) this.delete(name)
     for (const name of [...this.#folders]) if (name === path || isIn(name, path)) this.#forgetFolder(name)
   }
@@ -81,6 +87,8 @@ export class FileTree<File> {
     }
   }
 }
+
+const withSlashes = (path: string): string => path.includes('\\') ? path.replaceAll('\\', '/') : path
 
 export function isIn (path: string, folder: string): boolean {
   return path.startsWith(folder) && path[folder.length] === '/'

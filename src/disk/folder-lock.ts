@@ -1,13 +1,21 @@
 /**
- * A folder lock that ends with its process: a listening Unix socket. A second process cannot bind the same socket, and
- * the operating system closes it even after a kill -9. It is the broker's only use of node:net outside net/.
+ * The lock of a data folder, which ends with its process even after a kill -9. No single mechanism works everywhere, so
+ * a broker makes each of these claims that it can, in this order, and gives up if one is taken:
  *
- * On Linux two sockets are held. An abstract socket, named after the folder's device and inode, is acquired atomically
- * and leaves no file, but is visible only within one network namespace. A socket file in the folder is therefore held
- * too, for containers that share the folder. Connecting to that file tells whether its process is still alive.
+ * 1. A name outside the folder: an abstract socket on Linux, or a named pipe on Windows. It works on any file system,
+ *    but other containers do not see it.
+ * 2. A lock on the file `meta/lock`. All containers see it, whatever path they use.
+ * 3. The socket file `lock`, which is held if it accepts a connection. Replacing a dead one takes several steps, which
+ *    the second claim protects.
+ *
+ * Versions before 0.4.0 make only the first and third claims. docs/internals/storage.md lists the cases.
  */
+import { mkdtemp, realpath, rm, symlink } from 'node:fs/promises'
 import net from 'node:net'
-import { join, relative } from 'node:path'
+import { join, relative, resolve } from 'node:path'
+import { type Disk, errorCode, ignoreDiskFull } from './disk.ts'
+import { lockFile } from './file-lock.ts'
+import { isLinux, isWindows } from './systems.ts'
 
 /** The longest socket path, in bytes, that every operating system accepts. */
 const socketPathMax = 100
@@ -22,17 +30,90 @@ export class FolderLockedError extends Error {
   override name = 'FolderLockedError'
 }
 
-function listen (path: string): Promise<net.Server | undefined> {
+type Release = () => void | Promise<void>
+type Claim = Release | 'taken'
+
+/**
+ * Acquires the lock.
+ *
+ * @param folder    an existing folder that has the folder `meta`
+ * @param identity  identifies the folder on this machine regardless of its path: device and inode
+ * @throws FolderLockedError  another running process holds the lock
+ */
+export async function lockFolder (disk: Disk, folder: string, identity: string): Promise<FolderLock> {
+  const releases: Release[] = []
+  const release = async (): Promise<void> => {
+    while (releases.length > 0) await releases.pop()!()
+  }
+  /** Returns the reason if the claim is impossible here. */
+  const hold = (claim: Claim | Error): Error | undefined => {
+    if (claim === 'taken') {
+      throw new FolderLockedError(`${folder} is in use by another broker: stop it, or choose another data_dir`)
+    }
+    if (typeof claim !== 'function') return claim
+    releases.push(claim)
+    return undefined
+  }
+  try {
+    if (isLinux) hold(await listen(`\0${nameFor(identity)}`))
+    // Not all file systems of Windows have unique inodes. The real path has no links, and each name in its true case.
+    if (isWindows) hold(await listen(`\\\\.\\pipe\\${nameFor(await realpath(folder))}`))
+    const noFileLock = hold(await claimFile(disk, resolve(folder, 'meta', 'lock')))
+    const noSocket = isWindows ? undefined : hold(await claimSocket(disk, folder).catch((error: Error) => error))
+    if (noFileLock === undefined || noSocket === undefined) return { release }
+    if (/^E(ACCES|ROFS|NOSPC|DQUOT)$/.test(errorCode(noSocket) ?? '')) throw noSocket
+    throw new Error(
+      `data_dir ${folder} cannot be used: neither a file lock (${noFileLock.message}) nor a socket file ` +
+        `(${errorCode(noSocket)}) works there to keep a second broker out; choose a folder on a local disk`
+    )
+  } catch (error) {
+    await release()
+    throw error
+  }
+}
+
+function nameFor (identity: string): string {
+  // Load node:crypto only here, because the worker threads import this file too and do not need that module.
+  const { createHash } = process.getBuiltinModule('node:crypto')
+  return `ringmq-${createHash('sha256').update(identity).digest('hex').slice(0, 32)}`
+}
+
+async function claimFile (disk: Disk, path: string): Promise<Claim | Error> {
+  // Open the file only to create it with the right mode. On Unix, closing it releases all of this process's locks.
+  if (await disk.stat(path) === undefined) await disk.open(path, 'write').then(file => file.close(), ignoreDiskFull)
+  return lockFile(path)
+}
+
+async function claimSocket (disk: Disk, folder: string): Promise<Claim> {
+  const path = resolve(folder, 'lock')
+  const claimAt = async (address: string): Promise<Claim> => {
+    const claim = await listen(address)
+    if (claim !== 'taken' || await isAlive(address)) return claim
+    await disk.remove(path)
+    return await listen(address)
+  }
+  const short = [path, relative('.', path)].find(address => Buffer.byteLength(address) <= socketPathMax)
+  if (short !== undefined) return await claimAt(short)
+  // Reach the folder through a link. It is not made in os.tmpdir(), whose own path may be too long.
+  const links = await mkdtemp('/tmp/ringmq-')
+  try {
+    await symlink(resolve(folder), join(links, 'data'))
+    const claim = await claimAt(join(links, 'data', 'lock'))
+    // A closing socket removes its file by the address, which will no longer lead there.
+    return claim === 'taken' ? claim : async () => await disk.remove(path).then(claim, claim)
+  } finally {
+    await rm(links, { recursive: true })
+  }
+}
+
+function listen (path: string): Promise<Claim> {
   return new Promise((resolve, reject) => {
     const server = net.createServer(socket => socket.destroy())
-    server.once('error', error => {
-      if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') resolve(undefined)
-      else reject(error)
-    })
+    server.on('error', error => errorCode(error) === 'EADDRINUSE' ? resolve('taken') : reject(error))
     // Without `exclusive`, the workers of node:cluster would share one socket, and each would believe it has the lock.
     server.listen({ path, exclusive: true }, () => {
       server.unref()
-      resolve(server)
+      resolve(async () => await server[Symbol.asyncDispose]())
     })
   })
 }
@@ -45,63 +126,8 @@ function isAlive (path: string): Promise<boolean> {
       resolve(alive)
     }
     socket.once('connect', () => done(true))
-    socket.once('error', () => done(false))
+    // EAGAIN comes from a process that is too busy to accept, or is suspended.
+    socket.once('error', error => done(errorCode(error) === 'EAGAIN'))
     socket.setTimeout(connectTimeoutMs, () => done(true))
   })
-}
-
-function closeServer (server: net.Server): Promise<void> {
-  return new Promise(resolve => server.close(() => resolve()))
-}
-
-/**
- * Acquires the lock.
- *
- * @param folder    an existing folder
- * @param identity  identifies the folder on this machine regardless of its path: device and inode
- * @param unlink    removes a socket file that a dead process left
- * @throws FolderLockedError  another running process holds the lock
- */
-export async function lockFolder (
-  folder: string,
-  identity: string,
-  unlink: (path: string) => Promise<void>
-): Promise<FolderLock> {
-  const servers: net.Server[] = []
-  const release = async (): Promise<void> => {
-    await Promise.all(servers.map(closeServer))
-  }
-  const taken = new FolderLockedError(`${folder} is in use by another broker: stop it, or choose another data_dir`)
-  if (process.platform === 'linux') {
-    // Load node:crypto only here, because the worker threads import this file too and do not need that module.
-    const { createHash } = process.getBuiltinModule('node:crypto')
-    const name = createHash('sha256').update(identity).digest('hex').slice(0, 32)
-    const abstract = await listen(`\0ringmq-${name}`)
-    if (abstract === undefined) throw taken
-    servers.push(abstract)
-  }
-  const full = join(folder, 'lock')
-  const near = relative(process.cwd(), full)
-  const path = near.length < full.length ? near : full
-  // The path may be too long for a socket file. On Linux the socket opened above is then the only lock; elsewhere,
-  // fail.
-  if (Buffer.byteLength(path) > socketPathMax) {
-    if (servers.length > 0) return { release }
-    throw new Error(`the path of data_dir is too long for a lock: ${path}`)
-  }
-  let server = await listen(path)
-  if (server === undefined) {
-    if (await isAlive(path)) {
-      await release()
-      throw taken
-    }
-    await unlink(path)
-    server = await listen(path)
-    if (server === undefined) {
-      await release()
-      throw taken
-    }
-  }
-  servers.push(server)
-  return { release }
 }

@@ -99,7 +99,8 @@ export class HardStateStore {
   readonly #disk: Disk
   readonly #path: string
   readonly #states: Map<string, HardState>
-  #file: DiskFile
+  /** Undefined from the start of a rewrite until one has succeeded. */
+  #file: DiskFile | undefined
   #size: number
   #liveBytes = 0
   #waiting: Waiting[] = []
@@ -189,7 +190,7 @@ export class HardStateStore {
   async close (): Promise<void> {
     this.#closed = true
     await this.#writing
-    await this.#file.close()
+    await this.#file?.close()
   }
 
   async #write (): Promise<void> {
@@ -214,7 +215,7 @@ export class HardStateStore {
     if (this.#mustRewrite || this.#isMostlyOutdated) {
       await this.#rewrite(group)
     } else {
-      await writeAt(this.#file, [bytes], this.#size, true)
+      await writeAt(this.#file!, [bytes], this.#size, true)
       this.#size += bytes.length
     }
     group.forEach(({ group: name, state }, index) => {
@@ -228,11 +229,13 @@ export class HardStateStore {
     const states = new Map(this.#states)
     for (const one of group) states.set(one.group, one.state)
     const bytes = Buffer.concat([...states].map(([name, state]) => encodeEntry(name, state)))
-    await replaceWhole(this.#disk, this.#path, [bytes])
+    // Windows does not replace an open file.
     const before = this.#file
+    this.#file = undefined
+    await before?.close()
+    await replaceWhole(this.#disk, this.#path, [bytes])
     this.#file = await this.#disk.open(this.#path, 'write')
     this.#size = bytes.length
     this.#mustRewrite = false
-    await before.close()
   }
 }

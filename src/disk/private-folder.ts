@@ -2,6 +2,7 @@
 import { chmod, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { privateModes } from './disk.ts'
+import { hasFileModes } from './systems.ts'
 
 /** The names expected in a data folder. Any other name means that the folder is also used for something else. */
 const ownNames = new Set(['lock', 'lost+found', 'meta', 'topics'])
@@ -13,6 +14,7 @@ const ownNames = new Set(['lock', 'lost+found', 'meta', 'topics'])
  * @returns the first failure, such as a file of another owner. The other files have still been changed.
  */
 export async function makePrivate (dataDir: string): Promise<Error | undefined> {
+  if (!hasFileModes) return undefined
   const meta = join(dataDir, 'meta')
   let failure: Error | undefined
   const attempt = async (work: Promise<void>): Promise<void> =>

@@ -3,6 +3,7 @@
  * cost CPU time and evict the data that a broker on the same machine is serving.
  */
 import { errorCode } from '../../disk/disk.ts'
+import { isLinux } from '../../disk/systems.ts'
 
 declare const WebAssembly: { Memory: new(pages: { initial: number }) => { readonly buffer: ArrayBuffer } }
 
@@ -20,7 +21,7 @@ interface DirectFile {
 export class DirectWrites {
   /** There are at most as many buffers as there have been writes in flight. */
   readonly #free: Uint8Array[] = []
-  #isSupported = true
+  #isSupported = isLinux
 
   /**
    * Returns false if the caller must write the file in the ordinary way, from its start. That is the case if the parts

@@ -2,7 +2,9 @@
 import { constants, type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { cryptoRandom } from '../../base/prng.ts'
+import { whenFree } from '../../disk/busy-paths.ts'
 import { errorCode, isDiskFull, isMissing, privateModes } from '../../disk/disk.ts'
+import { hasFileModes, ifFoldersSync } from '../../disk/systems.ts'
 import { BackupError, StoreFull } from '../backup-error.ts'
 import { DirectWrites } from './direct-writes.ts'
 import { isForeign, type ListedObject, type Store } from './store.ts'
@@ -60,7 +62,7 @@ export class FolderStore implements Store {
   async remove (name: string): Promise<void> {
     const path = this.#pathOf(name)
     const folder = dirname(path)
-    await this.#explained(rm(path, { force: true }))
+    await this.#explained(whenFree([path], () => rm(path, { force: true })))
     await this.#explained(orAbsent(syncFolders(folder, folder)))
     // This fails unless the folder is now empty. Without it, each deleted topic would leave its folders behind.
     if (folder !== this.url) await rmdir(folder).catch(() => {})
@@ -77,7 +79,8 @@ export class FolderStore implements Store {
     return await work.catch((cause: Error) => {
       if (isDiskFull(cause)) throw new StoreFull(`the store ${this.url} is full (${errorCode(cause)})`, { cause })
       const isDenied = errorCode(cause) === 'EACCES' || errorCode(cause) === 'EPERM'
-      const advice = isDenied ? `; the store must belong to the user of this process (id ${process.getuid?.()})` : ''
+      const id = hasFileModes ? ` (id ${process.getuid!()})` : ''
+      const advice = isDenied ? `; the store must belong to the user of this process${id}` : ''
       const message = `cannot use the store ${this.url}: ${cause.message}${advice}`
       throw new BackupError(isDenied ? 'denied' : 'failed', message, { cause })
     })
@@ -110,7 +113,7 @@ async function replaceFile (path: string, parts: readonly Uint8Array[], direct: 
     } finally {
       await file.close()
     }
-    await rename(temporary, path)
+    await whenFree([path], () => rename(temporary, path))
   } catch (error) {
     await rm(temporary, { force: true }).catch(() => {})
     throw error
@@ -133,7 +136,9 @@ async function createFile (path: string): Promise<FileHandle> {
  * report a read-only disk or a full quota as ENOENT.
  */
 async function makeFolders (path: string): Promise<string> {
-  const highest = await orAbsent(stat(dirname(path))) === undefined ? await makeFolders(dirname(path)) : path
+  const parent = dirname(path)
+  // On Windows even the root can be missing, if the path names a drive that does not exist.
+  const highest = parent !== path && await orAbsent(stat(parent)) === undefined ? await makeFolders(parent) : path
   await mkdir(path, privateModes.folder).catch((error: unknown) => {
     if (errorCode(error) !== 'EEXIST') throw error
   })
@@ -142,15 +147,10 @@ async function makeFolders (path: string): Promise<string> {
 
 /** Syncs a folder and its parents, up to and including `top`. */
 async function syncFolders (folder: string, top: string): Promise<void> {
-  const handle = await open(folder, 'r')
-  try {
-    await handle.sync()
-  } catch (error) {
-    // Some network file systems cannot sync a folder, and report EINVAL.
-    if (errorCode(error) !== 'EINVAL') throw error
-  } finally {
-    await handle.close()
-  }
+  await ifFoldersSync(async () => {
+    const handle = await open(folder, 'r')
+    await handle.sync().finally(() => handle.close())
+  })
   if (folder !== top) await syncFolders(dirname(folder), top)
 }
 

@@ -9,9 +9,10 @@ export interface ListedObject {
 
 /**
  * Recognizes what other programs add to a store: hidden files and folders, such as the `._NAME` of macOS or a file
- * server's `.snapshot`, and the empty objects that stand for folders in a bucket. Pruning must not read or remove them.
+ * server's `.snapshot`, the files of Windows' Explorer, and the empty objects that stand for folders in a bucket.
+ * Pruning must not read or remove them.
  */
-export const isForeign = (name: string): boolean => name.includes('/.') || name.endsWith('/')
+export const isForeign = (name: string): boolean => /\/(\.|$|(desktop\.ini|thumbs\.db)$)/i.test(name)
 
 /**
  * A store retries failures that may pass, within bounds, and then throws a `BackupError`. A write or removal that has

@@ -3,7 +3,7 @@
  * thread then notices that the path refers to another file, and reopens it. Lines written in between go to the rotated
  * file, so none is lost. A rotated file is compressed only after all threads have had time to reopen.
  */
-import { closeSync, createReadStream, createWriteStream, existsSync, mkdirSync, openSync, type Stats } from 'node:fs'
+import { closeSync, createReadStream, createWriteStream, existsSync, mkdirSync, openSync } from 'node:fs'
 import { readdir, rename, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -51,12 +51,13 @@ export function watchLogFile (
   keeper: boolean,
   reopen: () => void | Promise<void>
 ): () => Promise<void> {
-  let opened: number | undefined
+  let opened: bigint | undefined
   let working = Promise.resolve()
   let busy = false
   let sweepAtMs = 0
   const check = async (): Promise<void> => {
-    let found: Stats | undefined = await stat(options.path).catch(() => undefined)
+    // The inodes of NTFS have too many bits for a number.
+    let found = await stat(options.path, { bigint: true }).catch(() => undefined)
     if (keeper && found !== undefined && found.size >= options.maxBytes) {
       await rotate(options.path)
       sweepAtMs = systemClock.monotonicMs() + settledMs

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { type KeyFile, textOf } from '../../net/tls/key-files.ts'
 import { scramMechanisms } from '../../sasl/mechanisms.ts'
 import { parseVerifier } from '../../sasl/scram-keys.ts'
+import { hasFileModes } from '../../disk/systems.ts'
 
 const fileBytesMax = 16 * 1024 * 1024
 const secretBytes = 32
@@ -66,7 +67,7 @@ export async function checkFolder (dir: string): Promise<void> {
 
 /** Returns the secret files among `names` that every user of the machine may read. Windows has no such mode. */
 export async function exposedSecrets (dir: string, names: readonly string[]): Promise<string[]> {
-  if (process.platform === 'win32') return []
+  if (!hasFileModes) return []
   const secrets = names.filter(name => secretNames.some(ending => name.endsWith(ending)))
   const files = await Promise.all(secrets.map(async name => await stat(join(dir, name)).catch(() => undefined)))
   return secrets.filter((_, index) => ((files[index]?.mode ?? 0) & 0o004) !== 0)

@@ -131,8 +131,8 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
 }
 
 /**
- * Stops the broker at the first SIGTERM, SIGINT or SIGHUP (its terminal was closed), and resolves when it has stopped.
- * A second SIGTERM or SIGINT ends the process at once.
+ * Stops the broker at the first SIGTERM, SIGINT, SIGBREAK (Ctrl-Break on Windows) or SIGHUP (its terminal was closed),
+ * and resolves when it has stopped. A second signal other than SIGHUP ends the process at once.
  */
 function closeOnSignal (close: () => Promise<void>): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -146,7 +146,7 @@ function closeOnSignal (close: () => Promise<void>): Promise<void> {
       stoppingSinceMs = nowMs
       close().then(resolve, reject)
     }
-    process.on('SIGTERM', onSignal).on('SIGINT', onSignal).on('SIGHUP', onSignal)
+    process.on('SIGTERM', onSignal).on('SIGINT', onSignal).on('SIGHUP', onSignal).on('SIGBREAK', onSignal)
   })
 }
 

@@ -19,6 +19,7 @@ import {
   text,
   type Values
 } from '../../config/setting.ts'
+import { hasFileModes } from '../../disk/systems.ts'
 import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
 import { readText, replaceFiles } from '../secret-files.ts'
 import type { Profile } from './profile.ts'
@@ -92,7 +93,7 @@ function readKeys (file: ConfigFile, known: Record<string, Setting>, problems: s
 function savedFile (): ConfigFile {
   const name = profilesPath()
   if (!existsSync(name)) return { name, text: '' }
-  if (process.platform !== 'win32' && (statSync(name).mode & 0o002) !== 0) {
+  if (hasFileModes && (statSync(name).mode & 0o002) !== 0) {
     throw new ConfigError([`${name}: other users can change it, and so redirect passwords; use: chmod 600 ${name}`])
   }
   return { name, text: readText(name, 'the profiles') }

@@ -1,8 +1,9 @@
 /** Implements the `security` commands that change the security folder. They need no running broker. */
 import { X509Certificate } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readdirSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expandHome } from '../../config/home-path.ts'
+import { isUsableName } from '../../disk/systems.ts'
 import { subjectOf } from '../../net/tls/subject.ts'
 import { secretFingerprint } from '../../security/secret-fingerprint.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -64,6 +65,12 @@ export async function issue (dir: string, name: string, flags: CertificateFlags)
   const authority = openAuthority(expandHome(dir))
   const { cert, key } = await authority.issue({ commonName: name, validMs: parseValidity(valid) })
   const folder = out === undefined ? join(pathsIn(dir).clients, name) : expandHome(out)
+  // Where names have no case, the folder of "Billing" would be that of "billing", who is another user.
+  if (
+    out === undefined && (!isUsableName(name) || (existsSync(folder) && !readdirSync(dirname(folder)).includes(name)))
+  ) {
+    throw new CliError(`this system cannot give ${name} a folder of its own name; name another folder with --out`)
+  }
   if (ifNotExists === true && existsSync(join(folder, 'cert.pem'))) return printLine(`${folder} exists already`)
   createFiles([
     { path: join(folder, 'cert.pem'), text: cert, isPublic: true },

@@ -276,7 +276,7 @@ export class SegmentReader {
     }
     if (open !== undefined) this.#use(open)
     else {
-      const file = await this.#disk.open(key, 'read')
+      const file = await this.#disk.open(key, 'read', { onWanted: () => open && this.#evict(open) })
       const { id } = await file.stat()
       if (id !== plan.fileId) {
         await file.close()

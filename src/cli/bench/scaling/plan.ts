@@ -8,6 +8,7 @@ import { reject } from '../../terminal/times.ts'
 import { type BenchFlags, benchOptions, wholeNumber } from '../options.ts'
 import { batchOf } from '../produce-load.ts'
 import type { RoundOptions } from '../round.ts'
+import { blockBytesOf } from '../../../disk/systems.ts'
 
 export interface ScalingFlags extends BenchFlags {
   readonly threads?: string
@@ -92,8 +93,8 @@ export const fitToDisk = (step: Step, { dir, diskBytesMax }: Plan): Step => ({
 })
 
 function usableBytes (dir: string): number {
-  const { bavail, bsize } = statfsSync(dir)
-  return bavail * bsize / 2
+  const stats = statfsSync(dir)
+  return stats.bavail * blockBytesOf(stats) / 2
 }
 
 const doublings = (last: number): number[] => [
