@@ -1,11 +1,11 @@
-/** Links between pages lead to pages and headings that are there. */
+/** Links between pages lead to pages and headings that are there, and an index lists every page. */
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import t from 'tap'
 
 process.chdir(join(import.meta.dirname, '../..'))
 
-const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...globSync('docs/**/*.md')]
+const pages = globSync(['*.md', 'docs/**/*.md']).map(path => path.replaceAll('\\', '/'))
 const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^```[^]*?^```/gm, '')
 
 /** The names that GitHub gives to headings. Of equal ones, the later have a number. */
@@ -37,4 +37,12 @@ t.test('every link leads somewhere', async t => {
     }
   }
   t.ok(links > 100)
+})
+
+t.test('every page is in an index', async t => {
+  const indexes = ['CHANGELOG.md', ...pages.filter(page => page.endsWith('/README.md'))]
+  const listed = indexes.flatMap(index =>
+    Array.from(proseOf(index).matchAll(/\]\(([^)#\s]+)/g), ([, path]) => posix.join(posix.dirname(index), path!))
+  )
+  t.strictSame(pages.filter(page => !['README.md', 'docs/README.md', ...listed].includes(page)), [])
 })
