@@ -1,5 +1,10 @@
 import neostandard, { plugins } from 'neostandard'
 
+const fakeable = 'A test may have faked this: use src/base/host/real-timers.ts or program-time.ts.'
+const timers = ['Timeout', 'Interval', 'Immediate'].flatMap(kind => [`set${kind}`, `clear${kind}`])
+const builtIns =
+  '(Aggregate|Range|Reference|Syntax|Type)?Error|DOMException|.*Array(Buffer)?|Date|Promise|Map|Set|RegExp|Object'
+
 export default [
   // dprint decides the layout.
   ...neostandard({
@@ -15,5 +20,28 @@ export default [
     files: ['**/*.{ts,tsx}'],
     plugins: { '@typescript-eslint': plugins['typescript-eslint'].plugin },
     rules: { '@typescript-eslint/no-import-type-side-effects': 'error' }
+  },
+  {
+    // This code can run in a user's process, for example under Jest.
+    files: ['src/**/*.ts'],
+    ignores: ['src/{cli,console,ui}/**', 'src/base/host/**'],
+    rules: {
+      'no-restricted-globals': [
+        'error',
+        ...[...timers, 'queueMicrotask'].map(name => ({ name, message: fakeable })),
+        { name: 'performance', message: 'A test may have faked this: import it from node:perf_hooks.' }
+      ],
+      'no-restricted-imports': ['error', { patterns: [{ regex: '^node:timers', message: fakeable }] }],
+      'no-restricted-properties': [
+        'error',
+        { object: 'process', property: 'nextTick', message: fakeable },
+        { object: 'process', property: 'hrtime', message: fakeable },
+        { object: 'AbortSignal', property: 'timeout', message: fakeable }
+      ],
+      'no-restricted-syntax': ['error', {
+        selector: `BinaryExpression[operator=/^(instanceof|===|!==)$/][right.name=/^(${builtIns})$/]`,
+        message: 'This fails for a value of another realm: use src/base/host/realms.ts.'
+      }]
+    }
   }
 ]

@@ -113,7 +113,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
   re2js: ['src/base/text/pattern.ts'],
-  croner: ['src/base/timing/cron.ts'],
+  croner: ['src/base/timing/cron.ts', 'src/base/timing/bundled-croner.ts'],
   valibot: ['src/config/setting.ts', 'src/console/'],
   '@valibot/to-json-schema': ['src/console/api/openapi.ts'],
   '@hono/node-server': ['src/console/server.ts'],
@@ -208,6 +208,13 @@ const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
   [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/ui/state/clock.ts']],
   [/\bMath\.random\b|\bcrypto\.(randomUUID|getRandomValues)\b/, ['src/base/prng.ts']],
   [/\bimport\.meta\b/, ['src/base/package-files.ts', 'src/base/load-package.ts', 'src/ui/text/root.ts']],
+  // Bundlers cannot follow `loadPackage`, so it is only for native or optional packages, and for the broker's own.
+  [/\bloadPackage(<.*>)?\('(?!lz4-napi|snappy|@node-rs\/crc32|@opentelemetry\/api)/, [
+    'src/base/timing/cron.ts',
+    'src/base/text/pattern.ts',
+    'src/config/config-file.ts',
+    'src/backup/'
+  ]],
   [/\bAtomics\.\w/, ['src/runtime/', 'src/disk/busy-paths.ts']]
 ]
 
@@ -378,16 +385,16 @@ function loadedWith (paths: readonly string[]): Map<string, string> {
 
 t.test('a broker loads nothing that only clients use', async t => {
   const loaded = loadedWith(['src/cli/program.ts', 'src/broker/broker.ts', 'src/broker/reactor-thread.ts'])
-  for (const name of ['src/client/cluster/cluster.ts', 'cli-progress', 'cli-table3']) {
+  for (const name of ['src/client/cluster/cluster.ts', 'croner', 'cli-progress', 'cli-table3']) {
     t.equal(loaded.get(name), undefined, name)
   }
   t.same([...loaded.keys()].filter(path => path.startsWith('src/jobs/')), [], 'the job library is apart')
   t.ok(loaded.size > 100)
 })
 
-t.test('the job library loads no package, and nothing that speaks to brokers', async t => {
+t.test('the job library loads no package but croner, and nothing that speaks to brokers', async t => {
   const loaded = [...loadedWith(['src/jobs/index.ts']).keys()]
-  t.same(loaded.filter(name => !name.startsWith('src/') && !isBuiltin(name)), [])
+  t.same(loaded.filter(name => !name.startsWith('src/') && !isBuiltin(name)), ['croner'])
   t.same(loaded.filter(name => /^src\/(protocol|record)\/|^src\/client\/cluster\/connection\.ts$/.test(name)), [])
 })
 

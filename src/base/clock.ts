@@ -1,3 +1,6 @@
+import { performance } from 'node:perf_hooks'
+import { unfaked } from './host/real-timers.ts'
+
 /**
  * The only source of wall-clock and monotonic time. All other code is given a Clock, so that tests can inject virtual
  * time.
@@ -13,7 +16,7 @@ export interface Clock {
 }
 
 /** `performance.now()` counts from the start of each thread. This offset gives all threads the same origin. */
-const startedMs = Number(process.hrtime.bigint()) / 1e6 - performance.now()
+const startedMs = Number(unfaked(process, 'hrtime').bigint()) / 1e6 - performance.now()
 
 export const systemClock: Clock = {
   wallMs: () => Date.now(),

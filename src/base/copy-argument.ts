@@ -1,4 +1,5 @@
 /** A call that uses an argument after an `await` takes a copy first, because its caller may reuse the object. */
+import { isPlainObject } from './host/realms.ts'
 
 /** No argument is nested more deeply, and the limit ends a cycle. */
 const depthMax = 4
@@ -14,7 +15,7 @@ export function copyArgument<T> (value: T, depth = depthMax): T {
 
 /** Whether the object's class has methods or getters. They may need private state, which a copy would lack. */
 function hasMethods (value: object): boolean {
+  if (isPlainObject(value)) return false
   const prototype = Object.getPrototypeOf(value)
-  if (prototype === null || Object.getPrototypeOf(prototype) === null) return false
   return Reflect.ownKeys(prototype).some(name => name !== 'constructor') || hasMethods(prototype)
 }

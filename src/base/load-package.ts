@@ -2,6 +2,7 @@
  * Loads a package when it is needed, in a way that bundlers do not follow: they cannot bundle native code, and must not
  * fail at an optional package that is not installed. A bundled program finds the package beside its bundle.
  */
+import { isErrorNamed } from './host/realms.ts'
 
 /** @throws Error  the package cannot be loaded; the message names the package and the reason */
 export function loadPackage<Package> (name: string): Package {
@@ -13,7 +14,7 @@ export function loadPackage<Package> (name: string): Package {
     try {
       return createRequire(origin())(name) as Package
     } catch (error) {
-      if (!(error instanceof ReferenceError)) cause = error
+      if (!isErrorNamed(error, 'ReferenceError')) cause = error
     }
   }
   const reason = String((cause as Error).message).split('\n')[0]

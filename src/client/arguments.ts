@@ -1,6 +1,7 @@
 /** The argument types that the client's methods share, and their validation. */
 import { suggestion } from '../base/text/nearest.ts'
 import { durationWarning, parseDuration, parseSize, timeMsMin } from '../base/text/units.ts'
+import { isDate, isMap, isUint8Array } from '../base/host/realms.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
 import { warnOnce } from './warnings.ts'
 
@@ -95,7 +96,7 @@ const momentMsMax = 8.64e15
 
 /** Returns milliseconds since 1970, or undefined if the value is not a valid {@link PointInTime}. */
 export function momentMs (moment: PointInTime): number | undefined {
-  const ms = moment instanceof Date ? moment.getTime() : moment
+  const ms = typeof moment === 'object' && isDate(moment) ? moment.getTime() : moment
   return Number.isInteger(ms) && (ms === 0 || ms >= timeMsMin) && ms <= momentMsMax ? ms : undefined
 }
 
@@ -150,7 +151,9 @@ function headersProblem (headers: NonNullable<RawMessage['headers']>): RingMQErr
   if (typeof headers !== 'object' || headers === null) {
     return invalidArgument('headers', headers, 'an object with the value of each header')
   }
-  if (headers instanceof Map) warnOnce('headers in a Map are not sent: pass Object.fromEntries(headers)')
+  if (Symbol.iterator in headers && isMap(headers as object)) {
+    warnOnce('headers in a Map are not sent: pass Object.fromEntries(headers)')
+  }
   for (const name of Object.keys(headers)) {
     const value = headers[name]
     if (isHeader(value) || (Array.isArray(value) && value.every(isHeader))) continue
@@ -160,7 +163,7 @@ function headersProblem (headers: NonNullable<RawMessage['headers']>): RingMQErr
 }
 
 const isHeader = (value: unknown): boolean => value === null || isBytes(value)
-export const isBytes = (value: unknown): value is Bytes => typeof value === 'string' || value instanceof Uint8Array
+export const isBytes = (value: unknown): value is Bytes => typeof value === 'string' || isUint8Array(value)
 
 export function topicProblem (topic: unknown): RingMQError | undefined {
   return typeof topic === 'string' && topic !== '' ? undefined : invalidArgument('topic', topic, 'the name of a topic')

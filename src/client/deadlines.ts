@@ -10,6 +10,7 @@
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
 import { cryptoRandom } from '../base/prng.ts'
+import { realTimers } from '../base/host/real-timers.ts'
 import { ClosedError } from './errors/connection-error.ts'
 import { publishRetry } from './tracing/diagnostics.ts'
 import { RingMQError } from './errors/error.ts'
@@ -52,8 +53,8 @@ export const hasTimeToRetry = (deadlineMs: number): boolean =>
  */
 export function startDeadline (atMs: number, expire: () => void): () => void {
   const afterReading = (): void => {
-    const immediate = setImmediate(expire)
-    cancel = () => clearImmediate(immediate)
+    const immediate = realTimers.setImmediate(expire)
+    cancel = () => realTimers.clearImmediate(immediate)
   }
   let cancel = startTimer(Math.max(0, Math.ceil(atMs - systemClock.monotonicMs())), () => {
     const lateMs = systemClock.monotonicMs() - atMs

@@ -2,6 +2,7 @@
 // The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
 import { nodeProblem } from '../base/node-version.ts'
+import '../base/timing/bundled-croner.ts'
 
 export { RingMQError } from './errors/error.ts'
 export { RingMQ } from './ringmq.ts'

@@ -8,7 +8,7 @@
  * A draining component accepts no new work and finishes the work in flight. Every call of `close` waits for the same
  * drain.
  */
-import { startTimer } from './timers.ts'
+import { startProgramTimer } from './timers.ts'
 
 export type LifecycleState = 'running' | 'draining' | 'closed'
 
@@ -56,7 +56,7 @@ export class Lifecycle {
       this.#draining.abort()
       resolve(this.#drainAndRelease())
     }
-    const cancel = timeoutMs === Infinity ? undefined : startTimer(timeoutMs, () => this.#expired.abort())
+    const cancel = timeoutMs === Infinity ? undefined : startProgramTimer(timeoutMs, () => this.#expired.abort())
     try {
       await this.#closing
     } finally {

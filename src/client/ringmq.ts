@@ -1,6 +1,7 @@
 /** The public client class. This module stays small, because the first call loads the implementation. */
-import { setImmediate } from 'node:timers/promises'
 import { formatAddress } from '../base/address.ts'
+import { nextTurn } from '../base/host/real-timers.ts'
+import { recogniseCopies } from '../base/host/copies.ts'
 import { ClientQueue } from '../jobs/client-queue.ts'
 import type { JobQueue } from '../jobs/job-queue.ts'
 import { Admin } from './admin/admin.ts'
@@ -276,10 +277,11 @@ export class RingMQ {
   readonly #open = async (): Promise<OpenClient> => {
     if (this.#runs.isDrained) throw new RingMQError('CLOSED', 'the client was closed')
     this.#opened ??= import('./open-client.ts').then(({ openClient }) => openClient(this.#cluster, this.#runs))
-    this.#admitted = Promise.allSettled([this.#opened]).then(async () => await setImmediate())
+    this.#admitted = Promise.allSettled([this.#opened]).then(async () => await nextTurn())
     return await this.#opened
   }
 }
+recogniseCopies(RingMQ, 'RingMQ')
 
 /** Adds a producer to a cache, and forgets the oldest one if the cache is full. */
 function remember<T> (producers: Map<string, T>, name: string, producer: T): T {

@@ -9,6 +9,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { parseDuration } from '../base/text/units.ts'
+import { isPlainObject } from '../base/host/realms.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
 import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
@@ -198,7 +199,7 @@ export class Runs {
 function timeoutOf (options: CloseOptions | undefined): number {
   // Do not warn about 0, because `close` receives that exit code when it is used as a `beforeExit` listener.
   if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")
-  if (options?.constructor !== Object) return Infinity
+  if (!isPlainObject(options)) return Infinity
   const problem = optionsProblem(options, ['timeout'])
   if (problem !== undefined) throw problem
   const timeoutMs = options.timeout === undefined ? Infinity : durationMs(options.timeout)

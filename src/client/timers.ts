@@ -1,19 +1,29 @@
 /** Timers for waits of any length. Node.js's own timers fire immediately if set for over 2^31 - 1 ms (24.8 days). */
+import { realTimers } from '../base/host/real-timers.ts'
+import { programTimeout } from '../base/host/program-time.ts'
 
 const timerMsMax = 2 ** 31 - 1
 
-/** Calls `fire` after `ms`, which may be Infinity. @returns a function that cancels the timer */
-export function startTimer (ms: number, fire: () => void): () => void {
-  let timer: NodeJS.Timeout
-  const arm = (leftMs: number): void => {
-    timer = leftMs > timerMsMax ? setTimeout(arm, timerMsMax, leftMs - timerMsMax) : setTimeout(fire, leftMs)
-  }
-  arm(ms)
-  return () => clearTimeout(timer)
+function realTimeout (fire: () => void, ms: number): () => void {
+  const timer = realTimers.setTimeout(fire, ms)
+  return () => realTimers.clearTimeout(timer)
 }
 
+/** Calls `fire` after `ms` of real time, which may be Infinity. @returns a function that cancels the timer */
+export function startTimer (ms: number, fire: () => void, timeout = realTimeout): () => void {
+  if (ms <= timerMsMax) return timeout(fire, Math.max(0, ms))
+  let cancel = timeout(() => (cancel = startTimer(ms - timerMsMax, fire, timeout)), timerMsMax)
+  return () => cancel()
+}
+
+/** Like {@link startTimer}, for a wait that the program has asked for. A test's fake timers can end it sooner. */
+export const startProgramTimer = (ms: number, fire: () => void): () => void => startTimer(ms, fire, programTimeout)
+
+/** Like {@link sleep}, but a test's fake timers can end it sooner. */
+export const programSleep = (ms: number, signal?: AbortSignal): Promise<void> => sleep(ms, signal, programTimeout)
+
 /** Resolves after `ms`, or as soon as the signal is aborted. It never rejects. */
-export async function sleep (ms: number, signal?: AbortSignal): Promise<void> {
+export async function sleep (ms: number, signal?: AbortSignal, timeout = realTimeout): Promise<void> {
   if (signal?.aborted === true) return
   await new Promise<void>(resolve => {
     const end = (): void => {
@@ -21,7 +31,7 @@ export async function sleep (ms: number, signal?: AbortSignal): Promise<void> {
       signal?.removeEventListener('abort', end)
       resolve()
     }
-    const cancel = startTimer(ms, end)
+    const cancel = startTimer(ms, end, timeout)
     signal?.addEventListener('abort', end)
   })
 }

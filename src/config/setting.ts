@@ -13,6 +13,7 @@ import {
   retentionWarning,
   type SizeUnit
 } from '../base/text/units.ts'
+import { recogniseCopies } from '../base/host/copies.ts'
 
 /** A kind of value: its schema, and a description of the allowed values. */
 export interface Kind<T> {
@@ -322,6 +323,7 @@ export class ConfigError extends Error {
     this.problems = problems
   }
 }
+recogniseCopies(ConfigError, 'ConfigError')
 
 /**
  * Returns a hint about backslash escapes if a value has a control character. In `"C:\temp"`, the `\t` is parsed as a

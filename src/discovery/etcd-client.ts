@@ -11,6 +11,7 @@
 import http from 'node:http'
 import { parseAddress } from '../base/address.ts'
 import { Secret } from '../base/secret.ts'
+import { timeoutSignal } from '../base/host/real-timers.ts'
 import { type EtcdAccess, passwordOf, tlsOptionsOf } from './etcd-access.ts'
 
 const responseBytesMax = 4 * 1024 * 1024
@@ -220,7 +221,7 @@ function post (
   closing: AbortSignal
 ): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    const late = AbortSignal.timeout(timeoutMs)
+    const late = timeoutSignal(timeoutMs)
     const request = open(AbortSignal.any([late, closing]))
     const fail = (error: Error): void => {
       if (late.aborted) reject(new Error(`no response within ${timeoutMs} ms`))

@@ -3,9 +3,9 @@
  * lost. It also reads the addresses of the other members. Nothing else needs etcd: while etcd is down the cluster keeps
  * working, but no broker can join.
  */
-import { setTimeout as sleepFor } from 'node:timers/promises'
 import { formatAddress, type PeerAddress } from '../base/address.ts'
 import type { Logger } from '../base/logging/logger.ts'
+import { realDelay } from '../base/host/real-timers.ts'
 import type { BrokerRecord, ClusterRecord, EtcdCluster } from './etcd-cluster.ts'
 import type { Lease } from './etcd-client.ts'
 import { within } from './waiting.ts'
@@ -73,7 +73,7 @@ export class EtcdRegistration {
     const { signal } = this.#stop
     while (!signal.aborted) {
       await this.#round()
-      await sleepFor(this.#options.roundMs ?? roundMs, undefined, { signal, ref: false }).catch(() => {})
+      await realDelay(this.#options.roundMs ?? roundMs, { signal, ref: false }).catch(() => {})
     }
   }
 

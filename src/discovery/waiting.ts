@@ -2,11 +2,11 @@
  * Waits for other brokers before this one is in a cluster. There is no timeout, because the first start of a cluster
  * may take minutes. Retries back off to keep their cost low, and the reason for the wait is logged.
  */
-import { setTimeout as sleepFor } from 'node:timers/promises'
 import { backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { RandomSource } from '../base/prng.ts'
+import { realDelay } from '../base/host/real-timers.ts'
 
 const pauseBackOff = { firstMs: 100, msMax: 1000, factor: 1.5 }
 /** The minimum time between "waiting for" log lines: `changedMs` if the reason has changed, else `repeatMs`. */
@@ -37,8 +37,7 @@ export class Waiting {
   #reportedAt = 0
 
   constructor (
-    { logger, random, signal, sleep = (ms, signal) => sleepFor(ms, undefined, { signal }), clock = systemClock }:
-      WaitingOptions
+    { logger, random, signal, sleep = (ms, signal) => realDelay(ms, { signal }), clock = systemClock }: WaitingOptions
   ) {
     this.#logger = logger
     this.#random = random
@@ -98,7 +97,7 @@ export async function within (ms: number, work: Promise<unknown>): Promise<boole
   const ended = new AbortController()
   const inTime = await Promise.race([
     work.then(() => true, () => true),
-    sleepFor(ms, false, { signal: ended.signal }).catch(() => false)
+    realDelay(ms, { signal: ended.signal }).then(() => false, () => false)
   ])
   ended.abort()
   return inTime

@@ -7,9 +7,9 @@
  * them again until the operation has ended. No message is sent on a file system that refuses nothing.
  */
 import { resolve, sep } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { BroadcastChannel } from 'node:worker_threads'
 import { systemClock } from '../base/clock.ts'
+import { realDelay } from '../base/host/real-timers.ts'
 import { errorCode } from './errors.ts'
 import { isWindows } from './systems.ts'
 
@@ -42,7 +42,7 @@ export async function whenFree<Result> (paths: readonly string[], operation: () 
       }
       channel ??= new BroadcastChannel(channelName)
       tell(true)
-      await sleep(retryMs)
+      await realDelay(retryMs)
     }
   } finally {
     tell(false)
@@ -80,7 +80,7 @@ export class KeptFiles {
       this.#channel.unref()
     }
     const file = { path: resolve(path), close }
-    for (let attempt = 1; attempt < attemptsMax && this.#isWanted(file.path); attempt++) await sleep(retryMs)
+    for (let attempt = 1; attempt < attemptsMax && this.#isWanted(file.path); attempt++) await realDelay(retryMs)
     this.#files.add(file)
     return () => this.#files.delete(file)
   }

@@ -10,6 +10,7 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 import { assert } from '../base/assert.ts'
+import { realTimers } from '../base/host/real-timers.ts'
 import { KeptFiles, whenFree } from './busy-paths.ts'
 import { Descriptors } from './descriptors.ts'
 import { errorCode } from './errors.ts'
@@ -565,7 +566,7 @@ export class RealDisk implements Disk {
       } catch (error) {
         if (!isOutOfDescriptors(error) || attempt === descriptorAttemptsMax) throw error
       }
-      await new Promise(resolve => setTimeout(resolve, descriptorRetryMs))
+      await new Promise(resolve => realTimers.setTimeout(resolve, descriptorRetryMs))
     }
   }
 

@@ -1,5 +1,6 @@
 /** The disk of a broker with `data_dir: memory`. Its files last only as long as the process, so syncs do nothing. */
 import { type Clock, systemClock } from '../base/clock.ts'
+import { realTimers } from '../base/host/real-timers.ts'
 import type { Disk, DiskDone, DiskFile, FileStat } from './disk.ts'
 import { FileTree } from './file-tree.ts'
 import { SparseBytes } from './sparse-bytes.ts'
@@ -105,12 +106,12 @@ class MemoryFile implements DiskFile {
   write (parts: readonly Uint8Array[], position: number, _sync: boolean, done: DiskDone): void {
     this.writeNow(parts, position)
     const bytes = parts.reduce((sum, part) => sum + part.length, 0)
-    queueMicrotask(() => done(undefined, bytes))
+    realTimers.queueMicrotask(() => done(undefined, bytes))
   }
 
   read (into: Uint8Array, position: number, done: DiskDone): void {
     const bytes = this.readNow(into, position)
-    queueMicrotask(() => done(undefined, bytes))
+    realTimers.queueMicrotask(() => done(undefined, bytes))
   }
 
   readNow (into: Uint8Array, position: number): number {
@@ -118,7 +119,7 @@ class MemoryFile implements DiskFile {
   }
 
   sync (done: DiskDone): void {
-    queueMicrotask(() => done(undefined, 0))
+    realTimers.queueMicrotask(() => done(undefined, 0))
   }
 
   async stat (): Promise<FileStat> {

@@ -5,6 +5,7 @@
 // The types refer to Buffer and other Node.js types, which TypeScript 7 does not load by itself.
 /// <reference types="node" preserve="true" />
 import { nodeProblem } from '../base/node-version.ts'
+import '../base/timing/bundled-croner.ts'
 
 export { RingMQError } from '../client/errors/error.ts'
 export type { RingMQErrorCode } from '../client/errors/error.ts'

@@ -1,5 +1,6 @@
 /** The public job queue. It validates arguments, and delegates the jobs to a storage. */
 import { copyArgument } from '../base/copy-argument.ts'
+import { libraryVersion, recogniseCopies, sharedByCopies } from '../base/host/copies.ts'
 import { searchBounds } from '../domain/job-search.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
@@ -53,8 +54,17 @@ import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
 import type { JobScheduleInfo } from './storage/storage-features.ts'
 import { withFeature } from './queue/support.ts'
 
-const cores = new WeakMap<JobQueue, QueueCore>()
-export const coreOf = (queue: JobQueue): QueueCore => cores.get(queue)!
+const cores = sharedByCopies('cores', new WeakMap<JobQueue, QueueCore>())
+export function coreOf (queue: JobQueue): QueueCore {
+  const core = cores.get(queue)
+  if (core !== undefined) return core
+  if (typeof queue?.reserveBatch !== 'function') throw invalidArgument('queue', queue, 'a JobQueue')
+  throw new RingMQError(
+    'INVALID_ARGUMENT',
+    `queue: it is a mock or proxy, or comes from another version of ringmq than this task (${libraryVersion}); ` +
+      '`npm ls ringmq` lists the installed versions'
+  )
+}
 
 const batchJobNames = ['topic', 'body', ...putOptionNames]
 const batchJobsMax = 10_000
@@ -608,6 +618,7 @@ export class JobQueue {
     await this.#core.finish(job, outcome)
   }
 }
+recogniseCopies(JobQueue, 'JobQueue')
 
 const noSchedule = (name: string, topic: string | undefined): RingMQError =>
   new RingMQError('NOT_FOUND', `no schedule ${topic === undefined ? '' : `of ${shown(topic)} `}is named ${shown(name)}`)

@@ -1,7 +1,8 @@
 /** Helpers that queues and tasks share for stopping. */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import { startTimer } from '../client/timers.ts'
+import { nextTurn } from '../base/host/real-timers.ts'
+import { sharedByCopies } from '../base/host/copies.ts'
+import { startProgramTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
 import type { Outcome } from './storage/storage.ts'
 
@@ -22,7 +23,7 @@ export interface RunningHandler {
   isRunning: boolean
 }
 
-export const currentHandler = new AsyncLocalStorage<RunningHandler>()
+export const currentHandler = sharedByCopies('currentHandler', new AsyncLocalStorage<RunningHandler>())
 
 /**
  * Waits until `owner` has stopped. Stopping waits for the owner's job handlers, so a call from one would deadlock. Such
@@ -41,6 +42,6 @@ export async function untilStopped (owner: object, stopping: Promise<void>): Pro
 /** Waits for the work, but no longer than `ms`. */
 export async function within (ms: number, work: Promise<unknown>): Promise<void> {
   const { promise: timeout, resolve } = Promise.withResolvers<void>()
-  const cancel = startTimer(ms, resolve)
+  const cancel = startProgramTimer(ms, resolve)
   await Promise.race([work, timeout]).finally(cancel)
 }

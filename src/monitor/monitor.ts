@@ -6,12 +6,12 @@
  *                         \-> Evaluator --> webhooks, log, file
  * ```
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../base/clock.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
 import { type Alert, silenceOf } from '../domain/alert.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { HistoryRange, SeriesName } from '../base/metrics/series.ts'
+import { realDelay } from '../base/host/real-timers.ts'
 import { Evaluator, type Moment } from './evaluator.ts'
 import { History, selectKey } from './history.ts'
 import type { MonitorFiles } from './monitor-files.ts'
@@ -82,7 +82,7 @@ export class Monitor {
     const slotNow = (): number => Math.round(clock.wallMs() / intervalMs)
     while (!signal.aborted) {
       try {
-        await sleep((slotNow() + 1) * intervalMs - clock.wallMs(), undefined, { signal, ref: false })
+        await realDelay((slotNow() + 1) * intervalMs - clock.wallMs(), { signal, ref: false })
         const slot = slotNow()
         const sample = await sampler.next()
         if (!signal.aborted) this.#record(slot, sample)

@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import type { WebhookEntry } from '../config/monitor-settings.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
+import { timeoutSignal } from '../base/host/real-timers.ts'
 
 const requestMsMax = 5000
 
@@ -18,7 +19,7 @@ export async function post (
   wallMs: number,
   stop: AbortSignal
 ): Promise<string | undefined> {
-  const timeout = AbortSignal.timeout(requestMsMax)
+  const timeout = timeoutSignal(requestMsMax)
   try {
     const url = URL.parse(entry.url ?? await readSecret(entry.url_file!))
     if (url === null || !/^https?:$/.test(url.protocol)) return `${entry.url_file} holds no http:// or https:// address`

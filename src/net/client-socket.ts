@@ -1,5 +1,6 @@
 /** The client socket and the event loop functions that a connection needs. The simulator provides its own. */
 import net from 'node:net'
+import { realTimers } from '../base/host/real-timers.ts'
 import type { Caller } from '../security/caller.ts'
 import type { WriteBatch } from './write-batch.ts'
 
@@ -126,10 +127,10 @@ export function tcpSocket (handle: unknown, read: ReadInto, ended?: () => void):
 export const nodeSockets: ClientSockets = {
   open: openSocket,
   afterTurn: callback => {
-    setImmediate(callback)
+    realTimers.setImmediate(callback)
   },
   later: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs).unref()
-    return () => clearTimeout(timer)
+    const timer = realTimers.setTimeout(callback, delayMs).unref()
+    return () => realTimers.clearTimeout(timer)
   }
 }

@@ -6,6 +6,7 @@
 import type net from 'node:net'
 import { isLoopback } from '../base/address.ts'
 import { assert } from '../base/assert.ts'
+import { isUint8Array } from '../base/host/realms.ts'
 import {
   type Channel,
   channelOf,
@@ -196,7 +197,7 @@ export class Connection implements CutterOwner {
   /** Queues bytes for the next {@link flush}. The bytes must not change until they have been sent. */
   write (bytes: Uint8Array | FileRange): void {
     if (this.closed || this.#ending) return
-    if (!(bytes instanceof Uint8Array)) this.#hasRanges = true
+    if (!isUint8Array(bytes)) this.#hasRanges = true
     this.#out.push(bytes)
     this.#owner.handleDirty!(this)
   }

@@ -6,6 +6,7 @@
  * written through Node, whose callback says when to go on. That step also reports file and socket errors.
  */
 import type net from 'node:net'
+import { isError, isUint8Array } from '../base/host/realms.ts'
 import type { NodeSocket } from './client-socket.ts'
 import { descriptorOf } from './raw-handle.ts'
 
@@ -74,7 +75,7 @@ export class FileSocket implements NodeSocket {
    * callback of a later write has run.
    */
   write (bytes: Uint8Array | FileRange, written?: Written): boolean {
-    if (this.#queue.length === 0 && !this.#corked && bytes instanceof Uint8Array) {
+    if (this.#queue.length === 0 && !this.#corked && isUint8Array(bytes)) {
       return this.inner.write(bytes, written)
     }
     this.#queue.push({ bytes, written })
@@ -132,7 +133,7 @@ export class FileSocket implements NodeSocket {
     // Nothing may be sent after a failed write. Node does not destroy the socket right away, so check `writable`.
     while (this.#next < this.#queue.length && !this.#waits && inner.writable) {
       const { bytes } = this.#queue[this.#next]!
-      if (bytes instanceof Uint8Array) {
+      if (isUint8Array(bytes)) {
         if (!this.#sendAhead(bytes)) this.#writeBuffers()
       } else if (inner.writableLength > 0) this.#waitForNode()
       else this.#sendRange(bytes)
@@ -147,7 +148,7 @@ export class FileSocket implements NodeSocket {
   #sendAhead (bytes: Uint8Array): boolean {
     const write = this.#queue[this.#next]!
     const range = this.#queue[this.#next + 1]?.bytes
-    if (range === undefined || range instanceof Uint8Array) return false
+    if (range === undefined || isUint8Array(range)) return false
     if (write.written !== undefined || this.inner.writableLength > 0) return false
     const count = range.sendAhead(descriptorOf(this.inner), bytes)
     this.#queuedBytes -= count
@@ -161,7 +162,7 @@ export class FileSocket implements NodeSocket {
     this.inner.cork()
     for (; this.#next < this.#queue.length; this.#next++) {
       const { bytes, written } = this.#queue[this.#next]!
-      if (!(bytes instanceof Uint8Array)) break
+      if (!isUint8Array(bytes)) break
       this.#queuedBytes -= bytes.length
       this.inner.write(bytes, written)
     }
@@ -184,8 +185,8 @@ export class FileSocket implements NodeSocket {
     this.#waits = true
     range.read(this.#sent, piece => {
       this.#waits = false
-      if (!this.inner.writable) return piece instanceof Error ? undefined : piece.release()
-      if (piece instanceof Error) return this.#fail(`a response could not be completed: ${piece.message}`)
+      if (!this.inner.writable) return isError(piece) ? undefined : piece.release()
+      if (isError(piece)) return this.#fail(`a response could not be completed: ${piece.message}`)
       this.inner.write(piece.bytes, () => piece.release())
       this.#advance(range, piece.bytes.length)
       this.#send()

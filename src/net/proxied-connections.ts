@@ -4,6 +4,7 @@
  */
 import net from 'node:net'
 import { parseAddress } from '../base/address.ts'
+import { realTimers } from '../base/host/real-timers.ts'
 import type { ListenOptions } from './listener.ts'
 import { bodyBytesOf, clientOf, prefixBytes } from './proxy-header.ts'
 
@@ -53,13 +54,13 @@ export class ProxiedConnections {
     let filled = 0
     const drop = (reason?: string): void => {
       if (!this.#waiting.delete(drop)) return
-      clearTimeout(timer)
+      realTimers.clearTimeout(timer)
       socket.destroy()
       if (reason !== undefined) onRejected(remote, reason)
     }
     const passOn = (): void => {
       if (socket.destroyed || !this.#waiting.delete(drop)) return
-      clearTimeout(timer)
+      realTimers.clearTimeout(timer)
       // The handle moves to the next owner, so this socket must not close it.
       Object.assign(socket, { _handle: null })
       accept(handle, clientOf(prefix, part) ?? remote)
@@ -71,14 +72,14 @@ export class ProxiedConnections {
       if (bodyBytes === undefined) drop('it does not begin with a PROXY v2 header')
       // Pass the socket on only after this callback has returned. Node stops reading at that point, which would
       // otherwise cancel the reads that the next owner has started.
-      else if (bodyBytes === 0) setImmediate(passOn)
+      else if (bodyBytes === 0) realTimers.setImmediate(passOn)
       else [part, filled] = [Buffer.alloc(bodyBytes), 0]
       return part.length > filled
     }
     // Each read asks for no more than the rest of the header, so that the client's own bytes stay in the kernel.
     const onread = { buffer: () => filled < part.length ? part.subarray(filled) : prefix, callback }
     const socket = new net.Socket({ handle, onread } as net.SocketConstructorOpts)
-    const timer = setTimeout(drop, headerMs, `no PROXY v2 header arrived within ${headerMs} ms`).unref()
+    const timer = realTimers.setTimeout(drop, headerMs, `no PROXY v2 header arrived within ${headerMs} ms`).unref()
     // A health check that only connects and leaves is not worth a log line.
     socket.on('error', () => drop()).on('close', () => drop()).resume()
     this.#waiting.add(drop)

@@ -9,6 +9,7 @@
  */
 import { EventEmitter } from 'node:events'
 import type net from 'node:net'
+import { realTimers } from '../base/host/real-timers.ts'
 import type { NodeSocket, ReadInto } from './client-socket.ts'
 
 /** The most bytes passed to OpenSSL at once. Its output buffer never shrinks, so larger writes would waste memory. */
@@ -100,7 +101,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
     } else if (!this.#isReplayDue) {
       // Deliver the buffered bytes later: the caller may still be reading from the buffer that they would overwrite.
       this.#isReplayDue = true
-      setImmediate(() => this.#replay())
+      realTimers.setImmediate(() => this.#replay())
     }
   }
 
@@ -211,7 +212,7 @@ export class TlsSocket extends EventEmitter implements NodeSocket {
 
   #passCallbacks (): void {
     for (let entry = this.#queue[this.#next]; typeof entry === 'function'; entry = this.#queue[++this.#next]) {
-      process.nextTick(entry)
+      realTimers.nextTick(entry)
     }
   }
 

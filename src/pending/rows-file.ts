@@ -19,6 +19,7 @@
  * million rows at once would block the thread for a second.
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
+import { isArrayBuffer } from '../base/host/realms.ts'
 import { type JobArrays, jobArrayBytes, type JobTable } from './job-table.ts'
 import { isTextTag } from './optional-columns.ts'
 import { PendingStore } from './store.ts'
@@ -230,7 +231,7 @@ export class RowsReader {
   /** @throws if the content is not a valid rows file */
   constructor (content: Uint8Array, holdsJobs = false) {
     // Copy the content if necessary, because the columns need 8-byte alignment.
-    const { buffer, byteOffset: base, length } = content.byteOffset % 8 === 0 && content.buffer instanceof ArrayBuffer
+    const { buffer, byteOffset: base, length } = content.byteOffset % 8 === 0 && isArrayBuffer(content.buffer)
       ? content as Uint8Array<ArrayBuffer>
       : content.slice()
     const [start, capacity, count, outcomes] = new Float64Array(buffer, base, headNumbers) as unknown as [

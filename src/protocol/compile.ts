@@ -9,6 +9,7 @@
  * The source text comes only from the definitions in `apis/`, never from external input.
  */
 import { assert } from '../base/assert.ts'
+import { isUint8Array } from '../base/host/realms.ts'
 import type { Reader } from './reader.ts'
 import type { AnyField, Fields } from './schema.ts'
 import type { Writer } from './writer.ts'
@@ -235,7 +236,7 @@ class WriterSource extends Source {
  * Returns a default value as source text. Arrays are allocated on each use, because readers hand them to their callers.
  */
 function literal (fallback: unknown): string {
-  return fallback instanceof Uint8Array ? 'new Uint8Array(0)' : JSON.stringify(fallback)
+  return isUint8Array(fallback) ? 'new Uint8Array(0)' : JSON.stringify(fallback)
 }
 
 function empty ({ type }: AnyField): string {

@@ -2,6 +2,7 @@
  * Queues requests while a leader is about to be chosen: during a leadership transfer, or until a group's only voter has
  * elected itself. Rejecting them would not help, because clients could not find another leader yet.
  */
+import { isUint8Array } from '../base/host/realms.ts'
 import type { Request } from '../runtime/actor.ts'
 
 /** How long requests may be held back during a leadership transfer. A successful election is much quicker. */
@@ -62,7 +63,7 @@ export class HeldRequests {
  */
 function copied<Value> (value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
-  if (value instanceof Uint8Array) return new Uint8Array(value) as Value
+  if (isUint8Array(value)) return new Uint8Array(value) as Value
   if (Array.isArray(value)) return value.map(copied) as Value
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, copied(field)])) as Value
 }

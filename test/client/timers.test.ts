@@ -1,15 +1,15 @@
 import { getEventListeners } from 'node:events'
 import { mock } from 'node:test'
 import t from 'tap'
-import { sleep, startTimer, untilAborted } from '../../src/client/timers.ts'
+import { sleep, startProgramTimer, untilAborted } from '../../src/client/timers.ts'
 
 t.test('a timer waits longer than Node.js can, and can be cancelled all the while', async t => {
   const dayMs = 86_400_000
   const fired: string[] = []
   mock.timers.enable({ apis: ['setTimeout'] })
-  startTimer(60 * dayMs, () => fired.push('long'))
-  startTimer(Infinity, () => fired.push('never'))
-  const cancel = startTimer(40 * dayMs, () => fired.push('cancelled'))
+  startProgramTimer(60 * dayMs, () => fired.push('long'))
+  t.teardown(startProgramTimer(Infinity, () => fired.push('never')))
+  const cancel = startProgramTimer(40 * dayMs, () => fired.push('cancelled'))
   const firedByDay = Array.from({ length: 70 }, (_, day) => {
     if (day === 30) cancel()
     mock.timers.tick(dayMs)

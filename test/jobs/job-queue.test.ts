@@ -1,6 +1,7 @@
 /** The queue on top of the memory storage: argument validation, waiting workers, and stopping. */
 import { join } from 'node:path'
 import t from 'tap'
+import { realTimers } from '../../src/base/host/real-timers.ts'
 import type { Job } from '../../src/jobs/job.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MemoryStorage } from '../../src/jobs/memory/storage.ts'
@@ -204,7 +205,7 @@ t.test('the default timeout of a second stop does not shorten the first', async 
   const queue = await start()
   await queue.put('a', 'x', { ttr: '1h' })
   const job = await queue.reserve('a')
-  const timers = t.capture(globalThis, 'setTimeout', setTimeout)
+  const timers = t.capture(realTimers, 'setTimeout', setTimeout)
   const stops = [queue.stop({ timeout: '1m' }), queue.stop()]
   t.strictSame(timers().map(({ args }) => args[1]), [60_000])
   await queue.delete(job!)

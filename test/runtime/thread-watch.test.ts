@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { mock } from 'node:test'
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
+import { realTimers } from '../../src/base/host/real-timers.ts'
 import { ownTaskId, type ThreadTimes, threadTimes } from '../../src/runtime/threads/thread-times.ts'
 import { ThreadWatch } from '../../src/runtime/threads/thread-watch.ts'
 import type { Thread } from '../../src/runtime/threads/thread.ts'
@@ -13,6 +14,8 @@ function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined, g
   const reported: number[] = []
   const thread = { beat: 1, readTimes: () => timesAt(nowMs) } as Thread
   mock.timers.enable({ apis: ['setInterval'] })
+  mock.method(realTimers, 'setInterval', setInterval)
+  mock.method(realTimers, 'clearInterval', clearInterval)
   mock.method(systemClock, 'monotonicMs', () => nowMs)
   const watch = new ThreadWatch({
     silentMs: 5000,

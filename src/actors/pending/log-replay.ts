@@ -10,6 +10,7 @@
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
+import { isUint8Array } from '../../base/host/realms.ts'
 import type { ReadPlan } from '../../log/reading/read-plan.ts'
 import { FreshEntries } from '../../pending/fresh-entries.ts'
 import { RowsReader, RowsWriter } from '../../pending/rows-file.ts'
@@ -205,7 +206,7 @@ export class LogReplay {
 
   #load ({ from, end }: PendingRowsRead, out: Outbox): void {
     try {
-      const reader = from instanceof Uint8Array ? new RowsReader(from, this.#holdsJobs) : from
+      const reader = isUint8Array(from) ? new RowsReader(from, this.#holdsJobs) : from
       if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { kind: 'pending-rows-read', from: reader, end })
       else this.#begin(end > this.#truncatedTo ? undefined : reader?.store)
     } catch {

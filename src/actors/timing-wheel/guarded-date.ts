@@ -13,7 +13,8 @@ const returnMsMax = 3_600_000
 
 export class GuardedDate {
   readonly #wallMs: () => number
-  readonly #isTrusted: boolean
+  readonly #isTrusted: () => boolean
+  #wasTrusted: boolean
   #dateMs: number
   /** The monotonic time at which `#dateMs` was computed. */
   #at: number | undefined
@@ -25,9 +26,10 @@ export class GuardedDate {
   #left = { dateMs: 0, at: -Infinity }
 
   /** @param isTrusted  whether to accept every clock jump at once, as for a clock that is advanced manually */
-  constructor (wallMs: () => number, isTrusted = false) {
+  constructor (wallMs: () => number, isTrusted = () => false) {
     this.#wallMs = wallMs
     this.#isTrusted = isTrusted
+    this.#wasTrusted = isTrusted()
     this.#dateMs = wallMs()
   }
 
@@ -42,7 +44,10 @@ export class GuardedDate {
     const before = this.#at ?? now
     const expected = this.#dateMs + now - before
     if (expected - wallMs > jumpMsMax) this.#left = { dateMs: expected, at: now }
-    const isAhead = !this.#isTrusted && wallMs - expected > jumpMsMax && !this.#isReturn(wallMs, now)
+    // The jump from a test's fake date back to the real one is trusted too.
+    const wasTrusted = this.#wasTrusted
+    this.#wasTrusted = this.#isTrusted()
+    const isAhead = !wasTrusted && !this.#wasTrusted && wallMs - expected > jumpMsMax && !this.#isReturn(wallMs, now)
     const since = this.#aheadSince ?? before
     this.#aheadSince = isAhead && now - since < confirmationMs ? since : undefined
     this.#dateMs = this.#aheadSince === undefined ? wallMs : expected

@@ -2,6 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { backupLevel } from '../../base/versions.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import type { Connection } from '../../client/cluster/connection.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'
@@ -42,7 +43,7 @@ export function clusterPort (cluster: Cluster): ClusterPort {
         .then(connection => requestExtension(connection, api, request, backups))
         .catch(fail(`broker ${broker}`)),
     recycle: bytes => buffers.recycle(bytes),
-    nextTurn: () => new Promise(resolve => setImmediate(resolve)),
+    nextTurn: () => new Promise(resolve => realTimers.setImmediate(resolve)),
     sleep,
     clock: systemClock,
     random: cryptoRandom

@@ -1,11 +1,11 @@
 /** A store in a bucket of Amazon S3, or of a server with the same API. */
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type * as S3 from '@aws-sdk/client-s3'
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { loadPackage } from '../../base/load-package.ts'
 import { cryptoRandom } from '../../base/prng.ts'
+import { realDelay, realTimers } from '../../base/host/real-timers.ts'
 import { BackupError, type BackupProblem } from '../backup-error.ts'
 import { isForeign, type ListedObject, type Store } from './store.ts'
 
@@ -152,7 +152,7 @@ export class S3Store implements Store {
     const { signal } = this.#closed
     for (let attempt = 1;; attempt++) {
       const deadline = new AbortController()
-      const timer = setTimeout(() => deadline.abort(), attemptMsMax)
+      const timer = realTimers.setTimeout(() => deadline.abort(), attemptMsMax)
       try {
         return await send({ abortSignal: AbortSignal.any([signal, deadline.signal]) })
       } catch (cause) {
@@ -164,10 +164,10 @@ export class S3Store implements Store {
           throw new BackupError(problem, `cannot ${action}${attempts}: ${reason}`, { cause })
         }
       } finally {
-        clearTimeout(timer)
+        realTimers.clearTimeout(timer)
       }
       const pauseMs = backOffMs(this.#retries.backOff, attempt, cryptoRandom)
-      await sleep(pauseMs, undefined, { signal: AbortSignal.any([signal]) }).catch(() => {})
+      await realDelay(pauseMs, { signal: AbortSignal.any([signal]) }).catch(() => {})
     }
   }
 

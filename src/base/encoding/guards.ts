@@ -1,10 +1,12 @@
+import { isUint8Array } from '../host/realms.ts'
+
 /**
  * Composable type guards for values that another machine sent. The compiler requires a guard for each field of a type.
  */
 export type Guard<T> = (value: unknown) => value is T
 
 export const isBoolean: Guard<boolean> = value => typeof value === 'boolean'
-export const isBytes: Guard<Uint8Array> = value => value instanceof Uint8Array
+export const isBytes: Guard<Uint8Array> = value => isUint8Array(value)
 
 export function oneOf<T extends string> (...allowed: readonly T[]): Guard<T> {
   return (value): value is T => allowed.includes(value as T)

@@ -8,6 +8,7 @@ import { readdir, rename, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { systemClock } from '../clock.ts'
+import { realTimers } from '../host/real-timers.ts'
 
 export interface LogFileOptions {
   readonly path: string
@@ -70,7 +71,7 @@ export function watchLogFile (
       await sweepLogFiles(options)
     }
   }
-  const timer = setInterval(() => {
+  const timer = realTimers.setInterval(() => {
     if (busy) return
     busy = true
     // A log folder that cannot be read or written must not stop the broker: the next check tries again.
@@ -80,7 +81,7 @@ export function watchLogFile (
   }, checkMs)
   timer.unref()
   return async () => {
-    clearInterval(timer)
+    realTimers.clearInterval(timer)
     await working
   }
 }

@@ -4,8 +4,8 @@
  * retries for ever on a full disk, which hangs both its `close` and the process.
  */
 import { closeSync, openSync, write, writeSync } from 'node:fs'
-import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { realDelay } from '../host/real-timers.ts'
 
 /** A write to a full pipe is retried for one second in total. */
 const attemptsMax = 20
@@ -98,7 +98,7 @@ export class LogWriter {
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') break
         attempts++
-        await setTimeout(retryMs)
+        await realDelay(retryMs)
       }
     }
     if (part.length > 0) this.#onDropped?.(part.reduce((lines, byte) => byte === newline ? lines + 1 : lines, 0))

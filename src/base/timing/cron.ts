@@ -12,6 +12,14 @@ import type * as Croner from 'croner'
 import { loadPackage } from '../load-package.ts'
 import type { Zone } from './zones.ts'
 
+let croner: typeof Croner | undefined
+/** A broker loads the package only for its first cron expression. */
+const loadCroner = (): typeof Croner => (croner ??= loadPackage<typeof Croner>('croner'))
+
+export function provideCroner (imported: typeof Croner): void {
+  croner = imported
+}
+
 const dayMs = 86_400_000
 /** Bounds the search for the next run, which takes a few steps unless daylight saving time skips every match. */
 const stepsMax = 100
@@ -139,7 +147,7 @@ export function lastTickOfDay (cron: string, zone: Zone, tickMs: number, untilMs
 function timeFieldsOf (cron: string): TimeFields {
   const calendar = parse(cron)
   if (!timeFields.has(calendar)) {
-    const { CronPattern } = loadPackage<typeof Croner>('croner')
+    const { CronPattern } = loadCroner()
     const { hour, minute, second } = new CronPattern(cron, undefined, { sloppyRanges: true })
     const matching = (flags: number[]): number[] => [...flags.keys()].filter(value => flags[value] !== 0)
     timeFields.set(calendar, [matching(hour), matching(minute), matching(second)])
@@ -169,7 +177,7 @@ function isRepeated (zone: Zone, atMs: number, offsetMs: number): boolean {
 function parse (cron: string): Croner.Cron {
   let calendar = parsed.get(cron)
   if (calendar === undefined) {
-    const { Cron } = loadPackage<typeof Croner>('croner')
+    const { Cron } = loadCroner()
     // `sloppyRanges` allows `0/15`, which most other schedulers accept.
     calendar = new Cron(cron, { utcOffset: 0, sloppyRanges: true })
     if (parsed.size === parsedMax) parsed.clear()

@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/logging/logger.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { DataDirectory } from '../../disk/data-directory.ts'
 
 const checkMs = 30_000
@@ -31,8 +32,8 @@ export function watchFolder (directory: DataDirectory | undefined, logger: Logge
   const checkAgain = (): void => {
     check().catch(error => logger.warn({ path, error }, 'the data folder could not be checked'))
   }
-  const timer = setInterval(checkAgain, checkMs).unref()
-  const end = (): void => clearInterval(timer)
+  const timer = realTimers.setInterval(checkAgain, checkMs).unref()
+  const end = (): void => realTimers.clearInterval(timer)
   checkAgain()
   return end
 }

@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path'
 import { entryUrl } from '../../base/package-files.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { RealDisk } from '../../disk/disk.ts'
 import { JournalIndexes, type TicketGroups } from '../../log/journal/journal-indexes.ts'
 import type { ScanResult } from '../../log/recovery/scan.ts'
@@ -18,7 +19,7 @@ const forgetEveryMs = 5000
 export class SharedScans {
   readonly #threadsMax: number
   readonly #journals: JournalIndexes
-  readonly #forgetting = setInterval(() => this.#journals.forgetUnused(), forgetEveryMs).unref()
+  readonly #forgetting = realTimers.setInterval(() => this.#journals.forgetUnused(), forgetEveryMs).unref()
   #pool: Offload | undefined
 
   constructor (dataDir: string, reactors: number) {
@@ -39,7 +40,7 @@ export class SharedScans {
 
   /** Call it after the reactors have ended. */
   async close (): Promise<void> {
-    clearInterval(this.#forgetting)
+    realTimers.clearInterval(this.#forgetting)
     await this.#pool?.close()
   }
 }

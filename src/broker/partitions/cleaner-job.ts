@@ -3,10 +3,10 @@
  * round at a time, and holds its key map between the steps.
  */
 import { getPriority, setPriority } from 'node:os'
-import { setTimeout } from 'node:timers/promises'
 import { assert } from '../../base/assert.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
+import { realDelay } from '../../base/host/real-timers.ts'
 import { RealDisk } from '../../disk/disk.ts'
 import { reportingDisk } from '../../disk/reporting-disk.ts'
 import { Cleaning, type CleaningLimits } from '../../log/compaction/cleaning.ts'
@@ -40,7 +40,7 @@ export async function map (
   cleaning = new Cleaning(limits, {
     disk: reportingDisk(new RealDisk(undefined, undefined, { isPrivate }), { error: (...line) => lines.push(line) }),
     clock: systemClock,
-    sleep: async delayMs => delayMs >= 1 ? await setTimeout(delayMs) : undefined
+    sleep: async delayMs => delayMs >= 1 ? await realDelay(delayMs) : undefined
   })
   return await cleaning.map(request)
 }

@@ -41,6 +41,7 @@ import type { SegmentReader } from '../../log/reading/segment-reader.ts'
 import type { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import { topicMetrics, type TopicCounts, type TopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import { hasFakeDate } from '../../base/host/program-time.ts'
 import { controllerId, networkId, wheelId, type ReactorInit } from '../actor-specs.ts'
 import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReplicaFactory } from './replica-factory.ts'
@@ -117,7 +118,10 @@ export class PartitionFactory {
 
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
-    this.date = new GuardedDate(() => options.clock.wallMs(), options.clock instanceof ManualClock)
+    this.date = new GuardedDate(
+      () => options.clock.wallMs(),
+      () => options.clock instanceof ManualClock || hasFakeDate()
+    )
     this.#retention = new RetentionReport(options)
     this.#stalls = new StallWatch(options.logger)
     this.#share = deliveryShare(options.context)

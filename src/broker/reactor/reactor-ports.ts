@@ -2,6 +2,7 @@
  * The interface from a reactor thread to the outside world: time, randomness, files, sockets, other threads and
  * logging. The production ports are created here. A simulator passes its own and runs the same code on them.
  */
+import { performance } from 'node:perf_hooks'
 import type { PendingJobs } from '../../actors/jobs/pending-jobs.ts'
 import type { ShareGroups } from '../../actors/share/share-groups.ts'
 import type { Schedules } from '../../actors/pending/schedules/schedules.ts'
@@ -11,6 +12,7 @@ import { MetricRow } from '../../base/metrics/metrics.ts'
 import { cryptoRandom, type RandomSource } from '../../base/prng.ts'
 import { pathPrefixOf } from '../../base/public-url.ts'
 import type { ZoneTable } from '../../base/timing/zones.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { PeerCalls as PeerCallsPort } from '../../discovery/peer-calls.ts'
 import { Descriptors } from '../../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../../disk/disk.ts'
@@ -160,10 +162,10 @@ export function nodePorts (
     shareGroups: loadLate(async () => (await import('../../actors/share/share-groups.ts')).ShareGroups),
     schedules: loadLate(async () => (await import('../../actors/pending/schedules/schedules.ts')).Schedules),
     every: (periodMs, callback) => {
-      const timer = setInterval(callback, periodMs).unref()
-      return () => clearInterval(timer)
+      const timer = realTimers.setInterval(callback, periodMs).unref()
+      return () => realTimers.clearInterval(timer)
     },
-    sleep: async delayMs => await new Promise(resolve => setTimeout(resolve, delayMs)),
+    sleep: async delayMs => await new Promise(resolve => realTimers.setTimeout(resolve, delayMs)),
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),

@@ -1,5 +1,4 @@
 /** Takes the samples for history and alerts on thread 0, from the shared counters, the metadata and the actors. */
-import { setImmediate } from 'node:timers/promises'
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { TubeCounts } from '../../actors/jobs/messages.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -10,6 +9,7 @@ import { isInternal, jobsTopic } from '../../domain/internal-topics.ts'
 import { type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import { addTopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import { nextTurn, realTimers } from '../../base/host/real-timers.ts'
 import type { Disk, DiskUsage } from '../../disk/disk.ts'
 import { KeyWatch } from '../../monitor/blocked-keys.ts'
 import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../../monitor/counter-samples.ts'
@@ -202,7 +202,7 @@ export class Sampler {
   #pause (): Promise<void> | undefined {
     const { clock } = this.#parts
     if (clock.monotonicMs() - this.#sliceStartMs < sliceMs) return undefined
-    return setImmediate().then(() => {
+    return nextTurn().then(() => {
       this.#sliceStartMs = clock.monotonicMs()
     })
   }
@@ -215,8 +215,8 @@ export class Sampler {
 /** Awaits `work`, or returns undefined on timeout. A request can hang, because a crashed actor loses its timers. */
 async function inTime<T> (work: Promise<T>): Promise<T | undefined> {
   const late = Promise.withResolvers<undefined>()
-  const timer = setTimeout(() => late.resolve(undefined), waitMsMax).unref()
-  return await Promise.race([work, late.promise]).finally(() => clearTimeout(timer))
+  const timer = realTimers.setTimeout(() => late.resolve(undefined), waitMsMax).unref()
+  return await Promise.race([work, late.promise]).finally(() => realTimers.clearTimeout(timer))
 }
 
 function orderedTopics (topics: Iterable<TopicImage>): TopicImage[] {

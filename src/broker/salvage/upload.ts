@@ -1,5 +1,4 @@
 /** The first step of a salvage: uploads the logs of one survivor, as far as the cluster's last backup lacks them. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Copier, type CopierOptions } from '../../backup/copy/copier.ts'
 import { Draft } from '../../backup/copy/draft.ts'
 import type { Chunk } from '../../backup/manifest.ts'
@@ -8,11 +7,12 @@ import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { NodeId, Offset, Term } from '../../base/ids.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
+import { realDelay } from '../../base/host/real-timers.ts'
 import type { OffsetRange } from './intact-batches.ts'
 import { type Inventory, type SalvagedLog, writeInventory } from './inventory.ts'
 import type { FoundPartition, Survivor } from './survivor.ts'
 
-const systemPort = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => sleep(ms) }
+const systemPort = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => realDelay(ms) }
 
 /** @param onProgress  receives the number of finished partitions, and the bytes that have been copied */
 export async function uploadSurvivor (

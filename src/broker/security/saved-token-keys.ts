@@ -6,7 +6,7 @@
  * - A write fails or is cut off: the previous file stays whole, and the next load tries again.
  */
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { realDelay } from '../../base/host/real-timers.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { readChecked, writeChecked } from '../../disk/checked-file.ts'
 import { RealDisk } from '../../disk/disk.ts'
@@ -31,7 +31,7 @@ export async function keepTokenKeys (
   const heading = `${JSON.stringify([oauthIssuer, oauthJwksUrl])}\n`
   const text = new TextDecoder().decode(await readChecked(disk, path, formatVersion).catch(warn))
   let saved = text.startsWith(heading) ? text.slice(heading.length) : undefined
-  await Promise.race([firstLoad, sleep(answerMsMax, undefined, { ref: false })])
+  await Promise.race([firstLoad, realDelay(answerMsMax, { ref: false })])
   if (files.current.jwks === undefined && saved !== undefined && !signal.aborted) {
     logger.warn({ path }, 'the token issuer has sent no keys, so those from before the start are used')
     files.update({ jwks: saved })

@@ -3,12 +3,12 @@
  * Files that belong together are checked together, and an invalid group keeps its last valid content without holding
  * back the others: a broken certificate must not delay a revocation.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { listenersOf } from '../../config/listeners.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { realDelay } from '../../base/host/real-timers.ts'
 import { SecurityFiles } from '../../security/security-files.ts'
 import {
   checkFolder,
@@ -119,7 +119,7 @@ export class SecurityFilesWatch {
   /** Reloads in a loop, not on an interval, so reloads cannot pile up on a hung mount. Rejects on abort. */
   async #poll (): Promise<never> {
     for (;;) {
-      await sleep(reloadMs, undefined, { signal: this.#parts.signal, ref: false })
+      await realDelay(reloadMs, { signal: this.#parts.signal, ref: false })
       await this.reload()
     }
   }
@@ -127,7 +127,7 @@ export class SecurityFilesWatch {
   async #reload (group: Group): Promise<void> {
     const files = await this.#read(group)
     if (isSame(files, group.applied!)) return
-    await sleep(settleMs, undefined, { signal: this.#parts.signal })
+    await realDelay(settleMs, { signal: this.#parts.signal })
     if (!isSame(files, await this.#read(group))) return
     const names = new Set([...group.applied!.keys(), ...files.keys()])
     await this.#apply(group, files)

@@ -3,10 +3,11 @@
  * secret only once the identity provider has accepted it, so a bad file leaves the last good secret in use.
  */
 import { basename, dirname } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { backOffMs } from '../../base/back-off.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
+import { realDelay } from '../../base/host/real-timers.ts'
+import { isError } from '../../base/host/realms.ts'
 import { failureOf, IdentityProvider, type ProviderSettings } from '../../net/http/console/identity-provider.ts'
 import { previousInUse, type ProviderAccess, type SecurityFiles } from '../../security/security-files.ts'
 import { readText } from './read-security-files.ts'
@@ -34,7 +35,7 @@ export class SignInWatch {
   async run (signal: AbortSignal): Promise<never> {
     for (let failures = 0;;) {
       failures = await this.check() === undefined ? 0 : failures + 1
-      await sleep(failures === 0 ? checkMs : backOffMs(retries, failures), undefined, { signal, ref: false })
+      await realDelay(failures === 0 ? checkMs : backOffMs(retries, failures), { signal, ref: false })
     }
   }
 
@@ -56,7 +57,7 @@ export class SignInWatch {
     const known = this.#files.current.providerAccess
     const keeping = known === undefined ? '' : previousInUse
     const texts = await Promise.all([read(oauthCaFile), read(oauthClientSecretFile)]).catch((error: Error) => error)
-    if (texts instanceof Error) return texts.message + keeping
+    if (isError(texts)) return texts.message + keeping
     const [ca, secret] = texts
     if (known !== undefined && known.ca === ca && known.secret === secret && this.#checksUntilTrial-- > 0) {
       await IdentityProvider.discover(this.#settings, known)

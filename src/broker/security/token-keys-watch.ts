@@ -7,12 +7,12 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { basename, dirname } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { backOffMs } from '../../base/back-off.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { realDelay, timeoutSignal } from '../../base/host/real-timers.ts'
 import { keyReloadMsMin, type SecurityFiles } from '../../security/security-files.ts'
 import { readText } from './read-security-files.ts'
 
@@ -56,7 +56,7 @@ export class TokenKeysWatch {
   async run (): Promise<never> {
     for (;;) {
       await this.loadIfDue()
-      await sleep(pollMs, undefined, { signal: this.#parts.signal, ref: false })
+      await realDelay(pollMs, { signal: this.#parts.signal, ref: false })
     }
   }
 
@@ -102,7 +102,7 @@ export class TokenKeysWatch {
 async function download ({ oauthJwksUrl: url, oauthCaFile: caFile }: KeySource, stop: AbortSignal): Promise<string> {
   const ca = caFile === '' ? undefined : await readText(dirname(caFile), basename(caFile))
   if (caFile !== '' && !ca) throw new Error(`${caFile} is missing or empty`)
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMsMax)])
+  const signal = AbortSignal.any([stop, timeoutSignal(requestMsMax)])
   const headers = { accept: 'application/jwk-set+json, application/json', 'user-agent': 'ringmq' }
   const request = get(url, {
     ca,

@@ -15,7 +15,7 @@ import type { OpenClient } from '../open-client.ts'
 import { BatchSize } from './batch-size.ts'
 import type { BatchHandler } from './batch-work.ts'
 import { type Offer, Pull } from './pull.ts'
-import { startTimer } from '../timers.ts'
+import { startProgramTimer } from '../timers.ts'
 import { traced } from '../tracing/tracing.ts'
 
 /** Options of `consumer.forEach`. */
@@ -133,7 +133,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
         )
     })
     const timedOut = new AbortController()
-    const cancel = startTimer(timeoutMs, () => timedOut.abort())
+    const cancel = startProgramTimer(timeoutMs, () => timedOut.abort())
     try {
       return (await polled.take(timedOut.signal))?.typed ?? []
     } finally {

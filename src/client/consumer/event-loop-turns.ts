@@ -7,6 +7,7 @@
  * ```
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 
 const sliceMs = 10
 /**
@@ -42,7 +43,7 @@ export class EventLoopTurns {
 
   /** Resolves in the next turn of the event loop, which starts a new time slice. Concurrent callers share one wait. */
   next (): Promise<void> {
-    return (this.#turn ??= new Promise(resolve => setImmediate(() => {
+    return (this.#turn ??= new Promise(resolve => realTimers.setImmediate(() => {
       this.#turn = undefined
       this.#sliceEndMs = systemClock.monotonicMs() + sliceMs
       resolve()

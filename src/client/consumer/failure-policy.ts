@@ -4,8 +4,9 @@
  */
 import { backOffMs } from '../../base/back-off.ts'
 import { cryptoRandom } from '../../base/prng.ts'
+import { isErrorNamed } from '../../base/host/realms.ts'
 import { RingMQError } from '../errors/error.ts'
-import { sleep } from '../timers.ts'
+import { programSleep } from '../timers.ts'
 
 const backOff = { firstMs: 100, msMax: 10_000 }
 
@@ -81,13 +82,13 @@ export class FailurePolicy {
   /** Reports the failure of a handler that was told to stop. It uses up no retry, and an AbortError is ignored. */
   reportOnly (failure: unknown): void {
     const error = errorOf(failure)
-    if (!(error instanceof Error && error.name === 'AbortError')) this.#options.onError(error)
+    if (!isErrorNamed(error, 'AbortError')) this.#options.onError(error)
   }
 }
 
 /** Waits for the back-off after this many consecutive failures, or until the signal is aborted. */
 export async function pauseAfter (failures: number, stop: AbortSignal): Promise<void> {
-  await sleep(backOffMs(backOff, failures, cryptoRandom), stop)
+  await programSleep(backOffMs(backOff, failures, cryptoRandom), stop)
 }
 
 /**

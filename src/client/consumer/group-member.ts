@@ -9,7 +9,7 @@
  * Heartbeats continue after a generation has ended, until the member rejoins or leaves, because its handlers may still
  * be running.
  */
-import { setTimeout } from 'node:timers/promises'
+import { realDelay, timeoutSignal } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { joinGroup } from '../../protocol/apis/join-group.ts'
@@ -120,7 +120,7 @@ export class GroupMember {
           !(error instanceof BrokerError) || !(generationErrors.has(error.code) || error.code === 'MEMBER_ID_REQUIRED')
         ) throw error
         if (error.code === 'UNKNOWN_MEMBER_ID') this.#memberId = ''
-        if (error.code !== 'MEMBER_ID_REQUIRED') await setTimeout(rejoinPauseMs)
+        if (error.code !== 'MEMBER_ID_REQUIRED') await realDelay(rejoinPauseMs)
       }
     }
     return undefined
@@ -163,7 +163,7 @@ export class GroupMember {
   /** Rejects when another broker has become the coordinator, for example because `node` is frozen. */
   async #untilMoved (node: number, signal: AbortSignal): Promise<never> {
     for (;;) {
-      await setTimeout(moveCheckMs, undefined, { signal })
+      await realDelay(moveCheckMs, { signal })
       const id = await coordinatorOf(this.#cluster, 'group', this.#options.group).then(({ id }) => id, () => node)
       if (id !== node) throw new BrokerError(ErrorCode.NOT_COORDINATOR)
     }
@@ -348,6 +348,6 @@ export class GroupMember {
       async connection => check((await connection.request(leaveGroup, 4, request)).errorCode),
       timeoutMs
     )
-    await untilAborted(left.catch(() => {}), AbortSignal.timeout(timeoutMs))
+    await untilAborted(left.catch(() => {}), timeoutSignal(timeoutMs))
   }
 }

@@ -5,6 +5,7 @@
  *  batch -> one sequence per partition or key, one message of each at a time -> done: the offset can be committed
  * ```
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
@@ -66,7 +67,7 @@ export class OrderedWork implements ReadingWork {
     }, { once: true })
     if (options.orderBy === 'key') {
       const check = (): void => this.#stalls.check(this.#progress.pausedHeads, this.#workers < options.concurrency)
-      this.#stallChecks = setInterval(check, stallCheckMs).unref()
+      this.#stallChecks = realTimers.setInterval(check, stallCheckMs).unref()
     }
   }
 
@@ -150,7 +151,7 @@ export class OrderedWork implements ReadingWork {
   }
 
   async finish (): Promise<void> {
-    clearInterval(this.#stallChecks)
+    realTimers.clearInterval(this.#stallChecks)
     if (this.#workers > 0) {
       await untilAborted(
         new Promise<void>(resolve => {

@@ -6,6 +6,7 @@ import { parseMessageId } from './message-id.ts'
 import { isReached } from '../reader/find-offsets.ts'
 import { messagesIn, readBatches, type ReceivedMessage } from '../reader/topic-reader.ts'
 import { spanAsText } from '../../base/text/span.ts'
+import { timeoutSignal } from '../../base/host/real-timers.ts'
 
 /** A delivery counts as late only if it is more than this overdue, because batching adds some delay anyway. */
 const lateMsMin = 1000
@@ -110,7 +111,7 @@ async function messageAt (
     cluster,
     topic.name,
     [{ partition, offset, end: offset + 1 }],
-    AbortSignal.timeout(cluster.timeoutMs)
+    timeoutSignal(cluster.timeoutMs)
   )) {
     const [message] = messagesIn(batches)
     if (message !== undefined) return message

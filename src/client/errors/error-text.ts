@@ -2,6 +2,7 @@
 import { inspect } from 'node:util'
 import { cutText } from '../../base/text/cut.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
+import { isError } from '../../base/host/realms.ts'
 
 const errorsMax = 8
 /** Each error's text is cut to this length before it is searched for secrets. The final text is far shorter. */
@@ -51,16 +52,19 @@ function joinedWithin (parts: string[], bytesMax: number): string {
 function chainOf (error: unknown): unknown[] {
   const chain = new Set([error])
   for (const link of chain) {
-    if (!(link instanceof Error)) continue
-    const members = link instanceof AggregateError && Array.isArray(link.errors) ? link.errors : []
+    if (!isError(link)) continue
+    const members = isAggregate(link) && Array.isArray(link.errors) ? link.errors : []
     for (const next of [link.cause, ...members]) if (next !== undefined && chain.size < errorsMax) chain.add(next)
   }
   return [...chain]
 }
 
+const isAggregate = (error: Error): error is AggregateError =>
+  error.name === 'AggregateError' || Object.getPrototypeOf(error.constructor).name === 'AggregateError'
+
 function textOf (error: unknown, showsCode: boolean): string {
   try {
-    if (!(error instanceof Error)) return typeof error === 'string' ? error : inspect(error, { depth: 1 })
+    if (!isError(error)) return typeof error === 'string' ? error : inspect(error, { depth: 1 })
     const text = String(error)
     const { code } = error as { code?: unknown }
     return (showsCode || error.message === '') && typeof code === 'string' && !text.includes(code)

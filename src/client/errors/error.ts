@@ -1,5 +1,6 @@
 import type { ErrorName } from '../../domain/error-code.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
+import { recogniseCopies } from '../../base/host/copies.ts'
 
 /**
  * The codes of {@link RingMQError}, for autocompletion and `switch` statements. The list is open, because the operating
@@ -123,6 +124,7 @@ export class RingMQError extends Error {
     return this.canRetry
   }
 }
+recogniseCopies(RingMQError, 'RingMQError')
 
 /** Creates the error for an invalid argument. The message quotes the value and says what is allowed. */
 export const invalidArgument = (name: string, value: unknown, allowed: string): RingMQError =>

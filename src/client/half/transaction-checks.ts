@@ -8,9 +8,10 @@
  *          the round's time is up, or a leader has changed -> next round
  * ```
  */
-import { setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
+import { realDelay } from '../../base/host/real-timers.ts'
+import { isError } from '../../base/host/realms.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { halfCheck } from '../../protocol/apis/half-check.ts'
 import { isShutOut } from '../errors/access-error.ts'
@@ -93,7 +94,7 @@ export class TransactionChecks {
         this.#report(error)
       }
       // The back-off timer must not keep an otherwise idle process alive.
-      await setTimeout(this.#isShutOut ? shutOutPauseMs : retryDelayMs(++failures), undefined, { ref: false })
+      await realDelay(this.#isShutOut ? shutOutPauseMs : retryDelayMs(++failures), { ref: false })
     }
   }
 
@@ -186,7 +187,7 @@ export class TransactionChecks {
   /** Reports an error, unless it is the same as the previous one. */
   #report (error: unknown): void {
     this.#isShutOut ||= isShutOut(error)
-    const text = error instanceof Error ? String(error) : inspect(error)
+    const text = isError(error) ? String(error) : inspect(error)
     const problem = error instanceof RingMQError ? error.code : text
     if (problem === this.#problem) return
     this.#problem = problem

@@ -3,6 +3,7 @@
  * connections, and its silence looks like an empty queue. So while a request is slow, the client asks the other
  * replicas in turn for the current leader.
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { jobsTopic } from '../../domain/internal-topics.ts'
 import { jobTubes } from '../../protocol/apis/jobs.ts'
@@ -63,7 +64,7 @@ export class JobLeader {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const watched = { node, fail: reject, isSlow: false }
     this.#watched.add(watched)
-    this.#timer ??= setInterval(() => this.#check(), checkMs).unref()
+    this.#timer ??= realTimers.setInterval(() => this.#check(), checkMs).unref()
     step.then(resolve, reject)
     if (this.#isClosed) reject(new ClosedError())
     try {
@@ -98,7 +99,7 @@ export class JobLeader {
 
   #check (): void {
     if (this.#watched.size === 0) {
-      clearInterval(this.#timer)
+      realTimers.clearInterval(this.#timer)
       this.#timer = undefined
       return
     }

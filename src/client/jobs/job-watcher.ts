@@ -5,6 +5,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { jobWait } from '../../protocol/apis/jobs.ts'
 import { requestJobsMax } from '../../protocol/jobs.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -86,7 +87,7 @@ export class JobWatcher {
     if (this.#isFlushDue) return
     // Defer the request, so that all job ids added in this event loop turn are sent together.
     this.#isFlushDue = true
-    setImmediate(() => {
+    realTimers.setImmediate(() => {
       this.#isFlushDue = false
       if (!this.#isRunning) this.#run()
       else if (this.#watch !== undefined) this.#sendAdded(this.#watch)

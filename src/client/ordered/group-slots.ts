@@ -10,6 +10,7 @@
  * again ahead of later ones. The same happens if a batch's topic id shows that the topic was recreated.
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { slotCount, slotOf, slotPartitionsMax } from '../../domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
@@ -146,7 +147,7 @@ export class GroupSlots {
   }
 
   #requestSoon (slots: TopicSlots): void {
-    setImmediate(() => {
+    realTimers.setImmediate(() => {
       // The rejection can be ignored here, because `#request` passes errors to the waiting messages.
       if (slots.cache !== 'stale' && slots.toRequest.length > 0) {
         this.#request(slots, slots.toRequest.splice(0)).catch(() => {})

@@ -10,6 +10,7 @@
  * full timeouts of all batches before it.
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { fillingShare, hasTimeToRetry, isRetriable, type Outage } from '../deadlines.ts'
 
 export interface QueuedBatch<Batch, Result> {
@@ -68,15 +69,15 @@ export class SerialAccumulator<Batch, Result> implements Accumulator<Batch, Resu
     this.#filling = queued
     if (!this.#isSending) {
       this.#isSending = true
-      setImmediate(() => this.#sendNext())
+      realTimers.setImmediate(() => this.#sendNext())
     } else if (this.#timeoutMs < Infinity) {
-      this.#fillingTimer = setTimeout(() => this.#stopFilling(), this.#timeoutMs * fillingShare)
+      this.#fillingTimer = realTimers.setTimeout(() => this.#stopFilling(), this.#timeoutMs * fillingShare)
     }
     return queued
   }
 
   #stopFilling (): void {
-    clearTimeout(this.#fillingTimer)
+    realTimers.clearTimeout(this.#fillingTimer)
     this.#filling = this.#fillingTimer = undefined
   }
 

@@ -2,7 +2,7 @@
  * A program may reuse a message, its headers and its buffers as soon as a call returns. Usually the call has written
  * them to a batch by then. A message that must wait for anything is copied instead.
  */
-import { types } from 'node:util'
+import { isDate, isUint8Array } from '../../base/host/realms.ts'
 import type { HeaderValue, RawMessage } from '../arguments.ts'
 import type { WithHeaders } from './header-block.ts'
 
@@ -24,7 +24,7 @@ export function detachContent (message: { -readonly [Name in keyof Message]: Mes
   const { key, value, timestamp, headers, repeatedHeaders } = message
   if (typeof key === 'object') message.key = copyValue(key)
   if (typeof value === 'object') message.value = copyValue(value)
-  if (timestamp !== undefined && types.isDate(timestamp)) message.timestamp = new Date(timestamp)
+  if (timestamp !== undefined && isDate(timestamp)) message.timestamp = new Date(timestamp)
   if (headers === undefined) return
   const copies: Record<string, HeaderValue> = message.headers = copyHeaders(headers)
   if (repeatedHeaders === undefined) return
@@ -44,5 +44,5 @@ function copyHeaders<Headers extends Readonly<Record<string, HeaderValue>>> (hea
 
 function copyValue<Value extends HeaderValue> (value: Value): Value {
   if (Array.isArray(value)) return value.map(copyValue) as HeaderValue as Value
-  return types.isUint8Array(value) ? Buffer.from(value) as HeaderValue as Value : value
+  return isUint8Array(value) ? Buffer.from(value) as HeaderValue as Value : value
 }

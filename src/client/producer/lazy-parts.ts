@@ -1,3 +1,5 @@
+import { realTimers } from '../../base/host/real-timers.ts'
+
 /** Loads a producer's implementation on its first call. Calls reach the implementation in their original order. */
 export class LazyParts<Parts> {
   /** Lets hot paths skip the promise of `use`. It is set once loading is done and no earlier call still waits. */
@@ -14,7 +16,7 @@ export class LazyParts<Parts> {
     if (this.loaded !== undefined) return use(this.loaded)
     this.#loading ??= this.#load().then(parts => {
       // `loaded` is set in a later event loop turn, so that new calls cannot overtake those that are still waiting.
-      setImmediate(() => {
+      realTimers.setImmediate(() => {
         this.loaded = parts
       })
       return parts

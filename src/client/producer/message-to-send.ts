@@ -1,5 +1,7 @@
 /** The messages that a producer accepts, their validation, and the results of sending them. */
 import { suggestion } from '../../base/text/nearest.ts'
+import { isError } from '../../base/host/realms.ts'
+import { recogniseCopies } from '../../base/host/copies.ts'
 import {
   allowedDuration,
   allowedMoment,
@@ -60,7 +62,7 @@ export class SendBatchError extends RingMQError {
   readonly results: ReadonlyArray<SentMessage | Error>
 
   constructor (results: ReadonlyArray<SentMessage | Error>) {
-    const failures = results.filter(result => result instanceof Error) as RingMQError[]
+    const failures = results.filter(result => isError(result)) as RingMQError[]
     const worst = failures.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? failures[0]!
     super(worst.code, `${failures.length} of ${results.length} messages may not be stored: ${worst.message}`, {
       canRetry: failures.every(({ canRetry }) => canRetry),
@@ -69,6 +71,7 @@ export class SendBatchError extends RingMQError {
     this.results = results
   }
 }
+recogniseCopies(SendBatchError, 'SendBatchError')
 
 /** The fields of a {@link ProduceMessage}, and of a {@link MessageToSend}. */
 export const produceFields: readonly string[] = ['topic', 'value', 'key', 'headers', 'partition', 'timestamp']

@@ -1,5 +1,6 @@
 /** Appends messages to the batches of their partitions, in the order of the calls. */
 import { systemClock } from '../../base/clock.ts'
+import { isError } from '../../base/host/realms.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
@@ -278,7 +279,7 @@ async function locate (
     last = queued
     const offset = typeof response === 'number'
       ? offsetFrom(response, sent.offset)
-      : response instanceof Error
+      : isError(response)
       ? response
       : await offsetIn(response, sent.offset).catch(asError)
     if (typeof offset === 'number') sent.offset = offset
@@ -293,7 +294,7 @@ async function locate (
  * @throws SendBatchError  if one of several messages failed; a single message's error is thrown as it is
  */
 export function allSent (results: ReadonlyArray<SentMessage | Error>): SentMessage[] {
-  if (results.some(result => result instanceof Error)) {
+  if (results.some(result => isError(result))) {
     throw results.length === 1 ? results[0] : new SendBatchError(results)
   }
   return results as SentMessage[]

@@ -1,4 +1,5 @@
 /** The message of `producer.send`, which can also have an idempotency key, a delivery date and conditions. */
+import { isDate } from '../../base/host/realms.ts'
 import {
   type Bytes,
   type Duration,
@@ -49,10 +50,11 @@ export function checkedMessage (given: OutgoingMessage, partitioner: Partitioner
 
 function withDelivery (given: OutgoingMessage, partitioner: Partitioner): RawSend {
   const { delay } = given
-  const message = { ...fieldsOf(given), delay: delay instanceof Date ? 0 : delay }
+  const isAtDate = typeof delay === 'object' && isDate(delay)
+  const message = { ...fieldsOf(given), delay: isAtDate ? 0 : delay }
   const problem = messageToSendProblem(message, partitioner, delayedFields)
   if (problem !== undefined) throw problem
-  const when = delay instanceof Date
+  const when = isAtDate
     ? { header: 'ringmq-deliver-at', value: requireMoment('delay', delay) } as const
     : { header: 'ringmq-delay-ms', value: durationMs(delay!)! } as const
   return Object.assign(message, { [delivery]: checkedDelay(message, when, given) })

@@ -21,6 +21,8 @@
  *   stored. The rest are resent in the next epoch, which makes the partition reject late batches of the old one.
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
+import { programTimeout } from '../../base/host/program-time.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
@@ -112,7 +114,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #lastFailure: unknown
   #isRunning = false
   /** The timer that ends a batch's wait for more messages. An idle writer clears it, so the process can exit. */
-  #lingering: NodeJS.Timeout | undefined
+  #cancelLinger: (() => void) | undefined
   /** The producer id and epoch that this writer got from the session. Only a writer with acks=all has them. */
   #identity: ProducerIdentity | undefined
   readonly #sequence = new ProducerSequence()
@@ -165,7 +167,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     this.#batches.push(batch)
     const { lingerMs, closing } = this.#options
     if (lingerMs === 0 || closing?.aborted === true) this.#session.requests.beforeSending(() => this.#endLinger(batch))
-    else if (lingerMs < Infinity) this.#lingering = setTimeout(() => this.#endLinger(batch), lingerMs)
+    else if (lingerMs < Infinity) this.#cancelLinger = programTimeout(() => this.#endLinger(batch), lingerMs)
     return batch
   }
 
@@ -195,7 +197,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   }
 
   #endLinger (batch: OpenBatch): void {
-    clearTimeout(this.#lingering)
+    this.#cancelLinger?.()
     batch.isDue = true
     batch.deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     if (this.#isRunning) this.#send()
@@ -216,7 +218,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   #rest (): void {
     this.#connection = this.#spares = undefined
-    clearTimeout(this.#lingering)
+    this.#cancelLinger?.()
     this.#isRunning = false
   }
 
@@ -304,7 +306,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       const retry = requests.request(connection, { topic, topicId, index, records, sharedBytesMax: 0 })
       beforeDeadline(retry, deadlineMs, new ConnectionError(connection.address, 'TIMEOUT')).then(resolve, reject)
     } catch (error) {
-      queueMicrotask(() => reject(error))
+      realTimers.queueMicrotask(() => reject(error))
     }
   }
 

@@ -2,6 +2,7 @@
 import { cryptoRandom } from '../../base/prng.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Partitioner } from './producer-options.ts'
 
 type Partitions = Pick<TopicInfo, 'partitions'>
@@ -61,7 +62,7 @@ export class PartitionChoice {
     const { partitions } = rotation.topic
     if (!this.#turnEnds) {
       this.#turnEnds = true
-      setImmediate(() => {
+      realTimers.setImmediate(() => {
         this.#turnEnds = false
         this.#turn++
       })

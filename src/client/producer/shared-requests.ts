@@ -15,6 +15,7 @@
  *
  * Requests leave in the order in which they were started, so the batches of a partition keep their order.
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Connection } from '../cluster/connection.ts'
 import type { RequestSizes } from '../cluster/request-sizes.ts'
@@ -114,7 +115,7 @@ export class SharedRequests<Result extends { readonly index: number }> {
   }
 
   #schedule (): Array<() => void> {
-    if (this.#steps === undefined) setImmediate(this.#endTurn)
+    if (this.#steps === undefined) realTimers.setImmediate(this.#endTurn)
     this.#steps ??= []
     return this.#steps
   }

@@ -10,8 +10,8 @@
  * A paused partition is left out of requests, and does not block the others. If the client has a rack configured, it
  * may fetch from a follower instead of the leader; see `follower-reads.ts`.
  */
-import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
+import { realDelay } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
@@ -252,7 +252,7 @@ export class PartitionFetcher {
         )
           .catch(error => this.#reportOutage(error))
         if (topics === undefined) {
-          await setTimeout(absencePauseMs)
+          await realDelay(absencePauseMs)
           continue
         }
         for (const topic of topics) this.#learn(topic)
@@ -260,7 +260,7 @@ export class PartitionFetcher {
         for (const source of this.#leaderless) if (found.has(source.topic)) this.#attach(source)
         for (const broker of this.#brokers.values()) this.#readFrom(broker)
         for (const name of names) this.#noteAbsence(name, !found.has(name))
-        if (this.#leaderless.size > 0) await setTimeout(found.size > 0 ? this.#backOffMs() : absencePauseMs)
+        if (this.#leaderless.size > 0) await realDelay(found.size > 0 ? this.#backOffMs() : absencePauseMs)
       }
     } catch (error) {
       this.fail(error)
@@ -423,7 +423,7 @@ export class PartitionFetcher {
       }
     }
     if (this.#followers !== undefined) { for (const other of this.#brokers.values()) this.#readFrom(other) }
-    if (this.#leaderless.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
+    if (this.#leaderless.size > 0) realDelay(this.#backOffMs()).then(async () => await this.#findLeaders())
   }
 
   /** Switches to reading from a follower, or back to the leader, if the response requires it. Returns true if so. */

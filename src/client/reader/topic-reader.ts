@@ -1,5 +1,6 @@
 /** Reads record batches from the partitions of one topic on demand, without a group. */
 import { systemClock } from '../../base/clock.ts'
+import { timeoutSignal } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { FetchedBatches } from './fetched-messages.ts'
 import type { Isolation } from '../cluster/isolation.ts'
@@ -53,7 +54,7 @@ export async function* readBatches (
       const chunk = fetcher.first()
       if (chunk === undefined) {
         // Avoid AbortSignal.any: Node 22.15 can garbage-collect a timeout signal inside it, which then never fires.
-        await untilAborted(fetcher.arrival(growthMs === Infinity ? signal : AbortSignal.timeout(growthMs)), signal)
+        await untilAborted(fetcher.arrival(growthMs === Infinity ? signal : timeoutSignal(growthMs)), signal)
       } else {
         const { source, offset, bytes } = chunk
         if (chunk.end >= source.end) open--

@@ -1,4 +1,5 @@
 /** The implementation of a `Reader`. It reads a topic from a given position, and resumes there after a failure. */
+import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
@@ -80,12 +81,12 @@ export class TopicReading {
   }
 
   #watchPartitions (): void {
-    const timer = setInterval(async () => {
+    const timer = realTimers.setInterval(async () => {
       for (const partition of await addedPartitions(this.#router.cluster, this.#options.topic, this.#offsets.size)) {
         if (!this.#offsets.has(partition)) this.#add(partition)
       }
     }, growthMs).unref()
-    this.#stop.addEventListener('abort', () => clearInterval(timer), { once: true })
+    this.#stop.addEventListener('abort', () => realTimers.clearInterval(timer), { once: true })
   }
 
   #add (partition: number): void {

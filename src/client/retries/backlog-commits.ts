@@ -1,5 +1,6 @@
 /** Commits the progress of a retrying consumer while its handlers run, one commit at a time in each partition. */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { InputDeletedError } from '../cluster/topic-ids.ts'
 import type { Reading } from '../consumer/consumer-loop.ts'
 import { isFinal, isOutage, pauseAfter } from '../consumer/failure-policy.ts'
@@ -67,9 +68,9 @@ export class BacklogCommits {
     if (ms === 0) return this.#start()
     const dueAtMs = systemClock.monotonicMs() + ms
     if (dueAtMs >= this.#dueAtMs) return
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
     this.#dueAtMs = dueAtMs
-    this.#timer = setTimeout(() => this.startWithin(0), ms)
+    this.#timer = realTimers.setTimeout(() => this.startWithin(0), ms)
   }
 
   /** Commits each partition that is not retrying a failed commit. Never throws; errors are kept in {@link failure}. */
@@ -88,7 +89,7 @@ export class BacklogCommits {
   }
 
   #start (): void {
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
     this.#dueAtMs = Infinity
     const backlogs = [...this.#moved].filter(({ isHeld }) => !isHeld)
     if (backlogs.length === 0 || this.#failure !== undefined) return

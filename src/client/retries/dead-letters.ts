@@ -1,5 +1,6 @@
 /** The public API for the messages that a group has given up on. The first call loads the implementation. */
 import { copyArgument } from '../../base/copy-argument.ts'
+import { isUint8Array } from '../../base/host/realms.ts'
 import { type CallOptions, messageProblem, optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -187,7 +188,7 @@ export function choiceOf (filter: DeadLetterFilter): Choice {
   if (ids !== undefined && !(Array.isArray(ids) && ids.every(id => idPattern.test(id)))) {
     throw invalidArgument('ids', ids, "a list of ids as `list` shows them, such as ['0-17']")
   }
-  if (key !== undefined && typeof key !== 'string' && !(key instanceof Uint8Array)) {
+  if (key !== undefined && typeof key !== 'string' && !isUint8Array(key)) {
     throw invalidArgument('key', key, 'text or a Uint8Array')
   }
   if (error !== undefined && typeof error !== 'string') {

@@ -1,5 +1,6 @@
 /** Stores failed messages in the retry or dead-letter topic, for consumers other than `RetryingConsumer`. */
 import { systemClock } from '../../base/clock.ts'
+import { isError } from '../../base/host/realms.ts'
 import { allowedMoment, momentMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import { messageOf as consumedOf } from '../reader/message-feed.ts'
@@ -80,7 +81,7 @@ export class FailureHandler {
 const asBuffer = (value: string | Uint8Array | null): Buffer | null => value === null ? null : Buffer.from(value)
 
 function described (failure: Error | FailureInfo): Pick<Failure, 'error' | 'atMs'> {
-  if (failure instanceof Error) return { error: failure, atMs: systemClock.wallMs() }
+  if (isError(failure)) return { error: failure, atMs: systemClock.wallMs() }
   const { errorMessage, failureTime = systemClock.wallMs() } = failure ?? {}
   if (typeof errorMessage !== 'string') {
     throw invalidArgument('failure', failure, "an Error, or an object such as { errorMessage: 'no connection' }")

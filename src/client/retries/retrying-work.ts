@@ -30,7 +30,7 @@ import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loo
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
-import { sleep, untilAborted } from '../timers.ts'
+import { programSleep, untilAborted } from '../timers.ts'
 import { BacklogCommits, type BacklogCommitsOptions } from './backlog-commits.ts'
 import { type Failure, originalOf, type RetriedMessage, publishFailure } from './failed-message.ts'
 import { PartitionBacklog, type TakenMessage } from './partition-backlog.ts'
@@ -275,7 +275,7 @@ export class RetryingWork implements ReadingWork {
     sequence.first.retry = { ...original, attempt: attempt + 1, firstFailure: firstFailure ?? new Date(atMs) }
     publishFailure(failure, policy)
     this.#noteSurvival(sequence.first.backlog)
-    sleep(retryDelayMs(policy, attempt), this.#reading.over).then(() => {
+    programSleep(retryDelayMs(policy, attempt), this.#reading.over).then(() => {
       this.#ready.add(sequence)
       this.#dispatch()
     })

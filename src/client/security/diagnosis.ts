@@ -1,6 +1,7 @@
 /** Turns the failure of a new connection into a text that names the cause and the remedy. */
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { isError } from '../../base/host/realms.ts'
 import type { Security } from './security-options.ts'
 
 /** How far a connection got before it broke. */
@@ -26,7 +27,7 @@ const remedies: Readonly<Record<string, string>> = {
 
 /** Returns the reason for which one side ended the TLS handshake, or undefined for a failure of the network. */
 export function tlsProblem (socket: Socket, code: string, cause: unknown): Diagnosis | undefined {
-  if (!(cause instanceof Error)) return undefined
+  if (!isError(cause)) return undefined
   const final = (text: string): Diagnosis => ({ text, isFinal: true })
   // `authorizationError` is typed as an Error, but holds the code or message of the error that destroyed the socket.
   if (String((socket as TLSSocket).authorizationError) === code) {

@@ -1,5 +1,6 @@
 /** The client's options for TLS and for logging in, and their validation. No error message quotes a secret. */
 import type * as Tls from 'node:tls'
+import { isErrorNamed } from '../../base/host/realms.ts'
 import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
 import { optionsProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
@@ -95,7 +96,7 @@ function tlsOf (tls: SecurityOptions['tls']): TlsOptions | undefined {
     return { ...tls, secureContext: tls.secureContext ?? nodeTls().createSecureContext(options) }
   } catch (cause) {
     // Hide the message of a TypeError: Node.js quotes the invalid value in it, which may be the passphrase.
-    const reason = cause instanceof TypeError ? 'an option has the wrong type' : (cause as Error).message
+    const reason = isErrorNamed(cause, 'TypeError') ? 'an option has the wrong type' : (cause as Error).message
     const [, remedy = ''] = keyRemedies.find(([pattern]) => pattern.test(reason)) ?? []
     throw new RingMQError('INVALID_ARGUMENT', `tls: the options cannot be used: ${reason}${remedy && '; '}${remedy}`)
   }

@@ -3,6 +3,7 @@
  * request to each leader. They have their own connections, so that they do not queue behind a fetch that waits.
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { shareAcknowledge } from '../../protocol/apis/share-acknowledge.ts'
 import { AcknowledgeType, ShareSessionEpoch } from '../../protocol/group-fields.ts'
@@ -68,7 +69,7 @@ export class Acknowledger {
   }
 
   #queue (acknowledgement: Acknowledgement): void {
-    if (this.#unsent.push(acknowledgement) === 1) setImmediate(() => this.#flush())
+    if (this.#unsent.push(acknowledgement) === 1) realTimers.setImmediate(() => this.#flush())
   }
 
   #flush (): void {

@@ -1,5 +1,7 @@
 /** The lock on one message. It renews itself until it is settled, and tells the handler if it may have ended. */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
+import { isError } from '../../base/host/realms.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Acknowledgement, Acknowledger, Lease } from './acknowledger.ts'
@@ -94,7 +96,7 @@ export class MessageLock {
     const renewal = this.#renewal = this.#acknowledgement(AcknowledgeType.renew)
     const outcome = await this.#owner.acknowledger.send(renewal)
     if (renewal.isWithdrawn) return
-    if (outcome === undefined || outcome instanceof Error) this.expire(outcome)
+    if (outcome === undefined || isError(outcome)) this.expire(outcome)
     else this.#extend(outcome)
   }
 
@@ -110,7 +112,7 @@ export class MessageLock {
     const outcome = await this.#owner.acknowledger.send(acknowledgement)
     const nowMs = systemClock.monotonicMs()
     if (acknowledgement.isRepeated || isReported || nowMs >= this.#endMs) this.#partition.lateAcknowledgementMs = nowMs
-    if (outcome instanceof Error && finishes && !isReported) this.#report(outcome)
+    if (isError(outcome) && finishes && !isReported) this.#report(outcome)
     this.#settled.resolve()
   }
 
@@ -125,12 +127,12 @@ export class MessageLock {
   }
 
   #at (atMs: number, fire: () => void): void {
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(fire, Math.max(0, atMs - systemClock.monotonicMs()))
+    realTimers.clearTimeout(this.#timer)
+    this.#timer = realTimers.setTimeout(fire, Math.max(0, atMs - systemClock.monotonicMs()))
   }
 
   #stopRenewing (): void {
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
     if (this.#renewal !== undefined) this.#renewal.isWithdrawn = true
   }
 

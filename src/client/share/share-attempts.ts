@@ -1,5 +1,6 @@
 /** Calls the handler for one message, and decides whether the message is finished, retried or a dead letter. */
 import { systemClock } from '../../base/clock.ts'
+import { isErrorNamed } from '../../base/host/realms.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -51,7 +52,7 @@ export class ShareAttempts {
       return AcknowledgeType.accept
     } catch (error) {
       const isInterrupted = context.signal.aborted || !lock.isHeld
-      if (!(isInterrupted && error instanceof Error && error.name === 'AbortError')) onError(error)
+      if (!(isInterrupted && isErrorNamed(error, 'AbortError'))) onError(error)
       return isInterrupted ? AcknowledgeType.giveBack : await this.#fail(delivery, error)
     }
   }

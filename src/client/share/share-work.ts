@@ -8,6 +8,7 @@
  *
  * docs/internals/client.md lists the sequences of events that these steps guard against.
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
@@ -136,11 +137,11 @@ export class ShareWork {
   async #succeedHandler (): Promise<boolean> {
     return await new Promise(resolve => {
       const end = (hasPlace = true): void => {
-        clearTimeout(timer)
+        realTimers.clearTimeout(timer)
         this.#queued.delete(end)
         resolve(hasPlace)
       }
-      const timer = setTimeout(end, queuedMsMax, false)
+      const timer = realTimers.setTimeout(end, queuedMsMax, false)
       this.#queued.add(end)
     })
   }

@@ -1,3 +1,5 @@
+import { realTimers } from '../../base/host/real-timers.ts'
+
 /**
  * Divides a consumer's free capacity among the leaders that it fetches from. A slot is the capacity for one handler.
  * Leaders are served in the order in which they ask, so they take turns even if there is only one slot.
@@ -32,7 +34,7 @@ export class Slots {
   #schedule (): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    setImmediate(() => {
+    realTimers.setImmediate(() => {
       this.#isScheduled = false
       while (this.#free > 0 && this.#waiting.length > 0) {
         const count = Math.ceil(this.#free / this.#waiting.length)

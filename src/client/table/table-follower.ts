@@ -8,6 +8,7 @@
  * ```
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Admission } from '../admission.ts'
 import { unlessAborted } from '../arguments.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -174,7 +175,7 @@ export class TableFollower {
   async #follow (start: ReplayStart): Promise<never> {
     const replay = new TableReplay(this.#router.cluster, start, this.#options)
     // Periodically drop keys that have expired from the topic. Ignore errors, because `replay` already reports outages.
-    const expiring = setInterval(() => {
+    const expiring = realTimers.setInterval(() => {
       if (replay.hasRetention) this.catchUp(this.#stop).catch(() => {})
     }, expiryMs).unref()
     try {
@@ -185,7 +186,7 @@ export class TableFollower {
         await replay.advance(this.#stop)
       }
     } finally {
-      clearInterval(expiring)
+      realTimers.clearInterval(expiring)
       replay.close()
     }
   }

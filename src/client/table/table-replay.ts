@@ -9,6 +9,7 @@
  * - A deletion record (tombstone) was removed, which is possible if the table is more than `delete.retention.ms`
  *   behind. The deleted key would stay in the table for ever, so the replay fails.
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'
 import { idsOf } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -116,7 +117,7 @@ export class TableReplay {
     })
     for (const { start } of offsets.values()) this.#addPartition(start)
     // The fetcher reports outages and a deleted topic, so a failed refresh needs no report of its own.
-    this.#refreshing = setInterval(() => this.#refresh().catch(() => {}), refreshMs).unref()
+    this.#refreshing = realTimers.setInterval(() => this.#refresh().catch(() => {}), refreshMs).unref()
   }
 
   get positions (): readonly number[] {
@@ -200,7 +201,7 @@ export class TableReplay {
   }
 
   close (): void {
-    clearInterval(this.#refreshing)
+    realTimers.clearInterval(this.#refreshing)
     this.#fetcher.close()
     this.#cluster.close()
   }

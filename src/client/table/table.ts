@@ -1,4 +1,5 @@
 /** The public API of tables. The first call of `ready` or `catchUp` loads the implementation. */
+import { isPromise } from '../../base/host/realms.ts'
 import {
   type Bytes,
   type CallOptions,
@@ -295,7 +296,7 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
       }
       const result = onChange({ key: this.#keyOf(key, (entry ?? before)!), value: this.#valueOf(entry), previous })
       // The table cannot await the listener, which may itself await a write that the table has to read back.
-      if (result instanceof Promise) {
+      if (isPromise(result)) {
         warnOnce(
           `table ${this.#options.topic}: onChange returned a promise, which neither the table nor close awaits, so ` +
             'calls overlap without limit and finish in any order; use a consumer for asynchronous work'

@@ -10,6 +10,7 @@ import type { HostPort } from '../../base/address.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { loadPackage } from '../../base/load-package.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
+import { isError } from '../../base/host/realms.ts'
 import type { RawMessage } from '../arguments.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
@@ -44,12 +45,21 @@ export const hasTracer = (): boolean =>
 
 function load (): boolean {
   try {
-    api = loadPackage<typeof Api>('@opentelemetry/api')
+    api = bundledApi() ?? loadPackage<typeof Api>('@opentelemetry/api')
   } catch (error) {
     isMissing = true
     process.emitWarning(`messages are not traced, as ${(error as Error).message}`, 'RingMQWarning')
   }
   return !isMissing
+}
+
+/** Bundlers take a `require` within `try` for an optional package, and include it if it is installed. */
+function bundledApi (): typeof Api | undefined {
+  try {
+    return require('@opentelemetry/api')
+  } catch {
+    return undefined
+  }
 }
 
 /**
@@ -231,9 +241,9 @@ async function untilDone<R> (span: Api.Span, work: () => Promise<R>): Promise<R>
   } catch (error) {
     span.setAttribute(
       'error.type',
-      error instanceof RingMQError ? error.code : error instanceof Error ? error.name : '_OTHER'
+      error instanceof RingMQError ? error.code : isError(error) ? error.name : '_OTHER'
     )
-    const message = withoutSecrets(error instanceof Error ? String(error.message) : String(error))
+    const message = withoutSecrets(isError(error) ? String(error.message) : String(error))
     span.setStatus({ code: api!.SpanStatusCode.ERROR, message })
     throw error
   } finally {

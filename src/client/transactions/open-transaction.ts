@@ -1,5 +1,6 @@
 /** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
 import { copyArgument } from '../../base/copy-argument.ts'
+import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Admission } from '../admission.ts'
@@ -136,7 +137,7 @@ export class OpenTransaction implements Transaction {
       cluster,
       topic,
       [{ partition, offset, end: offset + 1 }],
-      AbortSignal.timeout(cluster.timeoutMs),
+      timeoutSignal(cluster.timeoutMs),
       { isolation: 'read-committed' }
     )) {
       if (messagesIn(batches).next().done === false) return true

@@ -1,6 +1,7 @@
 /** Runs the transactions of one transactional id one at a time: first the callback, then the commit or abort. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Admission } from '../admission.ts'
 import { unlessAborted } from '../arguments.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
@@ -88,7 +89,7 @@ export class TransactionRunner {
     const session = this.#session
     const identity = await unlessAborted(signal, () => (turn.lastRequest = session.identity()))
     const deadline = new AbortController()
-    const timer = setTimeout(() => {
+    const timer = realTimers.setTimeout(() => {
       deadline.abort(
         new RingMQError(
           'TRANSACTION_TIMEOUT',
@@ -130,7 +131,7 @@ export class TransactionRunner {
       state.isOpen = false
       // In Node 22, an enabled AsyncLocalStorage is never collected, and slows down every promise of the process.
       this.#working.disable()
-      clearTimeout(timer)
+      realTimers.clearTimeout(timer)
       for (const cause of causes) cause.removeEventListener('abort', abandon)
     }
   }

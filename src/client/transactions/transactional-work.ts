@@ -1,5 +1,6 @@
 /** Passes each batch to a handler together with a transaction, which also commits the batch's offsets. */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
 import { RingMQError } from '../errors/error.ts'
 import { isGenerationError } from '../consumer/group-member.ts'
@@ -88,7 +89,7 @@ class HandlerWatch {
   constructor (transaction: OpenTransaction, transactionMs: number) {
     this.#transaction = transaction
     this.#deadlineMs = systemClock.monotonicMs() + transactionMs
-    this.#timer = setTimeout(() => {
+    this.#timer = realTimers.setTimeout(() => {
       this.#openNearEnd = transaction.oldestOperation
     }, Math.max(transactionMs / 2, transactionMs - stalledMs))
     transaction.signal.addEventListener('abort', () => this.end())
@@ -97,7 +98,7 @@ class HandlerWatch {
   end (): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
     const { signal: { reason }, oldestOperation } = this.#transaction
     const isLate = (reason instanceof RingMQError && reason.code === 'TRANSACTION_TIMEOUT') ||
       systemClock.monotonicMs() >= this.#deadlineMs

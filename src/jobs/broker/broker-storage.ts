@@ -2,6 +2,7 @@
  * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/reference/jobs.md). The brokers
  * track delays and TTRs, and respond to a waiting worker as soon as a job is ready.
  */
+import { recogniseCopies } from '../../base/host/copies.ts'
 import { clusterAt, type RingMQOptions } from '../../client/cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from '../../client/cluster/cluster.ts'
 import { ClosedError } from '../../client/errors/connection-error.ts'
@@ -376,6 +377,7 @@ export class BrokerStorage implements JobStorage {
     }
   }
 }
+recogniseCopies(BrokerStorage, 'BrokerStorage')
 
 /** The errors with which the leader rejects new jobs when it has no capacity for them. */
 const fullErrors: ReadonlySet<string> = new Set(['POLICY_VIOLATION', 'KAFKA_STORAGE_ERROR'])

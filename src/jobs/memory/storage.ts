@@ -1,6 +1,8 @@
 /** Stores jobs in the memory of one process. */
-import { type Clock, systemClock } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { isBefore } from '../../base/collections/heap.ts'
+import { recogniseCopies } from '../../base/host/copies.ts'
+import { programClock } from '../../base/host/program-time.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import type { Size } from '../../client/arguments.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -76,7 +78,7 @@ export class MemoryStorage implements JobStorage {
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MemoryStorageOptions = {}) {
     checkOptions(options, ['bytesMax', 'clock'])
-    const { bytesMax = defaultBytesMax, clock = systemClock } = options
+    const { bytesMax = defaultBytesMax, clock = programClock } = options
     this.#jobs = new MemoryJobs(checkedBytes(bytesMax), clock)
     this.#clock = clock
   }
@@ -333,6 +335,7 @@ export class MemoryStorage implements JobStorage {
     }
   }
 }
+recogniseCopies(MemoryStorage, 'MemoryStorage')
 
 function stored ({ id, topic, body, priority, ttrMs, attempts, crashes, uniqueId, extras }: Row): StoredJob {
   const job = { id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes }

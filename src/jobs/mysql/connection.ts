@@ -3,6 +3,7 @@
  * handshake, and fire after a blocked event loop although the response has arrived.
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 
@@ -120,7 +121,7 @@ export class MySQLConnection implements Session {
     if (this.#problem !== undefined) throw this.#problem
     const { promise, resolve, reject } = Promise.withResolvers()
     this.#failStep = reject
-    clearTimeout(this.#idleTimer)
+    realTimers.clearTimeout(this.#idleTimer)
     const cancel = startDeadline(systemClock.monotonicMs() + this.#timeoutMs, () => {
       const message = `the database: no response within ${this.#timeoutMs} ms`
       this.destroy(new RingMQError('UNAVAILABLE', message, { canRetry: true }))
@@ -130,7 +131,7 @@ export class MySQLConnection implements Session {
       return await promise
     } finally {
       cancel()
-      if (this.isOpen) this.#idleTimer = setTimeout(() => this.end(), idleMsMax).unref()
+      if (this.isOpen) this.#idleTimer = realTimers.setTimeout(() => this.end(), idleMsMax).unref()
     }
   }
 }

@@ -1,5 +1,6 @@
 /** Inserts jobs into MySQL, in as few statements as their sizes and idempotency keys allow. */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { idsOf, type Session, type Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
@@ -50,7 +51,9 @@ export class MySQLPuts {
   /** Stores jobs. Calls that start in the same microtask share a transaction. */
   async put (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     return await new Promise((resolve, reject) => {
-      if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
+      if (this.#puts.push({ jobs, resolve, reject }) === 1) {
+        realTimers.queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
+      }
     })
   }
 

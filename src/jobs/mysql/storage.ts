@@ -6,6 +6,7 @@
  * job's expiry (0 for none). Without that index, reserving would sort and thereby lock all ready jobs, and other
  * workers would find none.
  */
+import { recogniseCopies } from '../../base/host/copies.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, type RingMQError } from '../../client/errors/error.ts'
 import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.ts'
@@ -361,3 +362,4 @@ export class MySQLStorage implements JobStorage {
     )
   }
 }
+recogniseCopies(MySQLStorage, 'MySQLStorage')

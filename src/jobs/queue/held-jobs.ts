@@ -1,6 +1,6 @@
 /** Tracks a queue's reserved jobs and running handlers, so that `close` can wait for both. */
-import { systemClock } from '../../base/clock.ts'
-import { startTimer } from '../../client/timers.ts'
+import { programClock } from '../../base/host/program-time.ts'
+import { startProgramTimer } from '../../client/timers.ts'
 import type { Job } from '../job.ts'
 import type { Outcome } from '../storage/storage.ts'
 
@@ -38,7 +38,7 @@ export class HeldJobs {
 
   /** Records that a job was reserved or touched just now. */
   hold (job: Job): Hold {
-    const deadlineMs = systemClock.monotonicMs() + job.ttrMs
+    const deadlineMs = programClock.monotonicMs() + job.ttrMs
     const hold = this.of(job) ??
       { job, deadlineMs, hasHandler: false, isTaken: false, outcome: undefined, onCancelled: undefined }
     hold.deadlineMs = deadlineMs
@@ -72,7 +72,7 @@ export class HeldJobs {
 
   /** Returns the topics of the reservations that have not expired. */
   topics (): string[] {
-    const now = systemClock.monotonicMs()
+    const now = programClock.monotonicMs()
     return [...new Set(this.all().filter(({ deadlineMs }) => deadlineMs > now).map(({ job }) => job.topic))]
   }
 
@@ -116,8 +116,8 @@ export class HeldJobs {
     // This loops because a worker may have extended its reservation by the time the timer fires.
     for (this.#clean(); !this.isIdle; this.#clean()) {
       const lastMs = this.all().reduce((last, hold) => hold.hasHandler ? last : Math.max(last, hold.deadlineMs), 0)
-      const leftMs = Math.ceil(lastMs - systemClock.monotonicMs())
-      const cancel = lastMs === 0 ? undefined : startTimer(leftMs, () => this.#wake())
+      const leftMs = Math.ceil(lastMs - programClock.monotonicMs())
+      const cancel = lastMs === 0 ? undefined : startProgramTimer(leftMs, () => this.#wake())
       await (this.#whenIdle ??= Promise.withResolvers()).promise
       cancel?.()
     }
@@ -129,7 +129,7 @@ export class HeldJobs {
   }
 
   #clean (): void {
-    const now = systemClock.monotonicMs()
+    const now = programClock.monotonicMs()
     for (const hold of this.#holds.values()) if (!hold.hasHandler && hold.deadlineMs <= now) this.lapse(hold.job)
   }
 }

@@ -2,6 +2,7 @@
  * The state that a queue shares with its tasks: its storage, its reserved jobs and its calls in flight. Callers must
  * validate arguments before passing them in.
  */
+import { recogniseCopies, sharedByCopies } from '../../base/host/copies.ts'
 import { unlessAborted } from '../../client/arguments.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { Lifecycle } from '../../client/lifecycle.ts'
@@ -19,7 +20,7 @@ import { BusySweeps } from './sweeps.ts'
 import { WaitingWorkers, type WaitOptions } from './waiting-workers.ts'
 
 /** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
-const storagesInUse = new WeakSet<JobStorage>()
+const storagesInUse = sharedByCopies('storagesInUse', new WeakSet<JobStorage>())
 
 export class QueueCore {
   readonly storage: JobStorage
@@ -254,3 +255,4 @@ export class QueueCore {
     await this.storage.close().finally(() => storagesInUse.delete(this.storage))
   }
 }
+recogniseCopies(QueueCore, 'QueueCore')

@@ -5,7 +5,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { startDeadline } from '../../client/deadlines.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
-import { sleep, startTimer } from '../../client/timers.ts'
+import { programSleep, startProgramTimer } from '../../client/timers.ts'
 import { checkedDuration, checkedId, checkOptions } from './arguments.ts'
 import type { WaitForOptions } from '../job-status.ts'
 import { pollMs, StatusPolls, type StatusWatcher } from '../storage/status-polls.ts'
@@ -94,7 +94,7 @@ export class StatusWaiters {
       waiting?.abort(ended)
     }
     signal?.addEventListener('abort', abort)
-    let cancelTimeout = startTimer(timeoutMs, () => {
+    let cancelTimeout = startProgramTimer(timeoutMs, () => {
       waiter.state = 'expired'
       if (waiting === undefined) return this.#polls.refresh(waiter)
       waiting.abort(ended)
@@ -143,7 +143,9 @@ export class StatusWaiters {
         if (waiting?.aborted !== true || status.state !== 'pending') waiter.onStatus(status)
       }, error => waiter.onError(error))
       // Calls start at least `pollMs` apart, so after a long poll the storage is asked again at once.
-      if (waiter.state === 'waiting') await sleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
+      if (waiter.state === 'waiting') {
+        await programSleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
+      }
     }
   }
 }

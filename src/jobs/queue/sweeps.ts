@@ -1,4 +1,5 @@
 /** A sweep makes due jobs ready and runs schedules. Idle workers sweep; this module takes over while they are busy. */
+import { programTimeout } from '../../base/host/program-time.ts'
 import type { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { HeldJobs } from './held-jobs.ts'
@@ -42,7 +43,7 @@ export class BusySweeps {
 
   /** Schedules a sweep. The timer is unref'd, so that a program can exit even while it has a job reserved. */
   #sweepIn (ms: number): void {
-    setTimeout(async () => await this.#sweep(), ms).unref()
+    programTimeout(async () => await this.#sweep(), ms, false)
   }
 
   async #sweep (): Promise<void> {

@@ -1,4 +1,5 @@
 /** Collects the calls of one event loop turn, so that they share one request. */
+import { realTimers } from '../../base/host/real-timers.ts'
 
 interface Call<In, Out> {
   readonly input: In
@@ -23,7 +24,7 @@ export class TurnBatch<In, Out> {
     return new Promise((resolve, reject) => {
       this.#calls.push({ input, resolve, reject })
       this.#bytes += bytes
-      if (this.#calls.length === 1) setImmediate(() => this.flush())
+      if (this.#calls.length === 1) realTimers.setImmediate(() => this.flush())
       else if (this.#calls.length === callsMax || this.#bytes >= bytesMax) this.flush()
     })
   }

@@ -16,9 +16,10 @@
  * When a worker's wait times out, the storage is therefore asked once more, without waiting.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
+import { hasFakeTimers } from '../../base/host/program-time.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
-import { startTimer } from '../../client/timers.ts'
+import { startProgramTimer } from '../../client/timers.ts'
 import type { Job } from '../job.ts'
 import { reactMsMax } from '../stopping.ts'
 import type { JobStorage } from '../storage/storage.ts'
@@ -125,7 +126,7 @@ export class WaitingWorkers {
       if (canWait) line.waking?.abort(changed)
       else if (!worker.isRequested) this.#remove(line, worker, () => resolve([]))
     }
-    const cancelTimeout = timeoutMs === undefined ? undefined : startTimer(timeoutMs, expire)
+    const cancelTimeout = timeoutMs === undefined ? undefined : startProgramTimer(timeoutMs, expire)
     const fail = (): void => reject(signal!.reason)
     const abort = (): void => awaitsClaim ? this.#end(line, worker, fail) : this.#leave(line, worker, fail)
     signal?.addEventListener('abort', abort, { once: true })
@@ -184,7 +185,7 @@ export class WaitingWorkers {
 
   #leave (line: Line, worker: Worker, end: () => void): void {
     if (!line.workers.has(worker)) return
-    worker.cancelLeaving ??= startTimer(reactMsMax, () => this.#remove(line, worker, worker.end!))
+    worker.cancelLeaving ??= startProgramTimer(reactMsMax, () => this.#remove(line, worker, worker.end!))
     this.#end(line, worker, end)
   }
 
@@ -202,7 +203,8 @@ export class WaitingWorkers {
     let waitMs = Infinity
     while (line.workers.size > 0 && (line.mustRetry || waitMs === 0)) {
       // Yield now and then: a storage in memory responds without I/O, so a backlog would block the event loop.
-      if (this.#turns.isDue()) {
+      // A test that advances fake timers, however, expects the due jobs to start without a real turn.
+      if (this.#turns.isDue() && !hasFakeTimers()) {
         await this.#turns.next()
         continue
       }
@@ -213,7 +215,7 @@ export class WaitingWorkers {
     if (canWait === true) this.#lines.delete(line.name)
     const sleepMs = Math.min(waitMs, isShared ? pollMs : Infinity)
     if (line.workers.size > 0 && sleepMs < Infinity) {
-      line.cancelTimer = startTimer(Math.ceil(sleepMs), () => this.#wake(line))
+      line.cancelTimer = startProgramTimer(Math.ceil(sleepMs), () => this.#wake(line))
     }
   }
 

@@ -2,6 +2,7 @@
  * Stores jobs in Redis, for programs on any machine. Each change is one script (`scripts.ts`), so that no two
  * workers can get the same job.
  */
+import { recogniseCopies } from '../../base/host/copies.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { checkedTimeout, checkOptions } from '../queue/arguments.ts'
@@ -369,6 +370,7 @@ export class RedisStorage implements JobStorage {
     return (await this.#topics.run(script, topic, which) as unknown[][]).map(words => seenJob(topic, words))
   }
 }
+recogniseCopies(RedisStorage, 'RedisStorage')
 
 const topicsOf = (jobs: readonly NewJob[]): string[] => [...new Set(jobs.map(({ topic }) => topic))]
 

@@ -6,6 +6,8 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
+import { isError, isUint8Array } from '../../base/host/realms.ts'
+import { programImmediate } from '../../base/host/program-time.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep } from '../../client/timers.ts'
 import { addFeatures, featuresVersion, prepareTables, type Schema, schemaOf } from './schema.ts'
@@ -20,7 +22,7 @@ export const limit = 'LIMIT ? + 0'
 
 /** An empty view of a one-byte buffer. Node 22 binds an empty array as NULL unless it has memory behind it. */
 const emptyBlob = new Uint8Array(1).subarray(0, 0)
-const bindable = (value: SQLValue): SQLValue => value instanceof Uint8Array && value.length === 0 ? emptyBlob : value
+const bindable = (value: SQLValue): SQLValue => isUint8Array(value) && value.length === 0 ? emptyBlob : value
 
 interface Call {
   readonly run: () => unknown
@@ -142,7 +144,7 @@ export class SQLiteFile {
     this.#calls.push({ run, resolve: resolve as (result: unknown) => void, reject })
     if (!this.#isPlanned) {
       this.#isPlanned = true
-      setImmediate(async () => await this.#commit())
+      programImmediate(async () => await this.#commit())
     }
     return await promise
   }
@@ -158,7 +160,7 @@ export class SQLiteFile {
       for (const { reject } of calls) reject(failure(error, this.path))
     }
     this.#isPlanned = this.#calls.length > 0
-    if (this.#isPlanned) setImmediate(async () => await this.#commit())
+    if (this.#isPlanned) programImmediate(async () => await this.#commit())
   }
 
   /** Runs the calls in one transaction. If SQLite rejects it, retries the calls in halves to find the one at fault. */
@@ -236,7 +238,7 @@ function failure (error: unknown, path: string): RingMQError {
     : codeOf(error) === sqliteFull
     ? ['QUEUE_FULL', true] as const
     : ['STORAGE_FAILED', false] as const
-  return new RingMQError(code, `${path}: ${error instanceof Error ? error.message : String(error)}`, {
+  return new RingMQError(code, `${path}: ${isError(error) ? error.message : String(error)}`, {
     canRetry,
     cause: error
   })

@@ -2,7 +2,9 @@
  * Stores jobs in a SQLite file, for any number of processes on one machine. Until a file first needs one of the
  * optional features, its calls run only the statements of jobs.ts.
  */
-import { type Clock, systemClock } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
+import { recogniseCopies } from '../../base/host/copies.ts'
+import { programClock } from '../../base/host/program-time.ts'
 import { expandHome, homeWarning } from '../../config/home-path.ts'
 import type { Duration, Size } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
@@ -83,7 +85,7 @@ export class SQLiteStorage implements JobStorage {
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
     checkOptions(options, ['path', 'flush', 'bytesMax', 'timeout', 'clock'])
-    const { path, flush = 'always', bytesMax = defaultBytesMax, clock = systemClock } = options ?? {}
+    const { path, flush = 'always', bytesMax = defaultBytesMax, clock = programClock } = options ?? {}
     if (typeof path !== 'string' || path === '') throw invalidArgument('path', path, 'the name of a file')
     if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
     const warning = homeWarning(path)
@@ -290,3 +292,4 @@ export class SQLiteStorage implements JobStorage {
     throw new RingMQError('QUEUE_FULL', message, { canRetry: true })
   }
 }
+recogniseCopies(SQLiteStorage, 'SQLiteStorage')

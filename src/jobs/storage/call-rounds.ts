@@ -8,6 +8,7 @@
  * ```
  */
 import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 
 interface Call<Kind> {
@@ -55,7 +56,7 @@ export class CallRounds<Kind extends string> {
     if (!this.#isRunning) {
       this.#isRunning = true
       // Start later, so that the calls made in this event loop turn can run together.
-      setImmediate(async () => await this.#runAll())
+      realTimers.setImmediate(async () => await this.#runAll())
     }
     return await promise
   }

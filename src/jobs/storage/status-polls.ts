@@ -1,5 +1,6 @@
 /** Polls the statuses of many jobs together, so that the storage can read them with a few requests. */
 import { systemClock } from '../../base/clock.ts'
+import { programTimeout } from '../../base/host/program-time.ts'
 import type { RingMQError } from '../../client/errors/error.ts'
 import type { JobStorage } from './storage.ts'
 import type { StoredStatus } from './storage-features.ts'
@@ -47,7 +48,7 @@ export class StatusPolls {
   /** Plans the next poll. Its timer stays when the last watcher leaves, so it must not keep the process alive. */
   #pollIn (ms: number): void {
     this.#isPolling = this.#watchers.size > 0
-    if (this.#isPolling) setTimeout(async () => await this.#poll(), ms).unref()
+    if (this.#isPolling) programTimeout(async () => await this.#poll(), ms, false)
   }
 
   async #poll (): Promise<void> {

@@ -1,3 +1,5 @@
+import { realTimers } from '../../base/host/real-timers.ts'
+
 /**
  * A debounced job is blocked while an earlier one with its debounce id runs, and workers of older RingMQ versions never
  * unblock it. Newer workers repair that, but during a deployment the producer may be the only newer program. So the
@@ -18,7 +20,7 @@ export class SuccessorWatch {
 
   add (topic: string): void {
     if (this.#topics.size < topicsMax) this.#topics.add(topic)
-    this.#timer ??= setTimeout(async () => await this.#check(), pauseMs).unref()
+    this.#timer ??= realTimers.setTimeout(async () => await this.#check(), pauseMs).unref()
   }
 
   /** Unblocks debounced jobs in each watched topic. A topic is no longer watched after a permanent error. */

@@ -1,4 +1,5 @@
 /** Gives a handler the results of its job's children, and ensures that a lost result is not taken for an empty one. */
+import { sharedByCopies } from '../../base/host/copies.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
 import { parsed, parsedStatus, type TaskChildStatus } from '../job-status.ts'
@@ -7,7 +8,7 @@ import type { QueueCore } from '../queue/queue-core.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
 /** The topic of each task. A `topic` property on `Task` could clash with one that a user's subclass defines. */
-export const taskTopics = new WeakMap<object, string>()
+export const taskTopics = sharedByCopies('taskTopics', new WeakMap<object, string>())
 
 export class ChildResults {
   readonly #core: QueueCore

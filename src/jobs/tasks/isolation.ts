@@ -13,9 +13,11 @@
  * A handler that waits for another job leaves the isolation, because that job could otherwise not run. Once a stalled
  * job has run without crashing the process, its retries no longer run alone.
  */
-import { type Clock, systemClock } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
+import { sharedByCopies } from '../../base/host/copies.ts'
+import { programClock } from '../../base/host/program-time.ts'
 import { unlessAborted } from '../../client/arguments.ts'
-import { startTimer } from '../../client/timers.ts'
+import { startProgramTimer } from '../../client/timers.ts'
 import { within } from '../stopping.ts'
 
 export class Isolation {
@@ -40,7 +42,7 @@ export class Isolation {
   #closedMs = 0
   #restEndMs = -Infinity
 
-  constructor (phaseMsMax: number, clock: Clock = systemClock) {
+  constructor (phaseMsMax: number, clock: Clock = programClock) {
     this.#phaseMsMax = phaseMsMax
     this.#clock = clock
   }
@@ -92,7 +94,7 @@ export class Isolation {
       await within(this.#phaseMsMax, unlessAborted(signal, async () => await othersLeft).catch(() => {}))
       if (!signal.aborted) this.#workers.clear()
     }
-    const cancel = startTimer(this.#phaseMsMax, () => {
+    const cancel = startProgramTimer(this.#phaseMsMax, () => {
       if (worker === this.#stalledWorker) this.#open()
     })
     try {
@@ -118,4 +120,4 @@ export class Isolation {
 }
 
 /** The instance that all tasks of all queues share, because a crash ends them all. */
-export const isolation = new Isolation(60_000)
+export const isolation = sharedByCopies('isolation', new Isolation(60_000))

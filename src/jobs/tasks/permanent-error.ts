@@ -1,3 +1,5 @@
+import { recogniseCopies } from '../../base/host/copies.ts'
+
 /**
  * An error that no retry can fix. If a task's handler throws it, the job is buried at once.
  *
@@ -6,3 +8,4 @@
 export class PermanentError extends Error {
   override name = 'PermanentError'
 }
+recogniseCopies(PermanentError, 'PermanentError')

@@ -1,10 +1,10 @@
 /** Keeps a job reserved for a task, tells the handler when it must end, and stores the job's outcome. */
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
-import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
+import { programClock } from '../../base/host/program-time.ts'
 import { startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { sleep, startTimer } from '../../client/timers.ts'
+import { programSleep, startProgramTimer } from '../../client/timers.ts'
 import { checkedProgress } from '../queue/feature-arguments.ts'
 import type { Hold } from '../queue/held-jobs.ts'
 import type { Job } from '../job.ts'
@@ -63,7 +63,7 @@ export class Reservation implements StatusWatcher {
     this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
     // Avoid an unhandled rejection if the reservation is lost while `run` is not awaiting this promise.
     this.#abandoned.promise.catch(nothing)
-    this.#renew(systemClock.monotonicMs())
+    this.#renew(programClock.monotonicMs())
   }
 
   get id (): number {
@@ -104,7 +104,7 @@ export class Reservation implements StatusWatcher {
    * @param msMax  after this time, the handler's signal is aborted and the job's TTR is no longer renewed
    */
   async run (handler: () => unknown, msMax: number): Promise<unknown> {
-    this.#cancelTimeout = startTimer(msMax, () => this.#timeOut(msMax))
+    this.#cancelTimeout = startProgramTimer(msMax, () => this.#timeOut(msMax))
     const running = handler()
     try {
       return await Promise.race([running, this.#abandoned.promise])
@@ -144,7 +144,7 @@ export class Reservation implements StatusWatcher {
     if (this.#isCut) return
     this.#isCut = true
     this.#cancelTimeout()
-    this.#cancelTimeout = startTimer(reactMsMax, () => this.#abandoned.reject(reason))
+    this.#cancelTimeout = startProgramTimer(reactMsMax, () => this.#abandoned.reject(reason))
     this.#end(reason)
   }
 
@@ -166,7 +166,7 @@ export class Reservation implements StatusWatcher {
         if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
         if (code === 'NOT_RESERVED' && await this.#wasCancelled()) return
         if (!canRetry || this.#isCut) throw error
-        await sleep(backOffMs(this.#backOff, failures, cryptoRandom))
+        await programSleep(backOffMs(this.#backOff, failures, cryptoRandom))
         if (this.#isOver) throw error
       }
     }
@@ -186,12 +186,12 @@ export class Reservation implements StatusWatcher {
    * too, but only while the reservation lasts. After that, another worker may have completed the job.
    */
   #showsCancellation ({ state }: StoredStatus): boolean {
-    return state === 'cancelled' || (state === 'unknown' && systemClock.monotonicMs() < this.#certainUntilMs)
+    return state === 'cancelled' || (state === 'unknown' && programClock.monotonicMs() < this.#certainUntilMs)
   }
 
   /** Checks whether the storage has reported NOT_RESERVED because the job was cancelled. */
   async #wasCancelled (): Promise<boolean> {
-    if (this.#queue.cancellations === undefined || systemClock.monotonicMs() >= this.#certainUntilMs) return false
+    if (this.#queue.cancellations === undefined || programClock.monotonicMs() >= this.#certainUntilMs) return false
     const reading = this.#queue.use('results', storage => storage.status(this.id))
     return await reading.then(status => this.#showsCancellation(status), () => false)
   }
@@ -216,8 +216,8 @@ export class Reservation implements StatusWatcher {
    */
   #timeOut (msMax: number): void {
     const { id } = this.job
-    const leftMs = this.#deadlineMs - this.#backOff.msMax - systemClock.monotonicMs()
-    this.#cancelTimeout = startTimer(Math.max(0, leftMs), () => {
+    const leftMs = this.#deadlineMs - this.#backOff.msMax - programClock.monotonicMs()
+    this.#cancelTimeout = startProgramTimer(Math.max(0, leftMs), () => {
       this.#hasHung = true
       const message = `the handler of job ${id} kept running after its timeout, and keeps its slot until it returns`
       this.#abandoned.reject(new RingMQError('NOT_RESERVED', message))
@@ -231,7 +231,7 @@ export class Reservation implements StatusWatcher {
    */
   #renew (requestedMs: number): void {
     const { id, ttrMs } = this.job
-    const nowMs = systemClock.monotonicMs()
+    const nowMs = programClock.monotonicMs()
     this.#cancelDeadline()
     this.#certainUntilMs = requestedMs + ttrMs
     this.#deadlineMs = nowMs + ttrMs
@@ -245,15 +245,15 @@ export class Reservation implements StatusWatcher {
     const pauseMs = Math.min(progressMsMin, this.job.ttrMs * touchFraction)
     this.#isTouchNear = true
     this.#cancelTouch()
-    this.#touchIn(Math.max(0, Math.floor(this.#touchedMs + pauseMs - systemClock.monotonicMs())), 0)
+    this.#touchIn(Math.max(0, Math.floor(this.#touchedMs + pauseMs - programClock.monotonicMs())), 0)
   }
 
   #touchIn (ms: number, failures: number): void {
-    if (!this.signal.aborted) this.#cancelTouch = startTimer(ms, async () => await this.#touch(failures))
+    if (!this.signal.aborted) this.#cancelTouch = startProgramTimer(ms, async () => await this.#touch(failures))
   }
 
   async #touch (failures: number): Promise<void> {
-    const requestedMs = this.#touchedMs = systemClock.monotonicMs()
+    const requestedMs = this.#touchedMs = programClock.monotonicMs()
     const progress = this.#progress
     this.#isTouchNear = true
     try {

@@ -1,12 +1,13 @@
 /** The workers of a task. Each one reserves a job, runs the handler, and decides the job's outcome. */
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { cryptoRandom } from '../../base/prng.ts'
+import { hasFakeTimers } from '../../base/host/program-time.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { guarded } from '../../client/callbacks.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
 import { Lifecycle } from '../../client/lifecycle.ts'
-import { sleep, untilAborted } from '../../client/timers.ts'
+import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, runJobInSpan, runOutsideSpans } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import { checkedDuration, warnIfSeconds } from '../queue/arguments.ts'
@@ -92,7 +93,7 @@ export class TaskWorkers {
         failures = 0
       } catch (error) {
         this.#report(error, undefined)
-        await sleep(backOffMs(outageBackOff, ++failures, cryptoRandom), this.#stopping)
+        await programSleep(backOffMs(outageBackOff, ++failures, cryptoRandom), this.#stopping)
       }
     }
   }
@@ -156,7 +157,7 @@ export class TaskWorkers {
   }
 
   async #run (reservation: Reservation, worker: symbol): Promise<void> {
-    while (this.#turns.isDue()) await this.#turns.next()
+    while (this.#turns.isDue() && !hasFakeTimers()) await this.#turns.next()
     const isTooLate = this.#stopping.aborted || reservation.signal.aborted
     await reservation.finish(isTooLate ? givenBack : await this.#handle(reservation, worker))
   }

@@ -1,11 +1,12 @@
 /** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
-import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
+import { recogniseCopies } from '../../base/host/copies.ts'
+import { RingMQError, shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import { checkedDuration, checkOptions, type PutOptions } from '../queue/arguments.ts'
 import { taskTopics } from './child-results.ts'
 import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
-import { coreOf, JobQueue } from '../job-queue.ts'
+import { coreOf, type JobQueue } from '../job-queue.ts'
 import { type JobStatus, parsed, parsedStatus, type TaskStatus, type WaitForOptions } from '../job-status.ts'
 import type { Json } from './json.ts'
 import type { StopOptions, UniqueJob } from '../queue/queue-options.ts'
@@ -32,12 +33,12 @@ export class Task<T, Result = unknown, Progress = unknown> {
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (queue: JobQueue, options: TaskDefinition<T, Result, Progress>) {
-    if (!(queue instanceof JobQueue)) throw invalidArgument('queue', queue, 'a JobQueue')
+    const core = coreOf(queue)
     const settings = taskSettings(options as TaskDefinition<unknown>)
     this.#topic = settings.topic
     this.#queue = queue
     this.#serializer = settings.serializer as Serializer<T>
-    this.#workers = new TaskWorkers(coreOf(queue), { ...settings, handler: settings.handler?.bind(this) })
+    this.#workers = new TaskWorkers(core, { ...settings, handler: settings.handler?.bind(this) })
     taskTopics.set(this, settings.topic)
   }
 
@@ -159,3 +160,4 @@ export class Task<T, Result = unknown, Progress = unknown> {
     return parsedStatus(status)
   }
 }
+recogniseCopies(Task, 'Task')

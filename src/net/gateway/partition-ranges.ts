@@ -3,11 +3,11 @@
  * cluster's feature level is too low to send those messages between brokers, other brokers get Kafka ListOffsets
  * requests on their client port instead.
  */
-import { setImmediate } from 'node:timers/promises'
 import type { BrokerImage, PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { securityLevel } from '../../base/versions.ts'
+import { nextTurn } from '../../base/host/real-timers.ts'
 import type { Gateway } from './gateway.ts'
 import { addressTo, leaderOf } from './partition-leaders.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
@@ -57,7 +57,7 @@ export async function partitionRanges (
         const end = ends.get(image)
         if (end !== undefined) ranges.set(image, { start, end })
       }
-      await setImmediate()
+      await nextTurn()
     }
   }
   await Promise.all([...Map.groupBy(wanted, partition => imageOf(partition).leader)].map(async ([leader, led]) => {

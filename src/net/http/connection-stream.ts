@@ -4,6 +4,7 @@
  */
 import type http from 'node:http'
 import { Duplex } from 'node:stream'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection, Receiver } from '../connection.ts'
@@ -68,10 +69,10 @@ export class ConnectionStream extends Duplex implements Receiver {
 
   /** Closes the connection after `delayMs`, replacing any earlier timeout. `reason` is logged unless it is empty. */
   limit (delayMs: number, reason = `an HTTP request timed out after ${delayMs} ms`): void {
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
     this.#isIdle = false
     if (delayMs === Infinity || this.destroyed) return
-    this.#timer = setTimeout(() => this.#connection.destroy(reason), delayMs)
+    this.#timer = realTimers.setTimeout(() => this.#connection.destroy(reason), delayMs)
   }
 
   /** Starts the time limits for the request and for the login again, and adds `extraMs` to both. */
@@ -92,11 +93,11 @@ export class ConnectionStream extends Duplex implements Receiver {
     this.#headBytes = 0
     response.once('close', () => this.#responded())
     // Resume on the next tick: this call comes from the HTTP parser, which must not get more bytes until it returns.
-    process.nextTick(() => this.#resume())
+    realTimers.nextTick(() => this.#resume())
     if (response.socket !== null) return serve()
     response.once('socket', () => {
       this.#limitRequest()
-      process.nextTick(serve)
+      realTimers.nextTick(serve)
     })
   }
 
@@ -169,12 +170,15 @@ export class ConnectionStream extends Duplex implements Receiver {
   override _writev (chunks: ReadonlyArray<{ chunk: Buffer }>, done: () => void): void {
     const connection = this.#connection
     if (connection.closed) return done()
-    const stall = setTimeout(() => connection.destroy('the client does not read its HTTP response'), stalledMsMax)
+    const stall = realTimers.setTimeout(
+      () => connection.destroy('the client does not read its HTTP response'),
+      stalledMsMax
+    )
     connection.lend({
       release: () => {
-        clearTimeout(stall)
+        realTimers.clearTimeout(stall)
         // Defer `done`: it can start the next request, which must not happen while the network actor is flushing.
-        process.nextTick(done)
+        realTimers.nextTick(done)
       }
     })
     for (const { chunk } of chunks) connection.write(chunk)
@@ -190,7 +194,7 @@ export class ConnectionStream extends Duplex implements Receiver {
   }
 
   override _destroy (error: Error | null, done: (error?: Error | null) => void): void {
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
     this.#connection.destroy('')
     done(error)
   }

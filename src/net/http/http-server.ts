@@ -8,6 +8,7 @@ import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { withoutPrefix } from '../../base/public-url.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Connection } from '../connection.ts'
 import { ConnectionStream, headerBytesMax, type HttpClient, type HttpExchange } from './connection-stream.ts'
 import type { Health } from './health.ts'
@@ -162,7 +163,7 @@ export class HttpServer {
   async #loadConsole (exchange: HttpExchange): Promise<void> {
     const { loadMsMax } = this.#limits
     exchange.stream.restartLimits(loadMsMax)
-    const late = setTimeout(() => respondWithProblem(exchange, stillLoading), loadMsMax).unref()
+    const late = realTimers.setTimeout(() => respondWithProblem(exchange, stillLoading), loadMsMax).unref()
     try {
       this.#gate = await (this.#opening ??= this.#openConsole!())
     } catch (error) {
@@ -170,7 +171,7 @@ export class HttpServer {
       const { code, name } = error as NodeJS.ErrnoException
       respondWithProblem(exchange, { status: 503, detail: `the console cannot be opened: ${code ?? name}` })
     }
-    clearTimeout(late)
+    realTimers.clearTimeout(late)
     exchange.stream.restartLimits()
   }
 

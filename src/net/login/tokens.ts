@@ -4,6 +4,7 @@
  */
 import type * as Jose from 'jose'
 import type { Clock } from '../../base/clock.ts'
+import { isErrorNamed } from '../../base/host/realms.ts'
 import { principalOf, userNameProblem } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Verdict } from './verdict.ts'
@@ -114,7 +115,9 @@ async function verify (
         return await jwtVerify(token, key, options)
       } catch (failure) {
         // jose throws a TypeError for a key that is too short.
-        if (!(failure instanceof errors.JWSSignatureVerificationFailed || failure instanceof TypeError)) throw failure
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed || isErrorNamed(failure, 'TypeError'))) {
+          throw failure
+        }
       }
       if (++tried === candidatesMax) break
     }

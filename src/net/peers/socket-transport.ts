@@ -1,6 +1,7 @@
 /** The production {@link Transport}, on Node's sockets. Each thread has one. */
 import net from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Caller } from '../../security/caller.ts'
 import {
   channelOf,
@@ -283,8 +284,8 @@ class SocketConnection implements FrameConnection, CutterOwner {
     // Do not release the read buffer here, because the socket may still read into it until it has closed.
     this.#socket.end()
     this.#socket.destroySoon()
-    const linger = setTimeout(() => this.#socket.destroy(), lingerMs).unref()
-    this.#socket.once('close', () => clearTimeout(linger))
+    const linger = realTimers.setTimeout(() => this.#socket.destroy(), lingerMs).unref()
+    this.#socket.once('close', () => realTimers.clearTimeout(linger))
   }
 
   destroy (reason: string): void {

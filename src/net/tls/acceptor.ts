@@ -12,6 +12,7 @@ import type net from 'node:net'
 import type tls from 'node:tls'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import { hostOf } from '../../security/caller.ts'
 import { type Channel, PreparedHandle, type ReadInto, tcpSocket } from '../client-socket.ts'
@@ -194,7 +195,7 @@ class Arrival implements Handshake {
       if (this.#first === handshakeRecord) return true
       // Node stops reading from the socket when this callback returns false. Pass the socket on only after that, or the
       // protocol that takes it over would have its reads stopped.
-      process.nextTick(() => this.#passPlaintext())
+      realTimers.nextTick(() => this.#passPlaintext())
       return false
     }
     this.#hello = Buffer.concat([this.#hello ?? Uint8Array.of(handshakeRecord), buffer.subarray(0, count)])

@@ -7,6 +7,7 @@
  * has read longest is paused and queued again. Paused handshakes have their own queue, which alternates with that of
  * new ones. Otherwise a distant client would wait behind all new connections, and be evicted unfinished.
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import { ByAddress } from '../by-address.ts'
 
@@ -83,7 +84,7 @@ export class HandshakeQueue {
     this.#reading.set(next, now)
     if (isFirst) next.begin()
     else next.resume()
-    process.nextTick(() => {
+    realTimers.nextTick(() => {
       const costMs = Math.min(Math.max(clock.monotonicMs() - now, isFirst ? firstTurnMsMin : 0), turnMsMax)
       this.#restUntil = Math.max(this.#restUntil, now - burstMs / timeShare) + costMs / timeShare
       this.#giveTurn(yieldAt)

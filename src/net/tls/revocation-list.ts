@@ -3,7 +3,7 @@
  * from every CA in a chain. A list can name hundreds of thousands of certificates, so no object tree is built.
  */
 import { constants, hash, verify, type X509Certificate } from 'node:crypto'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { nextTurn } from '../../base/host/real-timers.ts'
 import type { Revocations } from '../../security/security-files.ts'
 import {
   childrenOf,

@@ -3,6 +3,7 @@ import { backOffMs } from '../../base/back-off.ts'
 import { assert } from '../../base/assert.ts'
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import { isError } from '../../base/host/realms.ts'
 import type { Actor, Undeliverable } from '../actor.ts'
 import { type ActorContext, type Cell, Unstartable } from './cell.ts'
 import { ActorState, stateOf, versionOf, type Placement } from './placement.ts'
@@ -179,7 +180,7 @@ export class ActorLifecycle {
 
   #retry (cell: Cell, thrown: unknown): void {
     const { limits, onEvent, scheduler } = this.#host
-    const error = thrown instanceof Error ? thrown : new Error(String(thrown))
+    const error = isError(thrown) ? thrown : new Error(String(thrown))
     const attempt = ++cell.attempt
     if (attempt > limits.restartAttemptsMax || error instanceof Unstartable) {
       cell.onStarted?.(error)

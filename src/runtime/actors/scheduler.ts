@@ -1,5 +1,6 @@
 /** Hides the event loop from the actor system behind an interface, so that a simulator can replace the loop. */
 import { systemClock, type Clock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 
 export interface Scheduler {
   readonly clock: Clock
@@ -18,11 +19,11 @@ const delayMsMax = 1_000_000_000
 export const nodeScheduler: Scheduler = {
   clock: systemClock,
   afterTurn: callback => {
-    setImmediate(callback)
+    realTimers.setImmediate(callback)
   },
   later: (delayMs, callback) => {
-    const timer = setTimeout(callback, Math.min(Math.ceil(delayMs), delayMsMax))
-    return () => clearTimeout(timer)
+    const timer = realTimers.setTimeout(callback, Math.min(Math.ceil(delayMs), delayMsMax))
+    return () => realTimers.clearTimeout(timer)
   }
 }
 

@@ -7,6 +7,7 @@
  *
  * All of these accesses are sequentially consistent, so at least one of the two threads sees the other's write.
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import { bellWord, sleepingWord } from './thread-words.ts'
 
 /**
@@ -46,7 +47,7 @@ export class Doorbell {
   constructor (words: Int32Array, onRing: () => void, waitMs: number) {
     this.#words = words
     this.#onRing = onRing
-    this.#watch = setInterval(onRing, waitMs)
+    this.#watch = realTimers.setInterval(onRing, waitMs)
   }
 
   /** Signals that this thread is polling its rings, so that other threads need not wake it. */
@@ -80,7 +81,7 @@ export class Doorbell {
 
   close (): void {
     this.#closed = true
-    clearInterval(this.#watch)
+    realTimers.clearInterval(this.#watch)
     this.awake()
     // End the pending `Atomics.waitAsync`, so that it does not outlive this object.
     Atomics.notify(this.#words, bellWord)

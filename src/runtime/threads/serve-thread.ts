@@ -2,7 +2,9 @@
 import { flushCompileCache } from 'node:module'
 import { getHeapStatistics } from 'node:v8'
 import { MessageChannel, parentPort, resourceLimits, workerData } from 'node:worker_threads'
+import { performance } from 'node:perf_hooks'
 import { assert } from '../../base/assert.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { ActorSystem } from '../actors/actor-system.ts'
 import { Codecs } from '../codec.ts'
 import { HeapGuard } from './heap-guard.ts'
@@ -149,7 +151,7 @@ function startBeat (words: Int32Array, beatMs: number, onBeat: (utilization: num
   }
   Atomics.store(words, taskIdWord, ownTaskId())
   beat()
-  setInterval(beat, beatMs).unref()
+  realTimers.setInterval(beat, beatMs).unref()
 }
 
 async function within<T> (deadlineMs: number, work: Promise<T>): Promise<T> {

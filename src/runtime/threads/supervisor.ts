@@ -11,6 +11,7 @@ import type { MessagePort, ResourceLimits } from 'node:worker_threads'
 import { backOffMs } from '../../base/back-off.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import { ActorNames } from '../actors/actor-names.ts'
 import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from '../actors/placement.ts'
 import type { ActorSpec } from '../program.ts'
@@ -269,7 +270,7 @@ export class Supervisor implements SupervisorControl {
     return await new Promise<boolean>(resolve => {
       let [closed, idleMs] = [-1, 0]
       // Count timer runs instead of elapsed time, so that a stall of this thread is not taken for a lack of progress.
-      const watch = setInterval(() => {
+      const watch = realTimers.setInterval(() => {
         const actors = this.#slots.reduce((sum, { thread }) => sum + (thread?.closedActors ?? 0), 0)
         idleMs = actors > closed ? 0 : idleMs + closeCheckMs
         if (actors > closed) this.#onEvent({ kind: 'actors-closed', actors })
@@ -277,7 +278,7 @@ export class Supervisor implements SupervisorControl {
         if (idleMs >= closeMs) end(false)
       }, closeCheckMs)
       const end = (clean: boolean): void => {
-        clearInterval(watch)
+        realTimers.clearInterval(watch)
         resolve(clean)
       }
       ended.then(results => end(results.every(clean => clean)))
@@ -428,7 +429,7 @@ export class Supervisor implements SupervisorControl {
       { firstMs: this.#options.restartFirstMs, msMax: this.#options.restartMsMax },
       slot.attempt
     )
-    setTimeout(() => {
+    realTimers.setTimeout(() => {
       if (this.#closing) return
       this.#replace(slot).catch(() => {
         if (slot.thread !== undefined) this.#terminate(slot.thread)

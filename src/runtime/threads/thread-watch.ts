@@ -1,6 +1,7 @@
 /** Watches the threads' heartbeats, to detect hung threads, and the memory use of the process. */
 import { systemClock } from '../../base/clock.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
 import { starvedMs, type ThreadTimes } from './thread-times.ts'
 import type { Thread } from './thread.ts'
@@ -46,11 +47,11 @@ export class ThreadWatch {
   constructor (options: ThreadWatchOptions) {
     this.#options = options
     this.#checkIntervalMs = options.silentMs / checksPerSilence
-    this.#timer = setInterval(() => this.#check(), this.#checkIntervalMs)
+    this.#timer = realTimers.setInterval(() => this.#check(), this.#checkIntervalMs)
   }
 
   close (): void {
-    clearInterval(this.#timer)
+    realTimers.clearInterval(this.#timer)
   }
 
   #check (): void {

@@ -3,6 +3,7 @@ import { getCompileCacheDir } from 'node:module'
 import { dirname } from 'node:path'
 import { MessageChannel, Worker, type ResourceLimits } from 'node:worker_threads'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import { isError } from '../../base/host/realms.ts'
 import { afterRunningFor } from '../actors/scheduler.ts'
 import {
   CallExpired,
@@ -62,7 +63,7 @@ export class Thread {
     })
     this.#control = remoteOf<ThreadControl>(this.#worker)
     this.#worker.on('error', error => {
-      this.#error = error instanceof Error ? error : new Error(String(error))
+      this.#error = isError(error) ? error : new Error(String(error))
     })
     this.exited = new Promise(resolve => this.#worker.once('exit', code => {
       this.#gone = true

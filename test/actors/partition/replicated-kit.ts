@@ -128,7 +128,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes)
         })
         const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
-        const date = new GuardedDate(wallMs, options.doubtsJumps !== true)
+        const date = new GuardedDate(wallMs, () => options.doubtsJumps !== true)
         const makeWheel = async (): Promise<TimingWheelActor> => {
           const wheel = new TimingWheelActor(now => date.at(now), this.scheduler.clock.monotonicMs())
           this.wheels.set(node.member, wheel)

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
+import { realTimers } from '../../../src/base/host/real-timers.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
@@ -210,7 +211,7 @@ t.test('a tombstone in another partition than its key, and an async listener, ea
 t.test('a table drops the keys that retention has removed, in catchUp and by itself', async t => {
   await createCompacted(client, 'expiring', 1, { 'cleanup.policy': 'compact,delete' })
   await write(client, 'expiring', { a: '1', b: '1', c: '1' })
-  const intervals = t.capture(globalThis, 'setInterval', setInterval)
+  const intervals = t.capture(realTimers, 'setInterval', setInterval)
   const { table, changes, errors } = await loaded(client, 'expiring')
   const raw = await openClient(t, broker)
   const removeBelow = async (offset: number): Promise<unknown> =>

@@ -11,6 +11,7 @@
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
+import { isUint8Array } from '../../../base/host/realms.ts'
 import { Codec } from '../../../record/compression.ts'
 import {
   BatchFault,
@@ -111,7 +112,7 @@ export class Appends {
     if (problem !== ErrorCode.NONE) this.#reject(append, problem, out)
     else if (limits.storesUncompressed === true && codecOf(records, 0) !== Codec.none) {
       const result = uncompressed(records, limits.batchBytesMax)
-      if (result instanceof Uint8Array) this.receive({ ...append, records: result }, out, now)
+      if (isUint8Array(result)) this.receive({ ...append, records: result }, out, now)
       else this.#reject(append, result, out)
     } else if (isTransactional(records, 0) && !this.#joins.isKnown(append)) this.#joins.hold(append, out, now)
     else this.#append(append, out, now)

@@ -14,6 +14,7 @@
  * ```
  * In a compacted topic every record is checked, because a record without a key could never be compacted.
  */
+import { isUint8Array } from '../../../base/host/realms.ts'
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
@@ -103,7 +104,7 @@ export class BatchCheck {
   #checkKeyed (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
     if (hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
     const records = unpack(batch, unpackedBytesMax, AppendProblem.tooLargeToCompact)
-    if (!(records instanceof Uint8Array)) return records
+    if (!isUint8Array(records)) return records
     const count = recordCountOf(batch, 0)
     if (!this.#scan.read(records, 0, count, baseTimestampOf(batch, 0))) return ErrorCode.INVALID_RECORD
     const keyless = keylessRecords(records, count, badRecordsMax)
@@ -226,7 +227,7 @@ function unpack (
 export function uncompressed (batch: Uint8Array, batchBytesMax: number): Uint8Array | ErrorCode | AppendRejection {
   const bytesMax = Math.min(unpackedBytesMax, batchBytesMax - batchHeaderBytes)
   const records = unpack(batch, bytesMax, AppendProblem.tooLargeUncompressed)
-  return records instanceof Uint8Array ? withRecords(batch, records, Codec.none) : records
+  return isUint8Array(records) ? withRecords(batch, records, Codec.none) : records
 }
 
 export function errorOfFault (fault: BatchFault): ErrorCode {

@@ -3,6 +3,7 @@
  * the client certificate and finally the identity that the listener gives its clients.
  */
 import { signInPath } from '../../../base/public-url.ts'
+import { realTimers } from '../../../base/host/real-timers.ts'
 import { type Audit, insecureKinds } from '../../../security/audit.ts'
 import { adminPrincipal, type Caller, originOf } from '../../../security/caller.ts'
 import type { LoginResult, Logins } from '../../login/logins.ts'
@@ -105,12 +106,12 @@ export class ConsoleLogins {
     const { logins, wallMs } = this.#parts
     const stamp = logins.stampOf(caller)
     const unwatch = logins.watch(caller, end)
-    const timer = setInterval(() => {
+    const timer = realTimers.setInterval(() => {
       if (wallMs() >= expiresAtMs || logins.stampOf(caller) !== stamp) end()
     }, recheckMs)
     return () => {
       unwatch()
-      clearInterval(timer)
+      realTimers.clearInterval(timer)
     }
   }
 

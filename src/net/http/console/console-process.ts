@@ -8,6 +8,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import type net from 'node:net'
 import type { Logger } from '../../../base/logging/logger.ts'
+import { realTimers } from '../../../base/host/real-timers.ts'
 import type { ConsoleNews, ConsoleStart, LocalSocket } from '../../../security/delegation.ts'
 import { listenLocally } from './local-socket.ts'
 
@@ -96,9 +97,12 @@ export class ConsoleProcess {
     }
     const { promise: exited, resolve } = Promise.withResolvers<void>()
     const run: Run = { child, exited, waiting: new Set(), isReady: false, connections: 0 }
-    const late = setTimeout(() => onEnd(`it did not start within ${limits.startMsMax} ms`), limits.startMsMax)
+    const late = realTimers.setTimeout(
+      () => onEnd(`it did not start within ${limits.startMsMax} ms`),
+      limits.startMsMax
+    )
     const onEnd = (reason: string): void => {
-      clearTimeout(late)
+      realTimers.clearTimeout(late)
       for (const socket of run.waiting) socket.destroy()
       resolve()
       if (this.#run !== run) return
@@ -113,7 +117,7 @@ export class ConsoleProcess {
         if (news.connections === run.connections) this.#end()
         return
       }
-      clearTimeout(late)
+      realTimers.clearTimeout(late)
       run.isReady = true
       logger.info({ consolePid: child.pid }, "the console's process has started")
       child.send({ key, idleMs: limits.idleMs } satisfies ConsoleStart)
@@ -131,7 +135,7 @@ export class ConsoleProcess {
   #failed (reason: string): void {
     this.#options.logger.warn({ reason }, "the console's process could not start")
     this.#isPaused = true
-    setTimeout(() => (this.#isPaused = false), this.#options.limits.pauseMs).unref()
+    realTimers.setTimeout(() => (this.#isPaused = false), this.#options.limits.pauseMs).unref()
   }
 }
 

@@ -1,6 +1,7 @@
 /** A local socket where the web console opens Kafka connections to this broker, or asks how to reach other brokers. */
 import type net from 'node:net'
 import type { HostPort } from '../../../base/address.ts'
+import { realTimers } from '../../../base/host/real-timers.ts'
 import { isSameKey } from '../../../sasl/scram-keys.ts'
 import type { Caller } from '../../../security/caller.ts'
 import { dialFrame, type DialRequest, type DialResponse, type LocalSocket } from '../../../security/delegation.ts'
@@ -60,9 +61,9 @@ export class DialPort {
     const socket = tcpSocket(holder._handle, handover)
     // The handle has moved to the new socket; the accepted one must not close it.
     holder._handle = null
-    const late = setTimeout(() => socket.destroy(), requestMsMax).unref()
+    const late = realTimers.setTimeout(() => socket.destroy(), requestMsMax).unref()
     const leave = (): void => {
-      clearTimeout(late)
+      realTimers.clearTimeout(late)
       this.#opening.delete(socket)
     }
     this.#opening.add(socket.on('error', () => {}).on('close', leave).resume())

@@ -2,6 +2,8 @@
 import * as oidc from 'openid-client'
 import type { BrokerConfig } from '../../../config/config.ts'
 import { callbackPath } from '../../../base/public-url.ts'
+import { timeoutSignal } from '../../../base/host/real-timers.ts'
+import { isError, isErrorNamed } from '../../../base/host/realms.ts'
 import type { ProviderAccess } from '../../../security/security-files.ts'
 import { ProviderDown, providerFetch } from './provider-fetch.ts'
 
@@ -104,7 +106,7 @@ export class IdentityProvider {
   /** Tests whether the provider knows our redirect URI. Most respond with 400 if not (RFC 6749, 4.1.2.1). */
   async acceptsRedirect (): Promise<boolean> {
     const url = `${await this.authorizationUrl(newChallenge())}&prompt=none`
-    return (await providerFetch(url, { signal: AbortSignal.timeout(requestSecondsMax * 1000) }, this.#ca)).status !==
+    return (await providerFetch(url, { signal: timeoutSignal(requestSecondsMax * 1000) }, this.#ca)).status !==
       400
   }
 }
@@ -113,7 +115,7 @@ export class IdentityProvider {
 export function failureOf (error: unknown): { readonly failure: string, readonly isTemporary: boolean } {
   const causes = causesOf(error)
   // Skip JSON syntax errors, because their messages quote the response, which may contain a token.
-  const inner = causes.findLast(cause => cause instanceof Error && !(cause instanceof SyntaxError)) as Error
+  const inner = causes.findLast(cause => isError(cause) && !isErrorNamed(cause, 'SyntaxError')) as Error
   const response = causes.find(cause => cause instanceof Response)
   const failure = error instanceof oidc.ResponseBodyError || error instanceof oidc.AuthorizationResponseError
     ? `the provider responded with ${[error.error, error.error_description ?? []].flat().join(': ')}`
@@ -121,4 +123,4 @@ export function failureOf (error: unknown): { readonly failure: string, readonly
   return { failure: failure.slice(0, reasonLengthMax), isTemporary: inner instanceof ProviderDown }
 }
 
-const causesOf = (error: unknown): unknown[] => error instanceof Error ? [error, ...causesOf(error.cause)] : [error]
+const causesOf = (error: unknown): unknown[] => isError(error) ? [error, ...causesOf(error.cause)] : [error]

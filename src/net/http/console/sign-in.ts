@@ -13,6 +13,7 @@
  * | the browser withholds the strict cookie after the redirect | the page is public, and its own requests have it |
  */
 import { signInPath } from '../../../base/public-url.ts'
+import { realTimers } from '../../../base/host/real-timers.ts'
 import { originOf } from '../../../security/caller.ts'
 import type { SecurityFiles } from '../../../security/security-files.ts'
 import type { Logins } from '../../login/logins.ts'
@@ -133,7 +134,7 @@ export class SignIn {
     const { settings, files: { current: { providerAccess } } } = this.#parts
     if (providerAccess === undefined) throw new ProviderDown('the provider has not accepted this broker as its client')
     return await (this.#provider ??= IdentityProvider.discover(settings, providerAccess).finally(() => {
-      setTimeout(() => (this.#provider = undefined), discoveryMs).unref()
+      realTimers.setTimeout(() => (this.#provider = undefined), discoveryMs).unref()
     }))
   }
 }

@@ -2,6 +2,7 @@
  * Limits the cost of denied requests. Each denied item, such as a topic, costs an ACL check, an audit event and an
  * error in the response. Without a limit, a client with no rights could stall the thread with one request.
  */
+import { isUint8Array } from '../../../base/host/realms.ts'
 import { ProtocolError } from '../../../protocol/protocol-error.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Handler } from '../routes.ts'
@@ -36,7 +37,7 @@ export function countDenial (exchange: Exchange, subject: unknown, denial: Denia
 
 /** Counts the elements of all nested arrays, but stops once the count exceeds `deniedElementsMax`. */
 function elementsIn (value: unknown): number {
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return 0
+  if (typeof value !== 'object' || value === null || isUint8Array(value)) return 0
   let count = Array.isArray(value) ? value.length : 0
   for (const part of Array.isArray(value) ? value : Object.values(value)) {
     if (count > deniedElementsMax) break
