@@ -8,6 +8,7 @@
 /// <reference types="node" preserve="true" />
 import type { ListenerEntry } from './config/listeners.ts'
 import { copyArgument } from './base/copy-argument.ts'
+import { requirePackageFiles } from './base/host/bundled.ts'
 import type { BoundListener, Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
 import type { BrokerOptions } from './broker/broker-options.ts'
@@ -32,6 +33,7 @@ export type { BoundListener, Broker, BrokerClock, BrokerHooks, BrokerOptions, Li
  * // … new Kafka({ brokers: [broker.address] }) …
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
+  requirePackageFiles()
   options = copyArgument(options)
   const [broker, { optionWarnings }] = await Promise.all([
     import('./broker/broker.ts'),

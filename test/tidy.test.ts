@@ -132,6 +132,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:fs': [
     'src/disk/disk.ts',
     'src/base/package-version.ts',
+    'src/base/host/bundled.ts',
     'src/disk/descriptors.ts',
     'src/runtime/threads/thread-times.ts',
     'src/linux/batch-policy.ts',

@@ -7,7 +7,7 @@ import { loadClient } from '../../src/config/client-config.ts'
 import { isClientFile } from '../../src/config/config-file.ts'
 import { loadConfig } from '../../src/config/config.ts'
 import { buildProgram } from '../../src/cli/program.ts'
-import { blocksOf, fileNameOf, pages, root, textOf, transcriptOf } from './pages.ts'
+import { blocksOf, fileNameOf, pages, platformGuides, root, textOf, transcriptOf } from './pages.ts'
 
 process.chdir(root)
 
@@ -41,7 +41,11 @@ t.test('guides describe only this version', async t => {
 
 t.test('a test follows each guide, and reaches each of its programs', async t => {
   const tests = globSync('test/docs/guides/*.test.ts').map(path => readFileSync(path, 'utf8')).join('')
-  for (const page of guides) {
+  const targets = globSync('test/platforms/**/*.ts').map(path => readFileSync(path, 'utf8')).join('')
+  for (const page of platformGuides) {
+    t.ok(targets.includes(`'${page}'`) && blocksOf(page, 'js', 'ts').every(fileNameOf), page)
+  }
+  for (const page of guides.filter(page => !platformGuides.includes(page))) {
     const blocks = blocksOf(page, 'js', 'ts', 'sh', 'console')
     if (blocks.length > 0) t.ok(tests.includes(`'${page}'`), page)
     for (const program of blocksOf(page, 'js', 'ts')) {

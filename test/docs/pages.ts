@@ -42,3 +42,6 @@ export function transcriptOf ({ code }: Block): Array<{ command: string, output:
     ([, command, output]) => ({ command: command!, output: output! })
   )
 }
+
+/** These guides need a test runner, bundler or framework, so the targets in test/platforms run their programs. */
+export const platformGuides = ['test-runners', 'bundlers', 'nestjs', 'nextjs'].map(name => `docs/guides/${name}.md`)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { modules } from '../../scripts/reference/pages.ts'
 import { PublicTypes } from '../../scripts/reference/public-types.ts'
-import { blocksOf, fileNameOf, pages, root } from './pages.ts'
+import { blocksOf, fileNameOf, pages, platformGuides, root } from './pages.ts'
 
 process.chdir(root)
 
@@ -109,7 +109,7 @@ export const same = (quoted: Required<Actor<Message>>, real: Required<RealActor>
 
 t.test('every example of the manual compiles', async t => {
   // The programs of a page import each other, so each page gets a folder.
-  const files = pages.map(page =>
+  const files = pages.filter(page => !platformGuides.includes(page)).map(page =>
     [
       page.replace(/\W/g, '-'),
       Object.fromEntries(

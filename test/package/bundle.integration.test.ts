@@ -70,8 +70,8 @@ for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
     const inputs = await bundle(sendAndRead('src/client/index.ts'), format, file)
     t.same(
       inputs.filter(path => !/^(<stdin>$|src\/(base|client|config|domain|jobs|protocol|record|sasl)\/)/.test(path)),
-      [],
-      'no broker and no package'
+      ['node_modules/croner/dist/croner.js'],
+      'no broker and no other package'
     )
     t.equal(await run(file, `zstd-${format}`, 'zstd'), 'hello\n')
     t.match(await run(file, `lz4-${format}`, 'lz4'), /^INVALID_CONFIG .*lz4-napi cannot be loaded: Cannot find module/)

@@ -15,7 +15,7 @@ export function writeTests (project: Project, fake: 'jest' | 'vi', imports?: str
       .replaceAll('require(', 'await import(')
       .replaceAll('jest.', `${fake}.`)
   if (imports !== undefined) project.write('package.json', '{ "type": "module" }')
-  saveGuideFiles(project, 'test-runners', adapt)
+  saveGuideFiles(project, 'docs/guides/test-runners.md', adapt)
   project.write(
     'timers.test.js',
     adapt(`
