@@ -38,7 +38,7 @@ export function detachContent (message: { -readonly [Name in keyof Message]: Mes
 
 function copyHeaders<Headers extends Readonly<Record<string, HeaderValue>>> (headers: Headers): Headers {
   const copy = { ...headers }
-  for (const name in headers) copy[name] = copyValue(headers[name])
+  for (const name in headers) copy[name] = copyValue(headers[name]!)
   return copy
 }
 
