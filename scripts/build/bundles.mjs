@@ -4,6 +4,7 @@
  */
 import { isAbsolute, join, normalize } from 'node:path'
 import { build } from 'rolldown'
+import { outsideJest } from './outside-jest.mjs'
 
 /**
  * The entry points, each with the sets of modules that it loads together. A set includes its static imports. Without
@@ -39,9 +40,14 @@ export async function bundlePrograms (root, folder) {
       transform: { target: 'node22.15' },
       checks: { ineffectiveDynamicImport: false, pluginTimings: false },
       output: {
- dir: folder, minify: false, minifyInternalExports: false, comments: false,
-// Each thread keeps the text, and one character beyond Latin-1 would double its size.
-charset: 'ascii', ...output }
+        dir: folder,
+        minify: false,
+        minifyInternalExports: false,
+        comments: false,
+        // Each thread keeps the text, and one character beyond Latin-1 would double its size.
+        charset: 'ascii',
+        ...output
+      }
     })
 
   for (const [entry, sets] of Object.entries(programs)) {
@@ -58,6 +64,7 @@ charset: 'ascii', ...output }
   await bundle(
     { index: source('index'), client: source('client/index'), jobs: source('jobs/index') },
     {
+      ...outsideJest,
       format: 'cjs',
       dynamicImportInCjs: false,
       entryFileNames: 'cjs/[name].cjs',

@@ -52,11 +52,13 @@ t.test('a running producer follows the release, and keeps the order of what it h
   const sending: Array<Promise<unknown>> = []
   const rounds = Array.from({ length: 40 }, (_, round) => String(round))
   for (const value of rounds) {
-    const messages = groups.map(messageGroup => ({ messageGroup, value }))
+    const bytes = Buffer.from(value)
+    const messages = groups.map(messageGroup => ({ messageGroup, value: bytes }))
     if (Number(value) % 2 === 0) sending.push(producer.sendOrderedMessages('follows', messages))
     else {
       sending.push(...groups.map(async group => await producer.sendSingleOrderedMessage('follows', group, null, value)))
     }
+    bytes.fill('x') // a message that is sent again must not see this
     await new Promise(setImmediate)
   }
   await Promise.all(sending)

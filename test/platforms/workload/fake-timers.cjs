@@ -1,6 +1,8 @@
 // What must work with fake timers, for any test runner. `time` turns them `on` and `off`, and can `advance` them.
 const assert = require('node:assert')
+const { once } = require('node:events')
 const { mkdtempSync } = require('node:fs')
+const { get } = require('node:http')
 
 const hourMs = 3_600_000
 
@@ -42,8 +44,18 @@ module.exports = function testFakeTimers (test, time, load) {
         time.on()
         // The jump must not time out the requests in flight.
         await Promise.all([roundTrip(client, jobs, 'advanced'), time.advance(hourMs / 2)])
+        const [response] = await once(get(`http://${broker.address}/metrics`, { agent: false }), 'response')
+        assert.match((await response.toArray()).join(''), /^ringmq_/m)
         await client.close()
         await broker.close()
+        if (place === 'memory') return
+
+        const restarted = await startBroker({ dataDir, port: 0, threads: 1, loggingLevel: 'warn' })
+        const reader = new RingMQ({ brokers: restarted.address })
+        const { messages } = await reader.reader({ topic: 'fake' }).fetch({ partition: 0, offset: 0 })
+        assert.strictEqual(messages.length, 1)
+        await reader.close()
+        await restarted.close()
       }
     )
   }
