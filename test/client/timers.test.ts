@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { mock } from 'node:test'
 import t from 'tap'
-import { sleep, startProgramTimer, untilAborted } from '../../src/client/timers.ts'
+import { programSleep, sleep, startProgramTimer, untilAborted } from '../../src/client/timers.ts'
 
 t.test('a timer waits longer than Node.js can, and can be cancelled all the while', async t => {
   const dayMs = 86_400_000
@@ -41,4 +41,17 @@ t.test('untilAborted gives the outcome of work, or stops waiting for it', async 
   t.equal(await waiting, undefined)
   t.equal(await untilAborted(work.promise, stop.signal), undefined)
   work.reject(new Error('a late failure is no unhandled rejection'))
+})
+
+t.test("a wait that outlives its fake timers ends in real time, and spares the next test's timers", async t => {
+  mock.timers.enable({ apis: ['setTimeout'] })
+  const waiting = programSleep(1)
+  mock.timers.reset()
+  mock.timers.enable({ apis: ['setTimeout'] })
+  const next = mock.fn()
+  setTimeout(next, 10)
+  await waiting
+  mock.timers.tick(10)
+  mock.timers.reset()
+  t.equal(next.mock.callCount(), 1)
 })

@@ -21,29 +21,27 @@ export const hasFakeDate = (): boolean => 'clock' in Date || 'isMock' in Date
  * @returns a function that cancels the timer
  */
 export function programTimeout (fire: () => void, ms: number, hasRef = true): () => void {
-  let cancelFake: (() => void) | undefined
-  const cancel = (): void => {
-    realTimers.clearTimeout(timer)
-    cancelFake?.()
-    cancelFake = undefined
-  }
-  const end = (): void => {
-    cancel()
-    fire()
-  }
-  const timer = realTimers.setTimeout(end, ms)
+  if (hasFakeTimers()) return fakeOrRealTimeout(fire, ms, hasRef)
+  const timer = realTimers.setTimeout(fire, ms)
   if (!hasRef) timer.unref()
-  if (hasFakeTimers()) {
-    const clear = clearTimeout
-    const fake = setTimeout(() => {
-      if (cancelFake === undefined) return
-      cancelFake = undefined
-      end()
-    }, ms)
-    // After a reset, node:test would clear an unrelated timer.
-    cancelFake = () => clear === clearTimeout && clear(fake)
+  return () => realTimers.clearTimeout(timer)
+}
+
+function fakeOrRealTimeout (fire: () => void, ms: number, hasRef: boolean): () => void {
+  const [clear, date] = [clearTimeout, Date]
+  let isPending = true
+  const end = (clearsFake: boolean): boolean => {
+    if (!isPending) return false
+    isPending = false
+    realTimers.clearTimeout(real)
+    if (clearsFake && clear === clearTimeout && date === Date) clear(fake)
+    return true
   }
-  return cancel
+  const fake = setTimeout(() => end(false) && fire(), ms)
+  // This may fire during a later test. Given a timer of an earlier test, node:test would clear an unrelated one.
+  const real = realTimers.setTimeout(() => end(!isNodeTestFake(clear)) && fire(), ms)
+  if (!hasRef) real.unref()
+  return () => end(true)
 }
 
 /** Calls `fire` in the next turn of the event loop, or when a test advances its fake timers before that. */

@@ -20,6 +20,9 @@ export const target: Target = {
   async run (t) {
     const project = await Project.install()
     project.write('timers.test.mjs', program)
-    t.match(await project.output(['node', '--test-reporter=tap', 'timers.test.mjs']), /^# pass 5$/m)
+    t.match(
+      await project.output(['node', '--test-reporter=tap', '--test-force-exit', 'timers.test.mjs']),
+      /^# pass 5$/m
+    )
   }
 }
