@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { get } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { type Credentials, secretIn, tlsOptions } from '../profiles/profile.ts'
 
 const responseTimeoutMs = 3000
@@ -33,7 +34,7 @@ async function brokerCpu (address: HostPort, credentials: Credentials): Promise<
 
 export async function metricsPage (address: HostPort, credentials: Credentials): Promise<string> {
   const place = `${formatAddress(address)}/metrics`
-  const signal = AbortSignal.timeout(responseTimeoutMs)
+  const signal = timeoutSignal(responseTimeoutMs)
   const tls = tlsOptions(credentials)
   // The Authorization header contains the password itself, so it is sent only over TLS.
   if (tls === undefined) return await (await fetch(`http://${place}`, { signal })).text()

@@ -1,5 +1,6 @@
 /** The routes for dead letters, which are the messages that a consumer group has given up on. */
 import { isDenial } from '../../../client/errors/broker-error.ts'
+import { timeoutSignal } from '../../../base/host/real-timers.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { type Choice, DeadLetterBox } from '../../../client/retries/dead-letter-box.ts'
 import { choiceOf } from '../../../client/retries/dead-letters.ts'
@@ -25,7 +26,7 @@ export const deadLetterRoutes = [
     const survey = new Survey(context)
     const page = pageOf(await findDeadLetters(context.cluster), retryOf, query)
     const items: schemas.DeadLetterBox[] = []
-    const timeout = AbortSignal.timeout(countingMs)
+    const timeout = timeoutSignal(countingMs)
     for (const some of chunksOf(page.items, 8)) {
       items.push(...(await Promise.all(some.map(async names => await count(survey, names, timeout)))).flat())
     }
@@ -34,7 +35,7 @@ export const deadLetterRoutes = [
 
   route(schemas.getBox, async (context, { params }) => {
     const survey = new Survey(context)
-    const [box] = await count(survey, await find(context, params), AbortSignal.timeout(countingMs))
+    const [box] = await count(survey, await find(context, params), timeoutSignal(countingMs))
     if (box === undefined) throw notFound('the dead letters can no longer be read')
     return { ...box, incomplete: survey.gaps }
   }),

@@ -1,6 +1,7 @@
 /** The routes for flows (trees of dependent jobs), and for the statuses, results and progress of jobs. */
 import * as v from 'valibot'
 import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
+import { timeoutSignal } from '../../../base/host/real-timers.ts'
 import type { NewJob } from '../../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../../client/jobs/job-status.ts'
 import type { RouteContext } from '../../route-context.ts'
@@ -77,7 +78,7 @@ async function requireStatus (context: RouteContext, id: number, waitMs = 0): Pr
   if (!await hasQueue(context)) throw unknownJob(id)
   const settled = waitMs === 0
     ? undefined
-    : await context.jobs.wait(id, AbortSignal.any([context.signal, AbortSignal.timeout(waitMs)]))
+    : await context.jobs.wait(id, AbortSignal.any([context.signal, timeoutSignal(waitMs)]))
   const status = settled ?? (await context.jobs.statuses([id]))[0]!
   if (status.state === 'unknown') throw unknownJob(id)
   return status

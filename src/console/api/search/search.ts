@@ -1,5 +1,6 @@
 /** Searches the partitions of a topic within time and size limits, and merges their matches by timestamp. */
 import { systemClock } from '../../../base/clock.ts'
+import { timeoutSignal } from '../../../base/host/real-timers.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
@@ -203,7 +204,7 @@ export async function searchOrWait (
   query: SearchQuery,
   { limit, wait: waitMs }: { readonly limit: number, readonly wait: number }
 ): Promise<{ page: Page, positions: Positions }> {
-  const waiting = AbortSignal.any([context.signal, AbortSignal.timeout(waitMs)])
+  const waiting = AbortSignal.any([context.signal, timeoutSignal(waitMs)])
   const canWait = waitMs > 0 && query.order !== 'newest' && query.until === undefined
   for (let { cursor } = query;;) {
     const search = await Search.open(context, name, { ...query, cursor })
