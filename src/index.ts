@@ -7,6 +7,7 @@
 // The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
 import type { ListenerEntry } from './config/listeners.ts'
+import { brokerRuntimeProblem } from './base/node-version.ts'
 import { copyArgument } from './base/copy-argument.ts'
 import { requirePackageFiles } from './base/host/bundled.ts'
 import type { BoundListener, Broker, BrokerHooks } from './broker/broker.ts'
@@ -26,13 +27,14 @@ export type { BoundListener, Broker, BrokerClock, BrokerHooks, BrokerOptions, Li
  * process alive until it is closed.
  *
  * @throws ConfigError  if a setting is invalid
- * @throws Error        if the port or the folder cannot be used; the message says why
+ * @throws Error        if the runtime, the port or the folder cannot be used; the message says why
  *
  * @example
  * await using broker = await startBroker({ dataDir: 'memory', port: 0 })
  * // … new Kafka({ brokers: [broker.address] }) …
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
+  if (brokerRuntimeProblem !== undefined) throw new Error(brokerRuntimeProblem)
   requirePackageFiles()
   options = copyArgument(options)
   const [broker, { optionWarnings }] = await Promise.all([

@@ -143,6 +143,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/logging/log-file.ts',
     'src/base/logging/log-writer.ts',
     'src/config/home-path.ts',
+    'src/disk/sync-permission.ts',
     'src/cli/'
   ],
   'node:fs/promises': [
@@ -216,6 +217,10 @@ const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
     'src/config/config-file.ts',
     'src/backup/'
   ]],
+  // Inside `AbortSignal.any`, Node.js 22.15 can collect such a signal before it fires. Use `timeoutSignal`.
+  [/\bAbortSignal\.timeout\b/, ['src/ui/']],
+  // Node.js 22 lacks these, but its types do not show that.
+  [/\b(Async)?DisposableStack\b|\bSuppressedError\b/, []],
   [/\bAtomics\.\w/, ['src/runtime/', 'src/disk/busy-paths.ts']]
 ]
 

@@ -9,3 +9,10 @@ const advice = `\`npm install node\` brings one (this is ${process.version})`
 export const nodeProblem: string | undefined = major > 23 || (major >= 22 && minor >= (major === 22 ? 15 : 8))
   ? undefined
   : `RingMQ needs Node ${major === 23 ? '23.8' : '22.15'} or newer; ${advice}`
+
+const otherRuntime = ['Bun', 'Deno'].find(name => name.toLowerCase() in process.versions)
+
+/** Why this runtime cannot run a broker, or undefined if it can. */
+export const brokerRuntimeProblem: string | undefined = otherRuntime &&
+  `RingMQ's broker needs Node.js, because it uses parts of Node's threads and sockets that ${otherRuntime} lacks; ` +
+    `start it with Node.js, and connect to it from ${otherRuntime}`

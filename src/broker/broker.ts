@@ -7,6 +7,7 @@
  * ```
  */
 import { shownSettings } from '../config/shown-settings.ts'
+import type { NodeFlags } from '../base/node-flags.ts'
 import { brokerConfig, type BrokerConfig } from '../config/config.ts'
 import { listenersOf } from '../config/listeners.ts'
 import { formatAddress } from '../base/address.ts'
@@ -54,7 +55,8 @@ import type { SharedScans } from './main/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createConnectionCounts } from '../runtime/threads/connection-counts.ts'
 import { createSharedSlots } from '../runtime/threads/shared-slots.ts'
-import { Supervisor } from '../runtime/threads/supervisor.ts'
+import { permissionProblem } from './main/permission-problem.ts'
+import { startThreads } from './main/start-threads.ts'
 import { createBuckets } from '../runtime/threads/shared-buckets.ts'
 import { sizingFields, startFields } from './log-lines/start.ts'
 import { cleanerRoundsMax, sizeBroker, type Sizing, thisMachine } from './main/sizing.ts'
@@ -83,6 +85,8 @@ export interface BrokerHooks {
   readonly mayMissJobs?: boolean
   /** The flag, variable or file that gave each setting, for the console. @internal */
   readonly sources?: ReadonlyMap<string, string>
+  /** Whether the process exists only to run this broker. @internal */
+  readonly ownsProcess?: boolean
   /** Aborts a start that waits for the other brokers of its cluster. */
   readonly signal?: AbortSignal
 }
@@ -142,6 +146,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     monitorIntervalMs: settings.monitorIntervalMs ?? 0,
     ...portOption === undefined ? {} : { bindPort: portOption }
   })
+  const refusal = permissionProblem(wanted.dataDir)
+  if (refusal !== undefined) throw new Error(refusal)
   const sizing = sizeBroker(wanted, name => hooks.sources?.has(name) ?? settings[name] !== undefined, thisMachine())
   const { config, threads, resourceLimits, memoryBytes } = sizing
   const clock = openClock(clockOption, config)
@@ -208,27 +214,32 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   }))
   const removal = Promise.withResolvers<string>()
   let scans: SharedScans | undefined
-  const onRequest = async (request: MainRequest): Promise<unknown> => {
+  const onRequest = async (request: MainRequest, flags: NodeFlags): Promise<unknown> => {
     if (request.kind === 'mark-journal-use') return await (await place).directory!.markJournalUse()
     if (request.kind === 'report-removal') {
       return request.isServing ? removal.resolve(request.reason) : hooks.onStartNews?.(request.reason)
     }
     const { SharedScans } = await import('./main/shared-scans.ts')
-    return await (scans ??= new SharedScans(config.dataDir, threads)).run(request)
+    return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
   try {
     const local = inMemory ? await startHere(await init, clock) : undefined
     const runtime = local ??
-      await Supervisor.start({
-        threads,
-        program: entryUrl('broker/reactor-thread'),
-        init,
-        gateway,
-        resourceLimits,
-        limits: mailboxLimits(threads),
-        onEvent,
-        onRequest
-      })
+      await startThreads(
+        flags => ({
+          threads,
+          program: entryUrl('broker/reactor-thread'),
+          init,
+          gateway,
+          resourceLimits,
+          limits: mailboxLimits(threads),
+          onEvent,
+          flags,
+          onRequest: async (request: MainRequest) => await onRequest(request, flags)
+        }),
+        hooks.ownsProcess === true,
+        log.logger
+      )
     const [{ directory, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
     shareSecurityFiles(await securityFiles, await init, runtime)

@@ -15,7 +15,7 @@ if (nodeProblem !== undefined) {
 
 const args = process.argv.slice(2)
 applyV8Flags(args[0] === 'broker')
-module.enableCompileCache()
+module.enableCompileCache?.()
 
 // libuv reads this variable when its thread pool is first used. The pool does the file I/O of all threads, and its
 // default size of 4 is too small for the group commits of many logs.

@@ -15,6 +15,7 @@ import {
 import { dirname } from 'node:path'
 import { decodeText, markedEncoding } from '../base/text/text-encoding.ts'
 import { whenFreeNow } from '../disk/busy-paths.ts'
+import { syncProblem } from '../disk/sync-permission.ts'
 import { CliError, exitCode } from './failure.ts'
 
 export interface NewFile {
@@ -87,6 +88,7 @@ export function readSecret (path: string | 0, what: string): string {
 export function createFiles (files: readonly NewFile[], remedy: string): void {
   const existing = files.find(({ path }) => existsSync(path))
   if (existing !== undefined) throw new CliError(`${existing.path} exists already, so nothing was written; ${remedy}`)
+  requireSyncs()
   const created: string[] = []
   for (const { path, text, isPublic = false } of files) {
     try {
@@ -107,6 +109,7 @@ export function createFiles (files: readonly NewFile[], remedy: string): void {
  * the first is renamed. A file keeps its mode, and a symbolic link keeps its target.
  */
 export function replaceFiles (files: readonly NewFile[]): void {
+  requireSyncs()
   const moves: Array<[from: string, to: string]> = []
   try {
     for (const { path, text, isPublic = false } of files) {
@@ -122,4 +125,9 @@ export function replaceFiles (files: readonly NewFile[]): void {
     for (const [from] of moves) if (existsSync(from)) rmSync(from)
     throw new CliError(`cannot write ${files.map(({ path }) => path).join(' and ')}: ${(error as Error).message}`)
   }
+}
+
+function requireSyncs (): void {
+  const problem = syncProblem()
+  if (problem !== undefined) throw new CliError(`nothing was written, because ${problem}`)
 }

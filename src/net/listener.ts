@@ -3,6 +3,11 @@ import net from 'node:net'
 import { formatAddress } from '../base/address.ts'
 import { takeHandle } from './raw-handle.ts'
 
+/** A socket that is bound but does not listen. Only newer versions of Node have it. */
+const { BoundSocket } = net as {
+  BoundSocket?: new(options: { host: string, port: number }) => { address(): net.AddressInfo, close(): void }
+}
+
 export interface ListenOptions {
   readonly host: string
   readonly port: number
@@ -64,7 +69,7 @@ export async function reservePort (host: string, port: number): Promise<number> 
   // Bind without listening, so that clients that poll the port are not accepted before the broker can serve them. Older
   // versions of Node, and host names, need a listener instead.
   if (canBind(host)) {
-    const bound = new net.BoundSocket({ host, port })
+    const bound = new BoundSocket!({ host, port })
     const address = bound.address()
     bound.close()
     return address.port
@@ -86,7 +91,7 @@ export async function reservePort (host: string, port: number): Promise<number> 
  */
 export function holdPort (host: string, port: number): Disposable | undefined {
   if (!canSharePort || !canBind(host)) return undefined
-  const bound = new net.BoundSocket({ host, port })
+  const bound = new BoundSocket!({ host, port })
   return { [Symbol.dispose]: () => bound.close() }
 }
 
@@ -109,8 +114,7 @@ export async function claimSharing (port: number): Promise<Disposable | undefine
   })
 }
 
-const canBind = (host: string): boolean =>
-  (net.BoundSocket as typeof net.BoundSocket | undefined) !== undefined && net.isIP(host) !== 0
+const canBind = (host: string): boolean => BoundSocket !== undefined && net.isIP(host) !== 0
 
 /** Whether several sockets can listen on one port here. */
 export const canSharePort = process.platform === 'linux'

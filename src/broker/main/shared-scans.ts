@@ -6,6 +6,7 @@
 import { join } from 'node:path'
 import { entryUrl } from '../../base/package-files.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
+import type { NodeFlags } from '../../base/node-flags.ts'
 import { RealDisk } from '../../disk/disk.ts'
 import { JournalIndexes, type TicketGroups } from '../../log/journal/journal-indexes.ts'
 import type { ScanResult } from '../../log/recovery/scan.ts'
@@ -18,11 +19,13 @@ const forgetEveryMs = 5000
 
 export class SharedScans {
   readonly #threadsMax: number
+  readonly #flags: NodeFlags | undefined
   readonly #journals: JournalIndexes
   readonly #forgetting = realTimers.setInterval(() => this.#journals.forgetUnused(), forgetEveryMs).unref()
   #pool: Offload | undefined
 
-  constructor (dataDir: string, reactors: number) {
+  constructor (dataDir: string, reactors: number, flags?: NodeFlags) {
+    this.#flags = flags
     this.#threadsMax = Math.min(reactors, scanThreadsMax)
     this.#journals = new JournalIndexes(new RealDisk(), join(dataDir, 'meta'))
   }
@@ -31,7 +34,7 @@ export class SharedScans {
     if (scan.kind === 'find-groups') return await this.#journals.find(scan.ticket)
     // The import's promise is not cached, so that an import that failed for lack of file descriptors is retried.
     const { Offload } = await import('../../runtime/threads/offload.ts')
-    return await (this.#pool ??= new Offload({ threadsMax: this.#threadsMax, queueMax })).run(
+    return await (this.#pool ??= new Offload({ threadsMax: this.#threadsMax, queueMax, flags: this.#flags })).run(
       entryUrl('broker/main/scan-job'),
       'scan',
       scan.request

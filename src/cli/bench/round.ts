@@ -8,6 +8,7 @@
  */
 import { setTimeout } from 'node:timers/promises'
 import { entryUrl } from '../../base/package-files.ts'
+import { threadFlags } from '../../base/node-flags.ts'
 import type { HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
@@ -221,7 +222,7 @@ async function withThreads<T> (
 ): Promise<T> {
   const { threads, timeoutMs } = load
   const counts = sharedCounts(threads)
-  const offload = new Offload({ threadsMax: threads, queueMax: threads })
+  const offload = new Offload({ threadsMax: threads, queueMax: threads, flags: threadFlags() })
   const ended = new AbortController()
   const loads = Promise.all(Array.from({ length: threads }, async (_, thread) => {
     const url = entryUrl('cli/bench/load-thread')

@@ -1,6 +1,7 @@
 /** `ringmq broker` starts a broker in this process, suggests commands to try, and stops the broker on a signal. */
 import { resolve } from 'node:path'
 import { BackupError } from '../../backup/backup-error.ts'
+import { brokerRuntimeProblem } from '../../base/node-version.ts'
 import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { ConfigFile } from '../../config/config-file.ts'
@@ -61,6 +62,7 @@ export function loadBrokerConfig (flags: BrokerFlags, file: ConfigFile | undefin
 }
 
 export async function runBroker (flags: BrokerFlags): Promise<void> {
+  if (brokerRuntimeProblem !== undefined) throw new CliError(brokerRuntimeProblem)
   const { config, given, warnings } = loadBrokerConfig(
     flags,
     typeof flags.config === 'string' ? readConfigFile(flags.config) : undefined
@@ -96,6 +98,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
     {
       mayMissJobs: !given.has('jobsPort'),
       sources: given,
+      ownsProcess: true,
       onStuck,
       onFolderLost,
       onUncleanStop: () => {

@@ -4,6 +4,7 @@
  */
 import { Piscina } from 'piscina'
 import { entryUrl } from '../../base/package-files.ts'
+import type { NodeFlags } from '../../base/node-flags.ts'
 
 export interface OffloadOptions {
   readonly threadsMax: number
@@ -11,6 +12,8 @@ export interface OffloadOptions {
   readonly queueMax: number
   /** How long an idle thread is kept. */
   readonly idleMs?: number
+  /** By default, the pool inherits the flags of the calling thread. */
+  readonly flags?: NodeFlags | undefined
 }
 
 /** The function that a pool thread is to call, and its argument. */
@@ -23,8 +26,9 @@ export interface OffloadJob {
 export class Offload {
   readonly #pool: Piscina<OffloadJob, unknown>
 
-  constructor ({ threadsMax, queueMax, idleMs = 10_000 }: OffloadOptions) {
+  constructor ({ threadsMax, queueMax, idleMs = 10_000, flags }: OffloadOptions) {
     this.#pool = new Piscina({
+      ...flags,
       filename: entryUrl('runtime/threads/offload-entry').href,
       minThreads: 0,
       maxThreads: threadsMax,

@@ -3,13 +3,14 @@
  * may never give it. One full collection returns about 5 MiB per thread to the system. It takes up to a tenth of a
  * second, so it is not run on a busy thread.
  */
-import { flushCompileCache } from 'node:module'
+// Every command loads this file, and Deno's `node:module` lacks the named export.
+import module from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 export function collectStartGarbage (): void {
   // Node keeps the cached code of every module that it has loaded, 6 MiB per worker thread, until this flush.
-  flushCompileCache()
+  module.flushCompileCache()
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as (options: { type: 'major', flavor: 'last-resort' }) => void
   collect({ type: 'major', flavor: 'last-resort' })

@@ -9,6 +9,7 @@
 import { availableParallelism } from 'node:os'
 import type { MessagePort, ResourceLimits } from 'node:worker_threads'
 import { backOffMs } from '../../base/back-off.ts'
+import type { NodeFlags } from '../../base/node-flags.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
@@ -19,7 +20,7 @@ import { meshSizesFor, RingMesh } from '../rings/ring-mesh.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
 import { afterRunningFor } from '../actors/scheduler.ts'
 import type { SystemLimits } from '../actors/system-options.ts'
-import { Thread, ThreadGone, type ThreadEnd } from './thread.ts'
+import { goneError, Thread, ThreadGone, type ThreadEnd } from './thread.ts'
 import {
   CallExpired,
   type RemoteControl,
@@ -67,6 +68,9 @@ export const supervisorDefaults = {
 
 const closeCheckMs = 100
 
+/** A thread ended while it loaded its code, so the program has not been opened on any thread. */
+export class LoadFailed extends ThreadGone {}
+
 export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly threads: number
   /** The threads' entry point, which passes the program to `serveThread`. */
@@ -83,6 +87,7 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly actorsMax?: number
   readonly limits?: Partial<SystemLimits>
   readonly resourceLimits?: ResourceLimits
+  readonly flags?: NodeFlags
   readonly onEvent?: OnRuntimeEvent
   /** Serves the threads' calls of `ThreadContext.askMain`. */
   onRequest?(request: object): Promise<unknown>
@@ -123,6 +128,7 @@ export class Supervisor implements SupervisorControl {
   #init: unknown
   #watch: ThreadWatch | undefined
   #started = false
+  #startFailure: ThreadGone | undefined
   #closing = false
   /** Whether the threads were told to close their actors. An actor started after that would never be closed. */
   #closesActors = false
@@ -307,14 +313,14 @@ export class Supervisor implements SupervisorControl {
       this.#spawn(slot)
       // A thread responds to its first call when it has loaded the program.
       await this.#call(slot.index, this.#options.openMs, control => control.stats())
+    }).catch((error: unknown) => {
+      throw error instanceof ThreadGone ? new LoadFailed(error.message, { cause: error.cause }) : error
     })
     const [init] = await Promise.all([this.#options.init, loading])
     this.#init = init
     await this.#inTurns(async slot => await this.#open(slot))
     await Promise.all(this.#slots.map(async slot => await this.#startGateway(slot)))
-    if (this.#slots.some(slot => slot.thread === undefined)) {
-      throw new ThreadGone('a thread ended while the others started')
-    }
+    if (this.#startFailure !== undefined) throw this.#startFailure
     this.#started = true
     for (const slot of this.#slots) this.#becomeRunning(slot)
     const { silentMs, rssBytesMax } = this.#options
@@ -339,7 +345,7 @@ export class Supervisor implements SupervisorControl {
   }
 
   #spawn (slot: Slot): void {
-    const { threads, program, limits = {}, resourceLimits, silentMs, startMs } = this.#options
+    const { threads, program, limits = {}, resourceLimits, flags, silentMs, startMs } = this.#options
     slot.thread = new Thread(
       program,
       {
@@ -353,7 +359,8 @@ export class Supervisor implements SupervisorControl {
         limits
       },
       this,
-      resourceLimits
+      resourceLimits,
+      flags
     )
     slot.runningSince = Infinity
     const { thread } = slot
@@ -416,7 +423,10 @@ export class Supervisor implements SupervisorControl {
     if (this.#closing) return
     this.#onEvent({ kind: 'thread-exited', thread: slot.index, code, actor: thread.currentActor, error })
     // If a thread dies during the initial startup, `start` fails and its caller handles that.
-    if (!this.#started) return
+    if (!this.#started) {
+      this.#startFailure ??= goneError(slot.index, { code, error })
+      return
+    }
     if (systemClock.monotonicMs() - slot.runningSince >= this.#options.restartStableMs) slot.attempt = 0
     slot.attempt++
     slot.givenUp = slot.attempt > this.#options.restartAttemptsMax
@@ -544,7 +554,7 @@ export class Supervisor implements SupervisorControl {
 
   async #call<T> (index: ThreadIndex, deadlineMs: number, work: (control: RemoteControl) => Promise<T>): Promise<T> {
     const { thread } = this.#slots[index]!
-    if (thread === undefined) throw new ThreadGone(`thread ${index} is being replaced`)
+    if (thread === undefined) throw this.#startFailure ?? new ThreadGone(`thread ${index} is being replaced`)
     return await thread.call(deadlineMs, work)
   }
 

@@ -1,9 +1,11 @@
 /** The supervisor's handle on a worker thread. A call to the thread fails if it times out or the worker exits. */
-import { getCompileCacheDir } from 'node:module'
+// The command's bundle must load on Deno, whose `node:module` lacks the named export.
+import module from 'node:module'
 import { dirname } from 'node:path'
 import { MessageChannel, Worker, type ResourceLimits } from 'node:worker_threads'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import { isError } from '../../base/host/realms.ts'
+import type { NodeFlags } from '../../base/node-flags.ts'
 import { afterRunningFor } from '../actors/scheduler.ts'
 import {
   CallExpired,
@@ -28,6 +30,9 @@ export interface ThreadEnd {
   readonly error: Error | undefined
 }
 
+export const goneError = (thread: ThreadIndex, { code, error }: ThreadEnd): ThreadGone =>
+  new ThreadGone(`thread ${thread} ended: ${error?.message ?? `exit code ${code}`}`, { cause: error })
+
 export class Thread {
   readonly thread: ThreadIndex
   /** Resolves when the worker has exited. After that none of its code runs, and none of its writes can land. */
@@ -40,10 +45,16 @@ export class Thread {
    * would leak, because that long-lived promise would retain every race.
    */
   readonly #callsInFlight = new Set<(error: Error) => void>()
-  #gone = false
+  #end: ThreadEnd | undefined
   #error: Error | undefined
 
-  constructor (entry: URL, init: ThreadInit, placer: SupervisorControl, limits?: ResourceLimits) {
+  constructor (
+    entry: URL,
+    init: ThreadInit,
+    placer: SupervisorControl,
+    limits?: ResourceLimits,
+    flags: NodeFlags = { env: process.env }
+  ) {
     this.thread = init.thread
     this.#words = new Int32Array(init.words)
     const { port1, port2 } = new MessageChannel()
@@ -52,9 +63,10 @@ export class Thread {
     port1.unref()
     const workerData: WorkerData = { ...init, placer: port2 }
     // The environment variable enables the compile cache for the worker's very first module.
-    const compileCache = getCompileCacheDir()
-    const env = compileCache === undefined ? process.env : { ...process.env, NODE_COMPILE_CACHE: dirname(compileCache) }
+    const compileCache = module.getCompileCacheDir()
+    const env = compileCache === undefined ? flags.env : { ...flags.env, NODE_COMPILE_CACHE: dirname(compileCache) }
     this.#worker = new Worker(entry, {
+      ...flags,
       workerData,
       env,
       transferList: [port2],
@@ -66,11 +78,11 @@ export class Thread {
       this.#error = isError(error) ? error : new Error(String(error))
     })
     this.exited = new Promise(resolve => this.#worker.once('exit', code => {
-      this.#gone = true
+      this.#end = { code, error: this.#error }
       port1.close()
-      for (const end of this.#callsInFlight) end(new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error }))
+      for (const end of this.#callsInFlight) end(goneError(this.thread, this.#end))
       this.#callsInFlight.clear()
-      resolve({ code, error: this.#error })
+      resolve(this.#end)
     }))
   }
 
@@ -104,7 +116,7 @@ export class Thread {
    * @throws CallExpired  the thread did not respond within `deadlineMs`
    */
   async call<T> (deadlineMs: number, work: (control: RemoteControl) => Promise<T>): Promise<T> {
-    if (this.#gone) throw new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error })
+    if (this.#end !== undefined) throw goneError(this.thread, this.#end)
     return await new Promise<T>((resolve, reject) => {
       const end = (error: Error): void => {
         cancel()

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { entryUrl } from '../../../base/package-files.ts'
+import { processFlags } from '../../../base/node-flags.ts'
 import { brokerV8Flags } from '../../v8-flags.ts'
 import type { HostPort } from '../../../base/address.ts'
 import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
@@ -32,7 +33,7 @@ export async function withOwnBroker<T> (
     // The cleanup process (keeper.ts) gets its own process group, to survive if this command's group is killed.
     detached: true,
     windowsHide: true,
-    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^RINGMQ_/i.test(name)))
+    env: Object.fromEntries(Object.entries(processFlags().env).filter(([name]) => !/^RINGMQ_/i.test(name)))
   })
   const ready = Promise.withResolvers<number>()
   let output = ''

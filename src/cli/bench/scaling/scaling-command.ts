@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { formatAddress, type HostPort } from '../../../base/address.ts'
+import { brokerRuntimeProblem } from '../../../base/node-version.ts'
 import { brokerFlag } from '../../command-line.ts'
 import { CliError, describeFailure } from '../../failure.ts'
 import { printJson, printLine, printNote } from '../../terminal/output.ts'
@@ -30,6 +31,7 @@ const warming = { warmUpsPerRun: 5, runsMax: 8, steadyGain: 1.05 }
 const chartColumnsMax = 100
 
 export async function benchScaling (flags: ScalingFlags): Promise<void> {
+  if (brokerRuntimeProblem !== undefined) throw new CliError(brokerRuntimeProblem)
   const plan = planScaling(flags, availableParallelism())
   const { compare } = plan.steps[0]!
   if (compare !== undefined) {

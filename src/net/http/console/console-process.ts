@@ -9,6 +9,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import type net from 'node:net'
 import type { Logger } from '../../../base/logging/logger.ts'
 import { realTimers } from '../../../base/host/real-timers.ts'
+import { processFlags } from '../../../base/node-flags.ts'
 import type { ConsoleNews, ConsoleStart, LocalSocket } from '../../../security/delegation.ts'
 import { listenLocally } from './local-socket.ts'
 
@@ -53,6 +54,8 @@ export class ConsoleProcess {
   #server: net.Server | undefined
   #run: Run | undefined
   #isPaused = false
+  /** This changes after each failed start, because the process may need a preload to find its packages. */
+  #withPreloads = false
 
   constructor (options: ConsoleProcessOptions) {
     this.#options = { limits: consoleLimits, ...options }
@@ -90,7 +93,12 @@ export class ConsoleProcess {
     const { socket: { key }, entry, logger, limits, memoryBytes } = this.#options
     let child: ChildProcess
     try {
-      child = fork(entry, [], { execArgv: nodeFlags(memoryBytes), stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+      const { execArgv, env } = processFlags(this.#withPreloads)
+      child = fork(entry, [], {
+        execArgv: [...execArgv, ...nodeFlags(memoryBytes)],
+        env,
+        stdio: ['ignore', 'ignore', 'inherit', 'ipc']
+      })
     } catch (error) {
       this.#failed((error as Error).message)
       return undefined
@@ -136,6 +144,7 @@ export class ConsoleProcess {
     this.#options.logger.warn({ reason }, "the console's process could not start")
     this.#isPaused = true
     realTimers.setTimeout(() => (this.#isPaused = false), this.#options.limits.pauseMs).unref()
+    this.#withPreloads = !this.#withPreloads
   }
 }
 
