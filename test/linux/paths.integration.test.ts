@@ -1,9 +1,8 @@
 /** A broker process passes the same socket tests however it may use the system, and says which paths it takes. */
 import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { projectRoot } from '../../bench/harness.ts'
 import { startRingmq } from '../../bench/subjects.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
 import { sendRingProblem } from '../../src/linux/send-ring.ts'
@@ -11,6 +10,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf, recordsIn } from '../broker/requests.ts'
+import { installNode, oldestNode } from '../platforms/tools.ts'
 import { freePort } from '../ports.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
 import { until } from '../until.ts'
@@ -28,8 +28,6 @@ interface Case {
   readonly problems: { readonly sends?: string, readonly fetches?: string, readonly clients?: string }
 }
 
-/** `.ci/run` installs the oldest supported release here. */
-const node24 = join(projectRoot, 'node_modules/.node-24/node_modules/.bin/node')
 const problem = ffiProblem()
 const noFfi = problem ?? 'node:ffi is missing or turned off'
 const portable = 'io is portable'
@@ -54,9 +52,8 @@ const cases: Case[] = [
     problems: { sends: `${call} failed with EPERM` }
   })),
   {
-    name: 'on Node 24',
-    skip: existsSync(node24) ? undefined : 'Node 24 is not installed; see .ci/run',
-    node: [node24],
+    name: 'on Node 22',
+    node: [await installNode(oldestNode)],
     problems: { sends: noFfi, fetches: noFfi, clients: noFfi }
   }
 ]

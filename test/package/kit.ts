@@ -1,7 +1,6 @@
 /** Runs npm and other programs outside this project, as a user of the package would. */
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
@@ -19,25 +18,6 @@ export const npm = async (cwd: string, ...args: string[]): Promise<string> =>
     env: environment,
     timeout: 300_000
   })).stdout
-
-/** The oldest Node.js that clients support, with its types and TypeScript 5. */
-export const node22Modules = join(root, 'node_modules/.node-22/node_modules')
-export const node22 = join(node22Modules, '.bin/node')
-export const withoutNode22 = process.env.CI === 'true' || existsSync(node22)
-  ? undefined
-  : 'Node 22 is not installed; see .ci/run'
-
-export async function runOnNode22 (
-  cwd: string,
-  args: readonly string[],
-  env: Readonly<Record<string, string>> = {}
-): Promise<{ code: unknown, output: string }> {
-  return await new Promise(resolve => {
-    execFile(node22, args, { cwd, env: { ...environment, ...env }, timeout: 120_000 }, (error, stdout, stderr) => {
-      resolve({ code: error === null ? 0 : error.code, output: stdout + stderr })
-    })
-  })
-}
 
 /** Starts a broker in its own process, on the project's Node.js. @returns its address */
 export async function startBrokerProcess (t: Test): Promise<string> {

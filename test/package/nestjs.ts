@@ -4,8 +4,9 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { follow, type Running } from '../cli/kit.ts'
+import { installNode, oldestNode } from '../platforms/tools.ts'
 import { until } from '../until.ts'
-import { environment, node22, npm, root, runOnNode22, startBrokerProcess } from './kit.ts'
+import { environment, npm, root, run, startBrokerProcess } from './kit.ts'
 
 /** @param packed  the file that `npm pack` has written */
 export async function installNestExample (cwd: string, packed: string): Promise<string> {
@@ -16,7 +17,8 @@ export async function installNestExample (cwd: string, packed: string): Promise<
 
 export async function testNestExample (t: Test, cwd: string): Promise<void> {
   const broker = await startBrokerProcess(t)
-  t.same(await runOnNode22(cwd, ['node_modules/typescript/bin/tsc']), { code: 0, output: '' })
+  const node22 = await installNode(oldestNode)
+  t.same(await run(node22, ['node_modules/typescript/bin/tsc'], { cwd, env: environment }), { stdout: '', stderr: '' })
 
   function start (file: string): Running {
     const env = { ...environment, RINGMQ_BROKER: broker, PORT: '0', NO_COLOR: '1' }

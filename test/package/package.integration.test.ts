@@ -5,9 +5,8 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, 
 import { join } from 'node:path'
 import t from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
-import { environment, npm, root, run, withoutNode22 } from './kit.ts'
+import { environment, npm, root, run } from './kit.ts'
 import { installNestExample, testNestExample } from './nestjs.ts'
-import { testOnNode22 } from './node-22/suite.ts'
 
 /** An empty project with the package in it. */
 async function install (folder: string, source: string): Promise<void> {
@@ -34,8 +33,8 @@ const packed = join(folder, readdirSync(folder).find(name => name.endsWith('.tgz
 const app = join(folder, 'app')
 await install(app, packed)
 // Its packages are downloaded while the other tests run. The last test reports a failure.
-const nestExample = withoutNode22 === undefined ? installNestExample(join(folder, 'nestjs'), packed) : undefined
-nestExample?.catch(() => {})
+const nestExample = installNestExample(join(folder, 'nestjs'), packed)
+nestExample.catch(() => {})
 
 /** Runs a file of the app. @returns its exit code and what it said */
 async function program (
@@ -242,8 +241,6 @@ export const lost: Job[] = await queue.deleteBatch(await queue.reserveBatch('ord
   t.equal(compile('typed.mts'), '')
 })
 
-t.test('on Node.js 22', { skip: withoutNode22, timeout: 600_000 }, async t => await testOnNode22(t, app))
-
 t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
   const child = spawn('npx', ['ringmq', 'broker', '--bind-port', '0', '--threads', '1'], {
     cwd: app,
@@ -299,6 +296,6 @@ t.test('npm installs it from git, with nothing but the tools and libraries of th
   t.match(readFileSync(join(folder, 'from-git/node_modules/ringmq/dist/ui/index.html'), 'utf8'), /console\.js/)
 })
 
-t.test('the NestJS example', { skip: withoutNode22, timeout: 600_000 }, async t => {
-  await testNestExample(t, await nestExample!)
+t.test('the NestJS example', { timeout: 600_000 }, async t => {
+  await testNestExample(t, await nestExample)
 })

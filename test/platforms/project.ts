@@ -8,6 +8,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import type { Test } from 'tap'
+import { useCurrentBuild } from '../../scripts/build/current.mjs'
 import { follow, type Running } from '../cli/kit.ts'
 import { environment, npm, root, run } from '../package/kit.ts'
 
@@ -45,7 +46,7 @@ export async function packageFile (): Promise<string> {
 }
 
 async function pack (): Promise<string> {
-  await run(process.execPath, ['scripts/build.mjs'], { cwd: root, env: environment })
+  useCurrentBuild()
   const output = await npm(root, 'pack', '--ignore-scripts', '--pack-destination', scratch)
   return join(scratch, output.trim().split('\n').at(-1)!)
 }

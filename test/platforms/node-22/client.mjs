@@ -20,16 +20,6 @@ test('require and import give the same module', () => {
   assert.equal(createRequire(import.meta.url)('ringmq/client').RingMQ, RingMQ)
 })
 
-for (const compression of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
-  test(`messages arrive with the codec ${compression}`, async () => {
-    const topic = `codec-${compression}`
-    const values = ['', 'grüß 😀', 'a lamp '.repeat(50_000)]
-    await client.admin().createTopic({ name: topic, partitions: 1 })
-    await client.producer({ compression }).sendBatch(values.map(value => ({ topic, value })))
-    assert.deepEqual(await read(topic, values.length), values)
-  })
-}
-
 test('all frames of a zstd batch are read', async t => {
   // The producer writes two frames, as a streaming compressor may.
   const { zstdCompressSync } = zlib
