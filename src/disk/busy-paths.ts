@@ -76,7 +76,7 @@ export class KeptFiles {
   async keep (path: string, close: () => void): Promise<() => void> {
     if (this.#channel === undefined) {
       this.#channel = new BroadcastChannel(channelName)
-      this.#channel.onmessage = ({ data }) => this.#receive(data as Request)
+      this.#channel.onmessage = event => this.#receive((event as { data: Request }).data)
       this.#channel.unref()
     }
     const file = { path: resolve(path), close }

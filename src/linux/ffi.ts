@@ -20,7 +20,7 @@ export function loadFfi (): typeof Ffi {
   const { emitWarning } = process
   process.emitWarning = () => {}
   try {
-    return process.getBuiltinModule('node:ffi')
+    return process.getBuiltinModule('node:ffi') as typeof Ffi
   } finally {
     process.emitWarning = emitWarning
   }

@@ -102,7 +102,7 @@ export class EntryWriter {
   readonly #holdsJobs: boolean
   /** The tube of the previous job and its encoding, cached because consecutive jobs usually share a tube. */
   #tube = ''
-  #tubeBytes = new Uint8Array(0)
+  #tubeBytes: Uint8Array = new Uint8Array(0)
 
   /** @param holdsJobs  true to write jobs, which have the extra fields of {@link JobColumns}; false for messages */
   constructor (holdsJobs = false) {
@@ -346,7 +346,7 @@ export class EntryCursor implements JobColumns {
   #nextBody = 0
   #holdsJobs = false
   /** The encoding of {@link tube}, cached because consecutive jobs usually share a tube. */
-  #tubeBytes = new Uint8Array(0)
+  #tubeBytes: Uint8Array = new Uint8Array(0)
 
   /**
    * @param valueAt  the position in `bytes` of the record value that holds the entries

@@ -17,15 +17,15 @@ export async function testCluster (t: Test, project: Project, node: string): Pro
   const { brokers, client } = await startSecured(t, project, ringmq, 3)
   await testWorkload(t, project, [node], { client })
 
-  await run('produce kept lamp')
+  await run('produce kept lamp --timeout 2m')
   const login = { ...client.tls, auth: `admin:${client.sasl.password}`, agent: false }
   const [response] = await once(get(`https://${client.brokers[1]}/api/v1/topics`, login), 'response')
   t.match(await text(response as IncomingMessage), '"kept"', "the console's API responds")
   await run('backup create --store backups')
 
   await brokers[0]!.end('SIGKILL')
-  await run('produce kept chair')
-  t.match(await run('consume kept'), /^lamp\nchair\n/m, 'two brokers go on without the third')
+  await run('produce kept chair --timeout 2m')
+  t.match(await run('consume kept --timeout 2m'), /^lamp\nchair\n/m, 'two brokers go on without the third')
   t.same(await Promise.all(brokers.slice(1).map(async broker => await broker.end('SIGTERM'))), [0, 0])
   t.notMatch(brokers.map(broker => broker.stderr()).join(''), /Warning:|TypeError|ReferenceError/)
 

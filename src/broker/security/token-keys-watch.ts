@@ -151,7 +151,7 @@ function keySetOf (body: string): string {
 
 function canVerify (key: webcrypto.JsonWebKey): boolean {
   try {
-    const { modulusLength = Infinity } = createPublicKey({ key, format: 'jwk' }).asymmetricKeyDetails ?? {}
+    const { modulusLength = Infinity } = createPublicKey({ key: { ...key }, format: 'jwk' }).asymmetricKeyDetails ?? {}
     const isForSignatures = (key.use ?? 'sig') === 'sig' && key.key_ops?.includes('verify') !== false &&
       /^(?:[RPE]S\d|Ed|P-|RSA$)/.test(key.alg ?? key.crv ?? key.kty!)
     return isForSignatures && key.d === undefined && modulusLength >= rsaBitsMin
