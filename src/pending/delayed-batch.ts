@@ -34,7 +34,9 @@ export interface BatchSignal extends Signal {
 }
 
 /** A quick check (several GB/s) for delayed messages. It only looks for a header prefix, so true means "maybe". */
-export const mayDelay = (payload: Uint8Array): boolean => Buffer.prototype.includes.call(payload, scheduleMark)
+export const mayDelay = (payload: Uint8Array): boolean =>
+  // In older versions of Node, Buffer's `includes` calls the array's own `indexOf`, which finds no sequence of bytes.
+  Buffer.prototype.indexOf.call(payload, scheduleMark) !== -1
 
 export class DelayedBatch {
   readonly #entries: EntryWriter

@@ -55,6 +55,7 @@ const codec = compression => async client => {
 export const steps = {
   async hello (client) {
     const topic = unique('orders')
+    await client.producer().send({ topic, value: 'not yet', delay: '1h' })
     await client.producer().send({ topic, value: 'order placed' })
     await client.producer().send({ topic, value: 'check payment', delay: '100ms' })
     same(await read(client, topic, 2), ['order placed', 'check payment'])
