@@ -128,7 +128,8 @@ export class Server {
   }
 
   /**
-   * Starts the process and waits until `responses` resolves true; it is asked again and again, a pause of 2 ms between.
+   * Starts the process and waits until `responses` resolves true. The pauses between its calls grow from 2 ms, so that
+   * `readyMs` is exact to 1 % and a slow start costs few calls.
    * @throws when the process ends before that or `withinMs` passes; the message holds the end of its log
    */
   static async start (command: ServerCommand, responses: () => Promise<boolean>, withinMs = 60_000): Promise<Server> {
@@ -148,7 +149,7 @@ export class Server {
       child.signalCode === null
     ) {
       if (await responses().catch(() => false)) return new Server(command.name, child, performance.now() - started)
-      await sleep(2)
+      await sleep(Math.max(2, (performance.now() - started) / 100))
     }
     child.kill('SIGKILL')
     const tail = readFileSync(command.logFile, 'utf8').slice(-2000)

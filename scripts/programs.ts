@@ -24,7 +24,7 @@ const trial: Choices = {
   },
   'clients-ci': {
     about: 'runs the short round of clients and stream processors that CI runs',
-    command: 'test/clients/ci.ts'
+    command: 'scripts/test.ts --tier clients'
   },
   'clients-secured': {
     about: "tests clients, Kafka's tools, Streams and Connect with TLS, logins and ACLs",

@@ -2,62 +2,25 @@
  * Apache Kafka from Maven Central: its class path, a KRaft node, and its tools run by java directly.
  * Tests with Kafka's own clients use the same class path.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { groupsTopic } from '../../src/domain/internal-topics.ts'
 import { freePort } from '../../test/ports.ts'
-import { peersRoot } from '../harness.ts'
 import { type Finished, runProgram, Server } from '../process-stats.ts'
+import { lightJavaFlags, mavenClasspath } from './jvm.ts'
 
 export const kafkaVersion = '4.3.1'
 /** On a machine that does much else. */
 const startsWithinMs = 300_000
 
-const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
-  <modelVersion>4.0.0</modelVersion>
-  <groupId>ringmq</groupId><artifactId>kafka-classpath</artifactId><version>1</version><packaging>pom</packaging>
-  <dependencies>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>${kafkaVersion}</version></dependency>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>${kafkaVersion}</version></dependency>
-    <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.4</version></dependency>
-  </dependencies>
-</project>
-`
-
-const logging = `<Configuration status="error">
-  <Appenders><Console name="out" target="SYSTEM_ERR"><PatternLayout pattern="%d %p %m (%c{1})%n"/></Console></Appenders>
-  <Loggers><Root level="warn"><AppenderRef ref="out"/></Root></Loggers>
-</Configuration>
-`
-
 /** Returns the class path of Kafka's server and tools, fetched by Maven into .peers/kafka/lib at the first call. */
 export async function kafkaClasspath (): Promise<string> {
-  return await mavenClasspath('kafka', pom)
-}
-
-/** Returns the class path of a pom's dependencies, which Maven fetches into .peers/NAME/lib when the pom is new. */
-export async function mavenClasspath (name: string, pom: string): Promise<string> {
-  const root = join(peersRoot, name)
-  const libraries = join(root, 'lib')
-  const mark = join(libraries, 'complete')
-  if (!existsSync(mark) || readFileSync(mark, 'utf8') !== pom) {
-    rmSync(libraries, { recursive: true, force: true })
-    mkdirSync(libraries, { recursive: true })
-    writeFileSync(join(root, 'pom.xml'), pom)
-    await runProgram('mvn', [
-      '-q',
-      '-B',
-      '-f',
-      join(root, 'pom.xml'),
-      'dependency:copy-dependencies',
-      `-DoutputDirectory=${libraries}`,
-      '-DincludeScope=runtime'
-    ], { withinMs: 900_000 })
-    writeFileSync(join(libraries, 'log4j2.xml'), logging)
-    writeFileSync(mark, pom)
-  }
-  return `${libraries}:${libraries}/*`
+  return await mavenClasspath('kafka', [
+    `org.apache.kafka:kafka_2.13:${kafkaVersion}`,
+    `org.apache.kafka:kafka-tools:${kafkaVersion}`,
+    'org.apache.logging.log4j:log4j-slf4j-impl:2.25.4'
+  ])
 }
 
 /** The tools by the names of their scripts in Kafka's own distribution. */
@@ -84,7 +47,7 @@ export interface KafkaToolOptions {
   readonly heapMegabytes?: number
   /** Jars and folders whose classes take the place of Kafka's own. */
   readonly classpath?: readonly string[]
-  /** Further flags of the JVM. */
+  /** The JVM's flags, apart from the heap size. By default it has the collector of Kafka's own scripts. */
   readonly javaFlags?: readonly string[]
 }
 
@@ -98,9 +61,8 @@ export async function runKafkaTool (
   // Output is decoded as text, so the tools must write UTF-8 whatever the machine's locale is.
   return await runProgram('java', [
     `-Xmx${options.heapMegabytes ?? 512}m`,
-    '-XX:+UseG1GC',
     '-Dfile.encoding=UTF-8',
-    ...options.javaFlags ?? [],
+    ...options.javaFlags ?? ['-XX:+UseG1GC'],
     '-cp',
     classpath,
     kafkaTool[tool],
@@ -210,7 +172,7 @@ export async function startKafka (
       'cmluZ21xLWJlbmNoLXBlZQ',
       '-c',
       properties
-    ], { javaFlags: ['-XX:TieredStopAtLevel=1'] })
+    ], { javaFlags: lightJavaFlags })
   }
   const server = await Server.start(
     {

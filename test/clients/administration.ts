@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { lightJavaFlags } from '../../bench/peers/jvm.ts'
 import { type kafkaTool, runKafkaTool } from '../../bench/peers/kafka.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { type Broker, startBroker } from '../../src/index.ts'
@@ -35,7 +36,8 @@ export async function administration (results: Results): Promise<void> {
     })
   }
   const tool: Scene['tool'] = async (name, ...args) => {
-    const { stdout, stderr } = await runKafkaTool(name, ['--bootstrap-server', brokers[0]!.address, ...args])
+    const words = ['--bootstrap-server', brokers[0]!.address, ...args]
+    const { stdout, stderr } = await runKafkaTool(name, words, { javaFlags: lightJavaFlags })
     return stdout + stderr
   }
   for (const check of [logLevels, transactionsByPattern, acls, internalTopics, throttledMove, rollback]) {

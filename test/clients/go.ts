@@ -1,6 +1,8 @@
 /** franz-go and sarama, as Go programs in ./go that are built here. */
+import { globSync } from 'node:fs'
 import { join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
+import { installMsMax, installOnce, textOf } from '../../bench/peers/install-once.ts'
 import { runProgram } from '../../bench/process-stats.ts'
 import { ProcessProducer } from './client-process.ts'
 import type { Client } from './client.ts'
@@ -16,22 +18,28 @@ export const goClients: readonly Client[] = [
 ]
 
 export function goProgram (folder: string): string {
-  return join(peersRoot, 'clients', folder)
+  return join(peersRoot, 'go-clients', folder)
 }
 
-export async function buildGoProgram (folder: string): Promise<void> {
-  await runProgram('go', ['build', '-o', goProgram(folder), `./${folder}`], { cwd: source, withinMs: 600_000 })
+/** Builds all programs in ./go, which share most of their packages. */
+export async function buildGoPrograms (): Promise<void> {
+  // The tests measure no speed, and optimization and debug information take much of the compiler's time.
+  const flags = ['-gcflags=all=-N -l -dwarf=false', '-ldflags=-s -w', '-buildvcs=false']
+  const env = { CGO_ENABLED: '0', GOGC: '400' }
+  const texts = globSync(['go.*', '*/*.go'], { cwd: source }).sort().map(path => textOf(join(source, path)))
+  await installOnce('go-clients', [...flags, ...texts], async folder => {
+    await runProgram('go', ['build', ...flags, '-o', folder, './...'], { cwd: source, env, withinMs: installMsMax })
+  })
 }
 
 function goClient (name: string, folder: string): Client {
   const program = goProgram(folder)
-  let built: Promise<void> | undefined
   return {
     name,
     codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
     mechanisms,
 
-    prepare: async () => await (built ??= buildGoProgram(folder)),
+    prepare: buildGoPrograms,
 
     // They are idempotent always; the codec is all there is to choose.
     async produce ({ broker, topic, login }, samples, { codec = 'none' } = {}) {

@@ -1,25 +1,21 @@
 /** The tools of Apache Kafka, which use its Java client. */
 import assert from 'node:assert/strict'
-import { existsSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { globSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
+import { compileJava, lightJavaFlags, mavenClasspath } from '../../bench/peers/jvm.ts'
 import { kafkaClasspath, type kafkaTool, type KafkaToolOptions, runKafkaTool } from '../../bench/peers/kafka.ts'
-import { runProgram } from '../../bench/process-stats.ts'
 import { ProcessProducer } from './client-process.ts'
 import type { Client, Member, Sample, Target } from './client.ts'
 import { memberProcess } from './line-process.ts'
 import { javaSettings } from './login-settings.ts'
 import { type Login, mechanisms } from './login.ts'
 
-/** A JVM that handles a few records ends before the optimizing compiler pays off. */
-export const quickCompiler = '-XX:TieredStopAtLevel=1'
 const nullText = '(null)'
-/** Of the programs in ./java. */
-export const javaClasses = join(peersRoot, 'clients', 'java')
 /** VerifiableConsumer has no flag for the isolation level. */
 const readCommitted = join(import.meta.dirname, 'java', 'read-committed.properties')
 export const olderJavaVersion = '3.9.1'
-const olderJar = join(peersRoot, 'clients', 'java-3', `kafka-clients-${olderJavaVersion}.jar`)
+const olderJar = join(peersRoot, 'kafka-3', 'lib', `kafka-clients-${olderJavaVersion}.jar`)
 
 /** @param classpath  goes before that of Kafka's tools, which also run on the client of an earlier version */
 const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepare'> => ({
@@ -52,7 +48,7 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
       `null.marker=${nullText}`,
       // Otherwise the tool only logs a rejected record.
       ...login === undefined ? [] : ['--sync', ...loginArguments(login)]
-    ], { input: lines.join(''), classpath, javaFlags: loginFlags(login) })
+    ], { input: lines.join(''), classpath, javaFlags: javaFlags(login) })
   },
 
   async consume ({ broker, topic }, count, isolation = 'read_uncommitted') {
@@ -83,7 +79,7 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
       command: 'java',
       args: [
         '-Xmx256m',
-        ...reading === undefined ? loginFlags(login) : [quickCompiler, '-XX:+UseSerialGC'],
+        ...javaFlags(login),
         '-cp',
         [...classpath, await kafkaClasspath()].join(':'),
         'org.apache.kafka.tools.VerifiableConsumer',
@@ -112,8 +108,9 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
     new ProcessProducer([
       'java',
       '-Xmx256m',
+      ...lightJavaFlags,
       '-cp',
-      [...classpath, javaClasses, await kafkaClasspath()].join(':'),
+      [...classpath, await javaClasses(), await kafkaClasspath()].join(':'),
       'Transact',
       broker,
       id,
@@ -121,16 +118,11 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
     ])
 })
 
-const sources = ['Transact.java', 'Follow.java', 'Circulate.java']
-  .map(name => join(import.meta.dirname, 'java', name))
-let compiled: Promise<unknown> | undefined
-/** Once for both clients, which are prepared at the same time. */
-const compile = async (): Promise<unknown> =>
-  await (compiled ??= kafkaClasspath().then(async classpath =>
-    await runProgram('javac', ['-cp', classpath, '-d', javaClasses, ...sources], {
-      withinMs: 600_000
-    })
-  ))
+/** Returns the folder with the classes of the programs in ./java. */
+export async function javaClasses (): Promise<string> {
+  const sources = globSync(join(import.meta.dirname, 'java', '*.java')).sort()
+  return await compileJava('clients', sources, await kafkaClasspath())
+}
 
 export const java: Client = {
   name: 'java',
@@ -138,13 +130,14 @@ export const java: Client = {
   mechanisms,
 
   async prepare () {
-    await compile()
+    await javaClasses()
   },
 
   chain: {
     command: async ({ broker, input, output, group, id }) => [
       'java',
       '-Xmx256m',
+      ...lightJavaFlags,
       '-cp',
       await kafkaClasspath(),
       'org.apache.kafka.tools.TransactionalMessageCopier',
@@ -183,16 +176,8 @@ export const olderJava: Client = {
   checks: ['quick', 'values', 'codecs', 'idempotent', 'group'],
 
   async prepare () {
-    await compile()
-    if (!existsSync(olderJar)) {
-      await runProgram('mvn', [
-        '-q',
-        '-B',
-        'dependency:copy',
-        `-Dartifact=org.apache.kafka:kafka-clients:${olderJavaVersion}`,
-        `-DoutputDirectory=${dirname(olderJar)}`
-      ], { withinMs: 600_000 })
-    }
+    await javaClasses()
+    await mavenClasspath('kafka-3', [`org.apache.kafka:kafka-clients:${olderJavaVersion}`])
   }
 }
 
@@ -256,10 +241,10 @@ function loginArguments (login: Login): string[] {
 }
 
 /** Since version 4, the client calls only token endpoints that the JVM's flags allow. */
-function loginFlags (login: Login | undefined): string[] {
-  if (login === undefined) return []
+function javaFlags (login: Login | undefined): string[] {
+  if (login === undefined) return lightJavaFlags
   const allowed = login.mechanism === 'OAUTHBEARER' ? login.tokenUrl : ''
-  return [quickCompiler, `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${allowed}`]
+  return [...lightJavaFlags, `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${allowed}`]
 }
 
 async function run (
@@ -267,7 +252,7 @@ async function run (
   args: readonly string[],
   options: KafkaToolOptions = {}
 ): Promise<string> {
-  const { stdout } = await runKafkaTool(tool, args, { ...options, heapMegabytes: 256 })
+  const { stdout } = await runKafkaTool(tool, args, { javaFlags: lightJavaFlags, ...options, heapMegabytes: 256 })
   return stdout
 }
 

@@ -1,6 +1,4 @@
 /** kafka-python, aiokafka and confluent-kafka from PyPI, in a virtual environment; the programs are in ./python. */
-import { readFileSync } from 'node:fs'
-import { copyFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { peersRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
@@ -9,10 +7,11 @@ import type { Client, Target } from './client.ts'
 import { fromJsonLines, memberProcess, readEvents, readingVariables, toJsonLines } from './line-process.ts'
 import { librdkafkaSettings } from './login-settings.ts'
 import { type Login, loginVariable, mechanisms } from './login.ts'
+import { pythonEnvironment } from './python/environments.ts'
 
 const source = join(import.meta.dirname, 'python')
 export const interpreter = join(peersRoot, 'python', 'bin', 'python')
-const env = { PYTHONDONTWRITEBYTECODE: '1', PYTHONIOENCODING: 'utf-8' }
+const env = { PYTHONIOENCODING: 'utf-8' }
 const withinMs = 120_000
 
 export const pythonClients: readonly Client[] = [
@@ -76,7 +75,6 @@ function pythonClient (name: string, program: string): Client {
       isAlone: name === 'aiokafka',
       command: async ({ broker, input, output, group, id }) => [
         interpreter,
-        '-B',
         ...command('chain', broker, input, output, group, id)
       ]
     }
@@ -88,30 +86,7 @@ function envFor (login: Login | undefined): Record<string, string> {
   return { ...env, ...loginVariable(login), LIBRDKAFKA_SETTINGS: JSON.stringify(librdkafkaSettings(login)) }
 }
 
-let prepared: Promise<unknown> | undefined
-
 /** All programs share one environment. */
 export async function preparePython (): Promise<void> {
-  await (prepared ??= pythonEnvironment('python', join(source, 'requirements.txt')))
-}
-
-/** Returns the interpreter of the environment .peers/NAME, which is created anew whenever the requirements change. */
-export async function pythonEnvironment (name: string, requirements: string): Promise<string> {
-  const environment = join(peersRoot, name)
-  const python = join(environment, 'bin', 'python')
-  const mark = join(environment, 'requirements.txt')
-  if (textOf(mark) === textOf(requirements)) return python
-  await rm(environment, { recursive: true, force: true })
-  await runProgram('python3', ['-m', 'venv', environment], { withinMs: 600_000 })
-  await runProgram(python, ['-m', 'pip', 'install', '-q', '-r', requirements], { withinMs: 600_000 })
-  await copyFile(requirements, mark)
-  return python
-}
-
-function textOf (path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return undefined
-  }
+  await pythonEnvironment('python')
 }

@@ -6,15 +6,23 @@ export class Results {
   failed = 0
 
   /** @returns whether it passed */
-  async run (name: string, work: () => Promise<void>): Promise<boolean> {
+  async run (name: string, work: () => Promise<unknown>): Promise<boolean> {
     const started = performance.now()
-    const error = await work().then(() => undefined, (error: unknown) => error)
-    const seconds = ((performance.now() - started) / 1000).toFixed(1)
-    if (error === undefined) this.passed++
+    const failure = await work().then(() => undefined, (error: unknown) => inspect(error))
+    if (failure === undefined) this.passed++
     else this.failed++
-    console.log(`${error === undefined ? 'ok    ' : 'not ok'} ${name.padEnd(60)} ${seconds.padStart(6)} s`)
-    if (error !== undefined) console.log(indent(inspect(error)))
-    return error === undefined
+    this.report(name, (performance.now() - started) / 1000, failure)
+    return failure === undefined
+  }
+
+  /** Prints a remark on the last check. */
+  note (text: string): void {
+    console.log(indent(text))
+  }
+
+  protected report (name: string, seconds: number, failure: string | undefined): void {
+    console.log(`${failure === undefined ? 'ok    ' : 'not ok'} ${name.padEnd(60)} ${seconds.toFixed(1).padStart(6)} s`)
+    if (failure !== undefined) this.note(failure)
   }
 
   /** Prints the last line, `N passed, N failed`, and sets the exit code. */

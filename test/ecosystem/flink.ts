@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Copies } from './copies.ts'
 import { changeIdleLeaders } from './idle-changes.ts'
-import { compileJava, startJava } from './java.ts'
+import { startJava } from './java.ts'
+import { compileProgram } from './libraries.ts'
 import { endOffsets, hasNoLag } from './offsets.ts'
 import type { Rig } from './rig.ts'
 
@@ -24,11 +25,12 @@ const addressSettings = [
 
 /** @param naming  whether the sink takes a new transactional id for each checkpoint, or reuses a few */
 export async function flink (rig: Rig, naming: 'INCREMENTING' | 'POOLING'): Promise<string> {
-  await compileJava(rig, join(import.meta.dirname, 'java', 'FlinkCopier.java'), 'flink')
+  const classes = await compileProgram(join(import.meta.dirname, 'java', 'FlinkCopier.java'), 'flink')
   const copies = await Copies.open(rig, 'exactly-once')
   const job = await startJava(rig, {
     name: 'flink',
     main: 'FlinkCopier',
+    classes,
     libraries: 'flink',
     flags: ['-Xmx768m', '-Dorg.slf4j.simpleLogger.log.org.apache.flink.runtime.checkpoint=info'],
     overrides: {

@@ -1,25 +1,25 @@
-/** Compiles and runs the Java programs, with the files in examples/kafka that the guide shows. */
+/** Runs the Java programs, with the files in examples/kafka that the guide shows. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { projectRoot } from '../../bench/harness.ts'
-import { runProgram } from '../../bench/process-stats.ts'
+import { lightJavaFlags } from '../../bench/peers/jvm.ts'
 import { javaSettings } from '../clients/login-settings.ts'
 import { classpathOf, type Libraries } from './libraries.ts'
 import { Program } from './program.ts'
-import { type Rig, waitMsMax } from './rig.ts'
+import type { Rig } from './rig.ts'
 import type { Right } from './security.ts'
 
 export type Properties = Readonly<Record<string, string | number>>
 
 export const examples = join(projectRoot, 'examples', 'kafka')
-/** The load is light and the processes are short-lived, so the optimizing compiler would only cost CPU. */
-export const frugalFlags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xshare:auto']
 
 export interface JavaProgram {
   /** The name of its log and its properties file in the rig's folder. */
   readonly name: string
   /** The main class, which takes a properties file as its argument. */
   readonly main: string
+  /** The folder of the main class, unless that is in a library. */
+  readonly classes?: string
   /** A properties file in {@link examples}. */
   readonly example?: string
   /** Properties that add to the example's or replace them. They must replace every address. */
@@ -33,17 +33,8 @@ export interface JavaProgram {
   readonly history?: number
 }
 
-/** Compiles a source file, and the files beside it that it uses, into the rig's folder. */
-export async function compileJava (rig: Rig, source: string, libraries: Libraries): Promise<void> {
-  const flags = [...frugalFlags.map(flag => `-J${flag}`), '-proc:none', '-cp', await classpathOf(libraries)]
-  await runProgram('javac', [...flags, '-sourcepath', dirname(source), '-d', rig.folder, source], {
-    withinMs: waitMsMax
-  })
-}
-
-/** Starts a Java program. Classes in the rig's folder are on its class path. */
 export async function startJava (rig: Rig, program: JavaProgram): Promise<Program> {
-  const { name, main, example, overrides, libraries = 'ecosystem', flags = [], env, history } = program
+  const { name, main, classes, example, overrides, libraries = 'ecosystem', flags = [], env, history } = program
   const file = join(rig.folder, `${name}.properties`)
   const lines = Object.entries(overrides).map(([key, value]) => `${key}=${value}\n`)
   writeFileSync(file, [example === undefined ? '' : readFileSync(join(examples, example), 'utf8'), ...lines].join(''))
@@ -53,14 +44,14 @@ export async function startJava (rig: Rig, program: JavaProgram): Promise<Progra
     [
       'java',
       '-Xmx256m',
-      ...frugalFlags,
+      ...lightJavaFlags,
       // RocksDB unpacks its native library there at each start, and a killed process leaves it behind.
       `-Djava.io.tmpdir=${rig.folder}`,
       '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
       '-Dorg.slf4j.simpleLogger.showDateTime=true',
       ...flags,
       '-cp',
-      `${rig.folder}:${await classpathOf(libraries)}`,
+      [classes ?? [], await classpathOf(libraries)].flat().join(':'),
       main,
       file
     ],

@@ -1,5 +1,10 @@
 /** The class paths of the Java programs. Maven fetches each when a trial first asks for it. */
-import { kafkaVersion, mavenClasspath } from '../../bench/peers/kafka.ts'
+import { basename, join } from 'node:path'
+import { projectRoot } from '../../bench/harness.ts'
+import { compileJava, mavenClasspath } from '../../bench/peers/jvm.ts'
+import { kafkaVersion } from '../../bench/peers/kafka.ts'
+
+export const wordCountSource = join(projectRoot, 'examples', 'kafka', 'WordCount.java')
 
 const debeziumVersion = '3.7.1.Final'
 const flinkVersion = '2.2.1'
@@ -29,19 +34,10 @@ const artifacts = {
 export type Libraries = keyof typeof artifacts
 
 export async function classpathOf (libraries: Libraries): Promise<string> {
-  const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
-  <modelVersion>4.0.0</modelVersion>
-  <groupId>ringmq</groupId><artifactId>ecosystem-classpath</artifactId><version>1</version><packaging>pom</packaging>
-  <dependencies>
-    ${artifacts[libraries].map(dependency).join('\n    ')}
-  </dependencies>
-</project>
-`
-  return await mavenClasspath(libraries, pom)
+  return await mavenClasspath(libraries, artifacts[libraries])
 }
 
-function dependency (coordinates: string): string {
-  const [group, artifact, version] = coordinates.split(':')
-  return `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId>` +
-    `<version>${version}</version></dependency>`
+/** Returns the folder with the classes of a program that has one source file. */
+export async function compileProgram (source: string, libraries: Libraries): Promise<string> {
+  return await compileJava(basename(source, '.java'), [source], await classpathOf(libraries))
 }

@@ -4,10 +4,11 @@
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { lightJavaFlags } from '../../bench/peers/jvm.ts'
 import { startKafka } from '../../bench/peers/kafka.ts'
 import type { RingMQ } from '../../src/client/index.ts'
 import { CompactedTopic } from './compacted-topic.ts'
-import { frugalFlags, type Properties, quickWorker, startJava } from './java.ts'
+import { type Properties, quickWorker, startJava } from './java.ts'
 import type { Program } from './program.ts'
 import type { Rig } from './rig.ts'
 import { asText, feed, follow } from './traffic.ts'
@@ -15,7 +16,8 @@ import { asText, feed, follow } from './traffic.ts'
 const partitions = 2
 
 export async function mirror (rig: Rig): Promise<string> {
-  const { server, port } = await startKafka(join(rig.folder, 'kafka'), { heapMegabytes: 384, javaFlags: frugalFlags })
+  const options = { heapMegabytes: 384, javaFlags: lightJavaFlags }
+  const { server, port } = await startKafka(join(rig.folder, 'kafka'), options)
   rig.atEnd(async () => await server.stop('SIGKILL'))
   const address = `127.0.0.1:${port}`
   const kafka = rig.connect(address)

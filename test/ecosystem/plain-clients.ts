@@ -3,8 +3,8 @@
  * they would give the program any batch that the broker made up.
  */
 import { join } from 'node:path'
-import { buildGoProgram, goProgram } from '../clients/go.ts'
-import { pythonEnvironment } from '../clients/python.ts'
+import { buildGoPrograms, goProgram } from '../clients/go.ts'
+import { pythonEnvironment } from '../clients/python/environments.ts'
 import { Copies } from './copies.ts'
 import { changeIdleLeaders } from './idle-changes.ts'
 import { hasNoLag } from './offsets.ts'
@@ -12,14 +12,14 @@ import { Program } from './program.ts'
 import type { Rig } from './rig.ts'
 
 export async function kafkaGo (rig: Rig): Promise<string> {
-  await buildGoProgram('segmentio')
+  await buildGoPrograms()
   return await copy(rig, [goProgram('segmentio')], 'is seeking to offset')
 }
 
 export async function kafkaPython2 (rig: Rig): Promise<string> {
   const source = join(import.meta.dirname, 'python')
-  const python = await pythonEnvironment('kafka-python-2', join(source, 'requirements-kafka-python-2.txt'))
-  return await copy(rig, [python, '-B', join(source, 'with_kafka_python_2.py')], 'waiting for messages')
+  const python = await pythonEnvironment('kafka-python-2')
+  return await copy(rig, [python, join(source, 'with_kafka_python_2.py')], 'waiting for messages')
 }
 
 async function copy (rig: Rig, command: readonly string[], readyText: string): Promise<string> {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pythonEnvironment } from '../clients/python.ts'
+import { pythonEnvironment } from '../clients/python/environments.ts'
 import { CompactedTopic } from './compacted-topic.ts'
 import { Program } from './program.ts'
 import type { Rig } from './rig.ts'
@@ -30,11 +30,11 @@ export const faust = async (rig: Rig): Promise<string> =>
 
 async function recovers (rig: Rig, { name, changelogName, readyText }: Processor): Promise<string> {
   const { client, cluster } = rig
-  const python = await pythonEnvironment('ecosystem-python', join(source, 'requirements.txt'))
+  const python = await pythonEnvironment('ecosystem-python')
   for (const name of ['words', 'word-counts']) await client.admin().createTopic({ name, partitions: 1 })
   const counts = new WordCounts(rig, 'word-counts')
   const state = join(rig.folder, 'state')
-  const program = new Program(rig, name, [python, '-B', join(source, `with_${name}.py`), rig.brokers, state])
+  const program = new Program(rig, name, [python, join(source, `with_${name}.py`), rig.brokers, state])
   const changelog = await CompactedTopic.open(rig, changelogName)
 
   // Both programs process at least once, so their counts are exact only if they stop after a commit.

@@ -7,7 +7,8 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Copies } from './copies.ts'
 import { changeIdleLeaders } from './idle-changes.ts'
-import { compileJava, type JavaProgram, startJava } from './java.ts'
+import { type JavaProgram, startJava } from './java.ts'
+import { compileProgram } from './libraries.ts'
 import { hasNoLag } from './offsets.ts'
 import type { Rig } from './rig.ts'
 
@@ -35,11 +36,12 @@ async function copy (
   program: Pick<JavaProgram, 'main' | 'example'>,
   savesProgress: () => Promise<void>
 ): Promise<string> {
-  await compileJava(rig, join(import.meta.dirname, 'java', `${program.main}.java`), 'spark')
+  const classes = await compileProgram(join(import.meta.dirname, 'java', `${program.main}.java`), 'spark')
   const copies = await Copies.open(rig, 'exactly-once')
   const driver = await startJava(rig, {
     ...program,
     name: 'spark',
+    classes,
     libraries: 'spark',
     flags: ['-Xmx1g', ...openedPackages.map(name => `--add-opens=java.base/${name}=ALL-UNNAMED`)],
     env: { SPARK_LOCAL_IP: '127.0.0.1' },

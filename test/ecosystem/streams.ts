@@ -9,7 +9,8 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CompactedTopic } from './compacted-topic.ts'
-import { compileJava, examples, javaLogin, startJava } from './java.ts'
+import { javaLogin, startJava } from './java.ts'
+import { compileProgram, wordCountSource } from './libraries.ts'
 import { endOffsets, hasNoLag } from './offsets.ts'
 import type { Program } from './program.ts'
 import type { Rig } from './rig.ts'
@@ -55,10 +56,10 @@ export function feedLines (rig: Rig, counts: WordCounts): () => Promise<void> {
 }
 
 export async function startWordCount (rig: Rig): Promise<Program> {
-  await compileJava(rig, join(examples, 'WordCount.java'), 'ecosystem')
   return await startJava(rig, {
     name: 'word-count',
     main: 'WordCount',
+    classes: await compileProgram(wordCountSource, 'ecosystem'),
     example: 'word-count.properties',
     overrides: {
       'bootstrap.servers': rig.brokers,

@@ -1,7 +1,6 @@
 /** A short round of each trial of `npm run trial security`. */
-import { existsSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { javaClasses } from '../clients/java.ts'
 import { withoutRelease } from '../compat/50de253/release.ts'
 import { withoutEtcd } from '../discovery/kit.ts'
 import { firstSeed } from '../seeds.ts'
@@ -16,7 +15,7 @@ t.setTimeout(5 * timeout)
 
 const isShort = true
 const withoutLinux = process.platform !== 'linux' && 'it needs /proc and all loopback addresses'
-const withoutClients = !existsSync(javaClasses) && 'it needs the clients that npm run trial clients-ci installs'
+const withoutClients = spawnSync('which', ['javac', 'mvn', 'python3']).status !== 0 && 'it needs Java, Maven and Python'
 
 t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort }))
 t.test('fuzz', { timeout, skip: withoutLinux }, async t => await fuzz(t, { isShort, inputs: 3000, seed: firstSeed }))

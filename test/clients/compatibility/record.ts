@@ -51,7 +51,7 @@ class RecordedResults extends Results {
   >()
   #current = ''
 
-  override async run (title: string, work: () => Promise<void>): Promise<boolean> {
+  override async run (title: string, work: () => Promise<unknown>): Promise<boolean> {
     const [client, check] = title.split(': ') as [string, string]
     this.#current = client
     const isPassed = await super.run(title, work)

@@ -1,12 +1,11 @@
 /** Three brokers of Apache Kafka or of RingMQ, as processes behind one interface. */
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { accepts, startKafka } from '../../../bench/peers/kafka.ts'
+import { lightJavaFlags } from '../../../bench/peers/jvm.ts'
+import { startKafka } from '../../../bench/peers/kafka.ts'
 import type { Server } from '../../../bench/process-stats.ts'
 import { Cluster } from '../../cluster/cluster.ts'
 import { openNetwork } from '../../cluster/network.ts'
 import { freePort } from '../../ports.ts'
-import { quickCompiler } from '../java.ts'
 import { allBrokers, type Restart } from './steps.ts'
 
 export interface Brokers {
@@ -16,8 +15,6 @@ export interface Brokers {
   stop(restart: Restart): Promise<unknown>
   close(): Promise<unknown>
 }
-
-export const lightJavaFlags = [quickCompiler, '-XX:+UseSerialGC']
 
 const kafkaSettings = [
   'auto.create.topics.enable=false',
@@ -46,7 +43,6 @@ export async function kafkaBrokers (folder: string): Promise<Brokers> {
       await Promise.all(brokers.map(async broker => {
         const { server } = await startKafka(join(folder, `kafka-${broker + 1}`), {
           member: { id: broker + 1, port: ports[broker]!, controllerPort },
-          answers: async port => await accepts(port) || await sleep(100, false),
           heapMegabytes: 384,
           javaFlags: lightJavaFlags,
           settings: kafkaSettings

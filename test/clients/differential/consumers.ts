@@ -4,15 +4,16 @@
  */
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { lightJavaFlags } from '../../../bench/peers/jvm.ts'
 import { kafkaClasspath } from '../../../bench/peers/kafka.ts'
 import { runProgram } from '../../../bench/process-stats.ts'
 import type { Member } from '../client.ts'
-import { buildGoProgram, goProgram } from '../go.ts'
+import { buildGoPrograms, goProgram } from '../go.ts'
 import { java, javaClasses } from '../java.ts'
 import { kcat } from '../kcat.ts'
 import { memberProcess } from '../line-process.ts'
 import { interpreter, preparePython } from '../python.ts'
-import { type Brokers, lightJavaFlags } from './brokers.ts'
+import type { Brokers } from './brokers.ts'
 import type { Fact } from './facts.ts'
 import { listRecords, type Received } from './reading.ts'
 import type { Isolation } from './requests.ts'
@@ -26,13 +27,13 @@ interface Program {
 }
 
 export async function prepareConsumers (): Promise<Program[]> {
-  await Promise.all([java.prepare(), kcat.prepare(), preparePython(), buildGoProgram('follow')])
+  await Promise.all([java.prepare(), kcat.prepare(), preparePython(), buildGoPrograms()])
   return [
     {
       name: 'java',
       isolation: 'committed',
       command: 'java',
-      args: ['-Xmx128m', ...lightJavaFlags, '-cp', `${javaClasses}:${await kafkaClasspath()}`, 'Follow']
+      args: ['-Xmx128m', ...lightJavaFlags, '-cp', `${await javaClasses()}:${await kafkaClasspath()}`, 'Follow']
     },
     {
       name: 'librdkafka',

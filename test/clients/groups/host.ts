@@ -4,10 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { compileJava, startJava } from '../../ecosystem/java.ts'
+import { startJava } from '../../ecosystem/java.ts'
+import { classpathOf } from '../../ecosystem/libraries.ts'
 import { Program } from '../../ecosystem/program.ts'
 import type { Rig } from '../../ecosystem/rig.ts'
-import { goClients, goProgram } from '../go.ts'
+import { buildGoPrograms, goProgram } from '../go.ts'
+import { javaClasses } from '../java.ts'
 import { javaSettings, librdkafkaSettings } from '../login-settings.ts'
 import { type Login, loginVariable } from '../login.ts'
 import { security } from '../platformatic.ts'
@@ -50,9 +52,9 @@ export class Host {
   }
 
   /** Installs and compiles what the hosts of these clients need. */
-  static async prepare (rig: Rig, clients: readonly ClientName[]): Promise<void> {
-    if (clients.includes('java')) await compileJava(rig, join(sources, 'java', 'Host.java'), 'ecosystem')
-    if (clients.includes('franz-go')) await goClients.find(({ name }) => name === 'franz-go')!.prepare!()
+  static async prepare (clients: readonly ClientName[]): Promise<void> {
+    if (clients.includes('java')) await Promise.all([javaClasses(), classpathOf('ecosystem')])
+    if (clients.includes('franz-go')) await buildGoPrograms()
     if (clients.includes('confluent-kafka')) await preparePython()
   }
 
@@ -92,7 +94,8 @@ async function startProgram (rig: Rig, { client, name, topic, group, file, login
   switch (client) {
     case 'java': {
       const overrides = { ...common, ...login && javaSettings(login), topic }
-      return await startJava(rig, { name, main: 'Host', overrides, history: file.descriptor })
+      const classes = await javaClasses()
+      return await startJava(rig, { name, main: 'Host', classes, overrides, history: file.descriptor })
     }
     case 'confluent-kafka': {
       const settings = { ...common, ...login && librdkafkaSettings(login) }

@@ -24,8 +24,8 @@ export interface GroupsSize {
 const batchRecords = 5
 
 export async function runGroups (size: GroupsSize): Promise<void> {
+  await Host.prepare(size.clients)
   await Rig.run({ ...size, workers: 0, isSecured: true }, async rig => {
-    await Host.prepare(rig, size.clients)
     await rig.client.admin().createTopic({ name: topic, partitions })
     const sent = Array<number>(partitions).fill(0)
     const stopFeed = feedNumbers(rig, sent)

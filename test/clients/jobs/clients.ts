@@ -1,6 +1,6 @@
 /** Clients of beanstalkd from three languages. */
 import { join } from 'node:path'
-import { buildGoProgram, goProgram } from '../go.ts'
+import { buildGoPrograms, goProgram } from '../go.ts'
 import { interpreter, preparePython } from '../python.ts'
 import type { JobClient } from './connection.ts'
 
@@ -17,13 +17,13 @@ export const jackd: JobClient = {
 const greenstalk: JobClient = {
   name: 'greenstalk',
   prepare: preparePython,
-  command: [interpreter, '-B', join(import.meta.dirname, '../python/with_greenstalk.py')],
+  command: [interpreter, join(import.meta.dirname, '../python/with_greenstalk.py')],
   lacks: []
 }
 
 const goBeanstalk: JobClient = {
   name: 'go-beanstalk',
-  prepare: async () => await buildGoProgram('beanstalk'),
+  prepare: buildGoPrograms,
   command: [goProgram('beanstalk')],
   // It knows by itself which tubes it uses and watches.
   lacks: ['own tubes']

@@ -43,7 +43,7 @@ async function runRound (rig: Rig, { client, mechanisms }: Round, results: Resul
       await results.run(`${client.name}: ${mechanism}, ${name}`, async () => {
         error = await check()
       })
-      if (typeof error === 'string') console.log(`       ${error.slice(-200)}`)
+      if (typeof error === 'string') results.note(error.slice(-200))
     }
     await run('produce and consume', async () => await logins.roundTrip())
     if (mechanism !== 'certificate') await run('wrong secret', async () => await logins.wrongSecret())

@@ -3,10 +3,10 @@
  * Each change is checked by its effect on a client. The checks build on each other.
  */
 import assert from 'node:assert/strict'
+import { lightJavaFlags } from '../../../bench/peers/jvm.ts'
 import { runKafkaTool } from '../../../bench/peers/kafka.ts'
 import { RingMQ } from '../../../src/client/index.ts'
 import type { Rig } from '../../ecosystem/rig.ts'
-import { quickCompiler } from '../java.ts'
 
 const password = 'first-secret'
 const topic = 'shop-orders'
@@ -85,7 +85,7 @@ async function run (rig: Rig, tool: 'configs' | 'acls', words: string): Promise<
     '--command-config',
     rig.security!.folder.paths.clientProperties
   ]
-  const options = { heapMegabytes: 256, javaFlags: [quickCompiler] }
+  const options = { heapMegabytes: 256, javaFlags: lightJavaFlags }
   return (await runKafkaTool(tool, [...connection, ...words.split(' ')], options)).stdout
 }
 

@@ -1,8 +1,8 @@
 /** Kafka's tools for share groups. Most of them exit with 0 after an error, so their output is checked. */
 import assert from 'node:assert/strict'
+import { lightJavaFlags } from '../../../bench/peers/jvm.ts'
 import { kafkaClasspath, kafkaTool } from '../../../bench/peers/kafka.ts'
 import { runProgram } from '../../../bench/process-stats.ts'
-import { frugalFlags } from '../../ecosystem/java.ts'
 import { hasNoLag } from '../../ecosystem/offsets.ts'
 import { type Rig, waitMsMax } from '../../ecosystem/rig.ts'
 import { Queue } from './queue.ts'
@@ -14,7 +14,7 @@ const tools = {
 }
 
 async function run (rig: Rig, tool: keyof typeof tools, args: string): Promise<string> {
-  const command = [...frugalFlags, '-cp', await kafkaClasspath(), tools[tool], '--bootstrap-server', rig.brokers]
+  const command = [...lightJavaFlags, '-cp', await kafkaClasspath(), tools[tool], '--bootstrap-server', rig.brokers]
   return (await runProgram('java', [...command, ...args.split(' ')], { withinMs: waitMsMax })).stdout
 }
 

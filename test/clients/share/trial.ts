@@ -24,8 +24,8 @@ type Part = keyof typeof parts
 export const partNames = Object.keys(parts) as Part[]
 
 export async function runShare (names: readonly Part[], size: KillsSize, seed: number): Promise<void> {
+  await Host.prepare(clientNames)
   await Rig.run({ kills: size.kills, workers: 0, seed, flags: ['--threads=2'] }, async rig => {
-    await Host.prepare(rig, clientNames)
     for (const name of names) {
       const startedAt = performance.now()
       await Promise.all(parts[name](rig, size))

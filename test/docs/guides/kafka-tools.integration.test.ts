@@ -1,6 +1,7 @@
 /** Follows the guides that use Kafka's Java libraries. test/ecosystem and test/clients run those through failures. */
 import t from 'tap'
-import { examples, frugalFlags, quickWorker } from '../../ecosystem/java.ts'
+import { lightJavaFlags } from '../../../bench/peers/jvm.ts'
+import { examples, quickWorker } from '../../ecosystem/java.ts'
 import { classpathOf } from '../../ecosystem/libraries.ts'
 import { followGuide } from './follow.ts'
 
@@ -11,7 +12,7 @@ const quickSettings = Object.entries(quickWorker).map(setting => setting.join('=
 // Maven has Kafka's libraries but not its start scripts, so these are written here. The copies of the examples get
 // the ports that followGuide replaces with free ones; the brackets keep it from replacing the pattern too.
 const before = `
-export KAFKA=~/kafka JDK_JAVA_OPTIONS="-Xmx256m ${frugalFlags.join(' ')} -Djava.io.tmpdir=$HOME"
+export KAFKA=~/kafka JDK_JAVA_OPTIONS="-Xmx256m ${lightJavaFlags.join(' ')} -Djava.io.tmpdir=$HOME"
 mkdir -p $KAFKA/bin
 ln -s '${libraries}' $KAFKA/libs
 start_script () { printf '#!/bin/sh\\nexec java -cp "$KAFKA/libs/*" %s "$@"\\n' $2 > $KAFKA/bin/$1; }

@@ -4,19 +4,20 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Test } from 'tap'
+import { lightJavaFlags } from '../../../bench/peers/jvm.ts'
 import { kafkaClasspath } from '../../../bench/peers/kafka.ts'
 import { adopt } from '../../../bench/process-stats.ts'
 import { readCertificates } from '../../../src/cli/security/certificate-hosts.ts'
 import type { BrokerSecurity } from '../../../src/cli/security/status-view.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
-import { java, javaClasses, quickCompiler } from '../../clients/java.ts'
+import { javaClasses } from '../../clients/java.ts'
 import { librdkafkaSettings } from '../../clients/login-settings.ts'
-import { interpreter, pythonClients } from '../../clients/python.ts'
+import { interpreter, preparePython } from '../../clients/python.ts'
 import { sleep } from '../../cluster/cluster-client.ts'
 import { until } from '../../until.ts'
 import { SecurityFolder } from '../kit.ts'
@@ -72,10 +73,8 @@ function startProgram (t: Test, [command, ...args]: readonly string[]) {
 }
 
 export async function certificates (t: Test, { isShort }: { readonly isShort: boolean }): Promise<void> {
-  if (!isShort || !existsSync(join(javaClasses, 'Circulate.class'))) {
-    await Promise.all([java, pythonClients[0]!].map(async client => await client.prepare?.()))
-  }
-  const classpath = `${javaClasses}:${await kafkaClasspath()}`
+  await preparePython()
+  const classpath = `${await javaClasses()}:${await kafkaClasspath()}`
   const ringmq = succeeding(commandLine(t, true))
   const home = await temporaryFolder(t)
   const [old, next] = [company(home, 'old', isShort ? 'ec' : 'rsa'), company(home, 'new', 'ec')]
@@ -127,7 +126,7 @@ export async function certificates (t: Test, { isShort }: { readonly isShort: bo
     return startProgram(t, [
       'java',
       '-Xmx128m',
-      quickCompiler,
+      ...lightJavaFlags,
       '-cp',
       classpath,
       'Circulate',

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { lightJavaFlags } from '../../../../bench/peers/jvm.ts'
 import { kafkaClasspath } from '../../../../bench/peers/kafka.ts'
 import { adopt } from '../../../../bench/process-stats.ts'
 import { RingMQ } from '../../../../src/client/index.ts'
+import { javaClasses } from '../../../clients/java.ts'
 
 export const topic = 'events'
 export const partitions = 8
@@ -50,9 +51,8 @@ async function sdk (brokers: string): Promise<Producers> {
 }
 
 async function java (broker: string): Promise<Producers> {
-  const source = join(import.meta.dirname, '../../../clients/java/Spread.java')
-  const flags = ['-Xmx256m', '-XX:TieredStopAtLevel=1', '-cp', await kafkaClasspath()]
-  const child = adopt(spawn('java', [...flags, source, broker, topic, String(partitions)]))
+  const flags = ['-Xmx256m', ...lightJavaFlags, '-cp', `${await javaClasses()}:${await kafkaClasspath()}`]
+  const child = adopt(spawn('java', [...flags, 'Spread', broker, topic, String(partitions)]))
   child.stdin!.on('error', () => {})
   const ended = Promise.all([text(child.stdout!), text(child.stderr!), once(child, 'close')])
   return {

@@ -1,0 +1,9 @@
+/** A short round of `npm run trial share`, with locks that are long enough for a slow machine. */
+import t from 'tap'
+import { runShare } from '../share/trial.ts'
+import { TapResults } from './kit.ts'
+
+await new TapResults(t).run('share groups, and order by key through kills', async () => {
+  const size = { jvms: 1, consumersPerJvm: 3, keys: 200, kills: 2, lockMs: 30_000 }
+  await runShare(['franz-go', 'confluent-kafka', 'kills'], size, 1)
+})
