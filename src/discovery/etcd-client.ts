@@ -15,6 +15,8 @@ import { timeoutSignal } from '../base/host/real-timers.ts'
 import { type EtcdAccess, passwordOf, tlsOptionsOf } from './etcd-access.ts'
 
 const responseBytesMax = 4 * 1024 * 1024
+/** Node.js fires a longer timer at once. */
+const timerMsMax = 2 ** 31 - 1
 /** The maximum number of keys that `list` returns. It exceeds the number of brokers in any cluster. */
 const keysMax = 10_000
 
@@ -80,7 +82,7 @@ export class EtcdClient implements EtcdPort {
   constructor (endpoints: readonly string[], timeoutMs: number, access: EtcdAccess = {}) {
     this.#access = access
     this.#endpoints = endpoints
-    this.#timeoutMs = timeoutMs
+    this.#timeoutMs = Math.min(timeoutMs, timerMsMax)
   }
 
   async putOnce (key: string, value: string): Promise<string> {

@@ -17,6 +17,11 @@ async function listen (t: Test, server: http.Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
+t.test('a timeout beyond the range of timers does not end a call', async t => {
+  const slow = await listen(t, http.createServer((_request, response) => setTimeout(() => response.end('{}'), 10)))
+  for (const days of [30, 365]) t.equal((await new EtcdClient([slow], days * 86_400_000).list('/k/')).size, 0)
+})
+
 t.test('endpoints that are dead, silent or no etcd are passed over, and named when there is no other', async t => {
   const dead = `127.0.0.1:${await freePort()}`
   const hung = await listen(t, http.createServer(() => {}))

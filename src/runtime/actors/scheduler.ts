@@ -22,7 +22,7 @@ export const nodeScheduler: Scheduler = {
     realTimers.setImmediate(callback)
   },
   later: (delayMs, callback) => {
-    const timer = realTimers.setTimeout(callback, Math.min(Math.ceil(delayMs), delayMsMax))
+    const timer = realTimers.setTimeout(callback, Math.min(Math.max(0, Math.ceil(delayMs)), delayMsMax))
     return () => realTimers.clearTimeout(timer)
   }
 }
