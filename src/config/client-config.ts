@@ -110,5 +110,10 @@ export function loadClient (
   const config = checkValues(clientSettings, given, problems)
   if (problems.length > 0) throw new ConfigError(problems)
   warnings.push(...unknownVariables(environment), ...suspiciousValues(clientSettings, given, config))
-  return { config, given: new Map([...given].map(([name, { from }]) => [name, from])), warnings }
+  return {
+    // Node.js would fire a longer timer at once.
+    config: { ...config, timeoutMs: Math.min(config.timeoutMs, maxInt32) },
+    given: new Map([...given].map(([name, { from }]) => [name, from])),
+    warnings
+  }
 }

@@ -316,6 +316,7 @@ t.test('client configuration', async t => {
     count: 5,
     offset: '0'
   })
+  t.equal(loadClientConfig({ timeoutMs: '30d' }, undefined).timeoutMs, 2 ** 31 - 1, 'the timeout fits a timer')
   t.match(loadClientConfig({}, undefined), { brokerAddrs: ['127.0.0.1:9092'], partition: -1, count: -1 })
   t.match(problemsOf(() => loadClientConfig({ partition: 'x' }, undefined)), [/^--partition: "x" is not allowed/])
   for (const brokerAddrs of ['a b', 'h:99999', 'h:0', '::1']) {
