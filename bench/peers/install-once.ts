@@ -1,15 +1,14 @@
 /** Installs a program into .peers once, however many processes ask for it at the same time. */
 import { hash } from 'node:crypto'
-import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { lockFile } from '../../src/disk/file-lock.ts'
 import { peersRoot } from '../harness.ts'
 
 /** The limit of one download or build, on a machine that does much else. */
 export const installMsMax = 1_200_000
-const lockRetryMs = 200
+const lockRetryMs = 1000
 
 /**
  * Returns the folder .peers/NAME. Unless it is complete, it is emptied first, and `install` fills it.
@@ -23,7 +22,7 @@ export async function installOnce (
   const folder = join(peersRoot, name)
   const mark = join(folder, `complete-${hash('sha1', inputs.join('\0'))}`)
   if (existsSync(mark)) return folder
-  await exclusively(folder, async () => {
+  await exclusively(name, async () => {
     if (existsSync(mark)) return
     rmSync(folder, { recursive: true, force: true })
     mkdirSync(folder, { recursive: true })
@@ -35,17 +34,14 @@ export async function installOnce (
 
 export const textOf = (path: string): string => readFileSync(path, 'utf8')
 
-/** Runs `work` while it holds a lock. The lock is an abstract socket, which Linux releases if the process is killed. */
-export async function exclusively (name: string, work: () => Promise<unknown>): Promise<void> {
-  const end = performance.now() + 2 * installMsMax
-  const lock = createServer()
-  while (!lock.listening) {
-    try {
-      await once(lock.listen(`\0ringmq-install-${hash('sha1', name)}`), 'listening')
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE' || performance.now() > end) throw error
-      await sleep(lockRetryMs)
-    }
+/** Runs `work` while it holds the lock .peers/NAME.lock, which is also released if the process is killed. */
+export async function exclusively (name: string, work: () => Promise<unknown>): Promise<unknown> {
+  const path = join(peersRoot, `${name}.lock`)
+  mkdirSync(dirname(path), { recursive: true })
+  for (const end = performance.now() + 2 * installMsMax; performance.now() < end; await sleep(lockRetryMs)) {
+    const lock = lockFile(path)
+    if (typeof lock === 'function') return await work().finally(lock)
+    if (lock !== 'taken') throw lock
   }
-  await work().finally(() => lock.close())
+  throw new Error(`another installation has held ${path} for too long`)
 }
