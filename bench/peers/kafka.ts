@@ -172,7 +172,7 @@ export async function startKafka (
       'cmluZ21xLWJlbmNoLXBlZQ',
       '-c',
       properties
-    ], { javaFlags: lightJavaFlags })
+    ], { javaFlags: lightJavaFlags, withinMs: startsWithinMs })
   }
   const server = await Server.start(
     {

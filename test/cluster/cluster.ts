@@ -27,7 +27,7 @@ export interface ClusterOptions {
   readonly connect?: ClusterClientOptions['connect']
 }
 
-const readyMsMax = 60_000
+const readyMsMax = 180_000
 const checkTimeoutMs = 1000
 
 /** One broker through all its processes. */
