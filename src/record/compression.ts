@@ -120,6 +120,7 @@ function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
     if (parts.length === zstdFramesMax) {
       throw new CompressionError(`the data has more than ${zstdFramesMax} zstd frames`)
     }
+    if (isCutOff(bytes, at)) throw new CompressionError('a zstd frame is cut off')
     const options = { maxOutputLength: Math.max(1, left), info: true }
     const { buffer, engine } = zlib().zstdDecompressSync(bytes.subarray(at), options) as unknown as {
       buffer: Buffer
@@ -130,6 +131,26 @@ function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
     at += engine.bytesWritten
   } while (at + 4 <= bytes.length && viewOf(bytes).getUint32(at, true) === zstdMagic)
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+}
+
+/** Follows the headers of a zstd frame (RFC 8878), because Node 22 decodes an incomplete frame without an error. */
+function isCutOff (bytes: Uint8Array, start: number): boolean {
+  const descriptor = bytes[start + 4]
+  if (descriptor === undefined) return true
+  if (viewOf(bytes).getUint32(start, true) !== zstdMagic) return false
+  const singleSegment = descriptor >> 5 & 1
+  const windowBytes = 1 - singleSegment
+  const dictionaryBytes = 1 << (descriptor & 3) >> 1
+  const sizeBytes = descriptor >> 6 === 0 ? singleSegment : 1 << (descriptor >> 6)
+  const checksumBytes = descriptor & 4
+  for (let at = start + 5 + windowBytes + dictionaryBytes + sizeBytes; at + 3 <= bytes.length;) {
+    const block = bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16
+    const repeatsOneByte = (block >> 1 & 3) === 1
+    const isLast = (block & 1) === 1
+    at += 3 + (repeatsOneByte ? 1 : block >> 3)
+    if (isLast) return at + checksumBytes > bytes.length
+  }
+  return true
 }
 
 /**

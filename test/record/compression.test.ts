@@ -49,6 +49,18 @@ t.test('never more than allowed', t => {
   t.end()
 })
 
+t.test('a zstd frame of any shape is read only if it is complete', async t => {
+  const { constants, zstdCompressSync } = await import('node:zlib')
+  for (const content of [Buffer.alloc(0), Buffer.alloc(300, 'ab'), Buffer.from(text), Buffer.alloc(3 << 20)]) {
+    for (const flags of [0, 1, 2, 3]) {
+      const params = { [constants.ZSTD_c_checksumFlag]: flags & 1, [constants.ZSTD_c_contentSizeFlag]: flags >> 1 }
+      const frame = zstdCompressSync(content, { params })
+      t.ok(content.equals(decompress(Codec.zstd, frame, content.length)))
+      t.throws(() => decompress(Codec.zstd, frame.subarray(0, -1), content.length), /cut off/)
+    }
+  }
+})
+
 t.test('malformed input', t => {
   for (const codec of codecs.filter(codec => codec !== Codec.none)) {
     const packed = Buffer.from(compress(codec, text))
