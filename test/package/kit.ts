@@ -16,7 +16,7 @@ export const npm = async (cwd: string, ...args: string[]): Promise<string> =>
   (await run('npm', [...args, '--no-audit', '--no-fund', '--prefer-offline', '--loglevel=error'], {
     cwd,
     env: environment,
-    timeout: 300_000
+    timeout: 900_000
   })).stdout
 
 /** Starts a broker in its own process, on the project's Node.js. @returns its address */

@@ -69,7 +69,8 @@ export class Project {
     const project = new Project()
     if (args.length > 0) await npm(project.folder, 'install', '--ignore-scripts', await packageFile(), ...args)
     else {
-      const { folder } = await (plain ??= Project.install('--no-package-lock'))
+      // With this flag, npm does not look up the optional peers, which it would not install anyway.
+      const { folder } = await (plain ??= Project.install('--legacy-peer-deps'))
       await run('cp', ['-al', join(folder, 'node_modules'), project.folder])
       cpSync(join(folder, 'package.json'), project.path('package.json'))
     }

@@ -8,7 +8,7 @@ export const target: Target = {
   isLight: false,
   async run (t) {
     await debianTools('qemu-user', 'libc6-arm64-cross', 'libstdc++6-arm64-cross', 'libatomic1-arm64-cross')
-    const project = await Project.install('--cpu', 'arm64')
+    const project = await Project.install('--cpu', 'arm64', '--legacy-peer-deps')
     const emulator = ['qemu-aarch64', '-cpu', 'cortex-a72', '-L', '/usr/aarch64-linux-gnu']
     // With a flag of its own, the command does not restart itself, which would leave the emulator.
     const node = [...emulator, await installNode('26.10.0', 'linux-arm64'), '--no-concurrent-sparkplug']
