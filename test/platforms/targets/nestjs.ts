@@ -1,6 +1,5 @@
 import { cpSync, readFileSync } from 'node:fs'
-import { npm } from '../../package/kit.ts'
-import { saveGuideFiles } from '../manual.ts'
+import { installFramework, saveGuideFiles } from '../manual.ts'
 import { cli, packageFile, Project } from '../project.ts'
 import type { Target } from '../target.ts'
 
@@ -17,46 +16,47 @@ export const target: Target = {
   about: 'new NestJS projects with their own test configuration',
   isLight: false,
   async run (t) {
+    t.jobs = variants.length
     for (const { about, templates, flags } of variants) {
-      const [tools, project] = [new Project(), new Project()]
-      await npm(
-        tools.folder,
-        'install',
-        '--ignore-scripts',
-        `@nestjs/schematics@${templates}`,
-        '@angular-devkit/schematics-cli@19.2.19',
-        'typescript@6.0.3'
-      )
-      await tools.output([
-        'node_modules/.bin/schematics',
-        '@nestjs/schematics:application',
-        '--name=shop',
-        '--strict',
-        ...flags
-      ])
-      cpSync(tools.path('shop'), project.folder, { recursive: true })
-      await npm(project.folder, 'install', '--ignore-scripts', await packageFile())
-      saveGuideFiles(project, 'docs/guides/nestjs.md', flags.includes('--type=esm') ? forVitest : undefined, 'src')
-      t.match(await project.output(['npm', 'test']), /Tests:? +2 passed/, about)
+      t.test(about, { timeout: t.options.timeout! }, async t => {
+        const [tools, project] = [new Project(), new Project()]
+        await installFramework(
+          tools,
+          `@nestjs/schematics@${templates}`,
+          '@angular-devkit/schematics-cli@19.2.19',
+          'typescript@6.0.3'
+        )
+        await tools.output([
+          'node_modules/.bin/schematics',
+          '@nestjs/schematics:application',
+          '--name=shop',
+          '--strict',
+          ...flags
+        ])
+        cpSync(tools.path('shop'), project.folder, { recursive: true })
+        await installFramework(project, await packageFile())
+        saveGuideFiles(project, 'docs/guides/nestjs.md', flags.includes('--type=esm') ? forVitest : undefined, 'src')
+        t.match(await project.output(['npm', 'test']), /Tests:? +2 passed/)
 
-      const edit = (name: string, change: (code: string) => string): void =>
-        project.write(`src/${name}`, change(readFileSync(project.path(`src/${name}`), 'utf8')))
-      edit(
-        'app.module.ts',
-        code =>
-          "import { RemindersService } from './reminders.service.js'\nimport { RingMQModule } from './ringmq.module.js'\n" +
-          code.replace('imports: [', '$&RingMQModule, ').replace('providers: [', '$&RemindersService, ')
-      )
-      edit('main.ts', code => code.replace(/app\.listen\(.*\)/, "app.enableShutdownHooks().listen(0, '127.0.0.1')"))
-      await project.output(['npm', 'run', 'build'])
-      const broker = await project.startBroker(t)
-      const env = { RINGMQ_BROKER: broker.address }
-      const app = project.start(t, ['node', 'dist/main.js'], env)
-      await project.output(['node', cli, 'jobs', 'put', 'reminders', '"anna"', '--broker', broker.address])
-      await app.until(/reminder to anna/)
-      await app.end('SIGTERM')
-      t.equal(app.stderr(), '', 'the built application runs a job and stops')
-      await broker.end('SIGTERM')
+        const edit = (name: string, change: (code: string) => string): void =>
+          project.write(`src/${name}`, change(readFileSync(project.path(`src/${name}`), 'utf8')))
+        edit(
+          'app.module.ts',
+          code =>
+            "import { RemindersService } from './reminders.service.js'\nimport { RingMQModule } from './ringmq.module.js'\n" +
+            code.replace('imports: [', '$&RingMQModule, ').replace('providers: [', '$&RemindersService, ')
+        )
+        edit('main.ts', code => code.replace(/app\.listen\(.*\)/, "app.enableShutdownHooks().listen(0, '127.0.0.1')"))
+        await project.output(['npm', 'run', 'build'])
+        const broker = await project.startBroker(t)
+        const env = { RINGMQ_BROKER: broker.address }
+        const app = project.start(t, ['node', 'dist/main.js'], env)
+        await project.output(['node', cli, 'jobs', 'put', 'reminders', '"anna"', '--broker', broker.address])
+        await app.until(/reminder to anna/)
+        await app.end('SIGTERM')
+        t.equal(app.stderr(), '', 'the built application runs a job and stops')
+        await broker.end('SIGTERM')
+      })
     }
   }
 }

@@ -1,7 +1,7 @@
-import { renameSync, rmSync } from 'node:fs'
+import { renameSync } from 'node:fs'
 import { freePort } from '../../ports.ts'
-import { saveGuideFiles } from '../manual.ts'
-import { Project } from '../project.ts'
+import { installFramework, saveGuideFiles } from '../manual.ts'
+import { packageFile, Project } from '../project.ts'
 import type { Target } from '../target.ts'
 import { checkSteps } from '../workload.ts'
 
@@ -17,15 +17,18 @@ export const target: Target = {
   about: 'a standalone build of Next.js, moved away from its project',
   isLight: false,
   async run (t) {
-    const project = await Project.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1')
+    const project = new Project()
+    await installFramework(project, await packageFile(), 'next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1')
     saveGuideFiles(project, 'docs/guides/nextjs.md')
     project.write('app/steps/route.js', stepsRoute)
     t.comment(await project.output(['node', 'node_modules/next/dist/bin/next', 'build']))
     const deployed = new Project()
     renameSync(project.path('.next/standalone'), deployed.path('standalone'))
-    rmSync(project.folder, { recursive: true })
+    // The build remembers the path of its project, where it must find nothing.
+    const elsewhere = new Project()
+    renameSync(project.path('node_modules'), elsewhere.path('node_modules'))
 
-    const { address } = await (await Project.install()).startBroker(t)
+    const { address } = await elsewhere.startBroker(t)
     const env = { RINGMQ_BROKER: address, HOSTNAME: '127.0.0.1', PORT: String(await freePort()) }
     const server = deployed.start(t, ['node', 'standalone/server.js'], env)
     await server.until(/Ready/)
