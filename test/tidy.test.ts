@@ -338,7 +338,8 @@ t.test('every package and builtin stays in its home', async t => {
     Record<string, string>
   >
   const dependencies = { ...manifest.dependencies, ...manifest.peerDependencies }
-  const used = new Set<string>()
+  // These are peers of @peculiar/x509, which Yarn and `npm --legacy-peer-deps` install only if we depend on them.
+  const used = new Set(['@peculiar/asn1-schema', 'asn1js'])
   for (const path of sources) {
     for (const { line, target } of importsOf(path)) {
       if (target.startsWith('.')) continue

@@ -5,6 +5,10 @@ import { testWorkload } from './workload.ts'
 
 /** @param exec  the package manager's way to run a command */
 export async function testInstallation (t: Test, project: Project, exec: Command): Promise<void> {
+  t.match(await project.run([...exec, 'ringmq', 'security', 'init', 'security', 'localhost']), {
+    code: 0,
+    output: 'ca.pem'
+  })
   const output = await testWorkload(t, project, [...exec, 'node'], { broker: { dataDir: 'data', threads: 2 } })
   t.notMatch(output, 'the threads start again')
   project.write(
