@@ -9,21 +9,25 @@ export type Durations = ReadonlyMap<string, number>
 
 const durationsFile = '.tap/durations.json'
 /** For files that have not run here yet. */
-const guessedSeconds = { fast: 1, integration: 20, deep: 60 }
+const guessedSeconds = { fast: 0.2, integration: 4, deep: 60, clients: 50 }
+const guessedLongSeconds = 60
+/** The integration tests in these folders spend their time in other processes, and many take minutes. */
+const longFolders =
+  /^test\/(bench|clients|cluster|compat|console\/browser|crash|deploy\w*|docs|examples|linux|package|platforms)\//
 /** More would save little, and leave a core idle at the end. */
 const filesTogetherMax = 12
 
 /** A file with one of these uses or changes what a process has only once. */
 const processWide = [
-  /\b(process|globalThis|mock|prototype)\b\s*[.,)]/,
+  /\b(process(?!\.(platform|execPath|pid)\b)|globalThis|mock|prototype)\b\s*[.,)]/,
   /\bt\.(mock|intercept|capture)/,
-  /node:v8|node:diagnostics_channel|@opentelemetry|\/(span-kit|variants)\.ts/,
+  /node:(v8|module)|node:diagnostics_channel|@opentelemetry|\/(span-kit|variants)\.ts/,
   // The limits of a module in src, such as `retentionPace`.
   /(Pace|Limits)\.\w+ =[^=]|Object\.assign\(\w+(Pace|Limits)/
 ]
 
 /**
- * Fast files of the same folder share processes, as they load the same sources. Which files do so does not depend on
+ * Files of one folder and tier share processes, as they load the same sources. Which files do so does not depend on
  * their durations, so every machine runs the same ones together. The longest processes start first.
  */
 export function planTests (
@@ -31,14 +35,20 @@ export function planTests (
   durations: Durations,
   read = (file: string) => readFileSync(file, 'utf8')
 ): Unit[] {
-  const { fast = [], slow = [] } = Object.groupBy(files, file => tierOf(file) === 'fast' ? 'fast' : 'slow')
+  const isLong = (file: string): boolean => tierOf(file) === 'integration' && longFolders.test(file)
+  const { quick = [], slow = [] } = Object.groupBy(
+    files,
+    file => isLong(file) || ['deep', 'clients'].includes(tierOf(file)) ? 'slow' : 'quick'
+  )
+  const guess = (file: string): number => isLong(file) ? guessedLongSeconds : guessedSeconds[tierOf(file)]
   const mayShare = (file: string): boolean => !processWide.some(pattern => pattern.test(read(file)))
-  const units: Unit[] = [...slow]
-  for (const group of Map.groupBy(fast, file => mayShare(file) ? file.split('/')[1] : file).values()) {
+  const { shared = [], alone = [] } = Object.groupBy(quick, file => mayShare(file) ? 'shared' : 'alone')
+  const units: Unit[] = [...slow, ...alone]
+  for (const group of Map.groupBy(shared, file => `${tierOf(file)} ${file.split('/')[1]}`).values()) {
     for (let at = 0; at < group.length; at += filesTogetherMax) units.push(group.slice(at, at + filesTogetherMax))
   }
   const secondsOf = (unit: Unit): number =>
-    [unit].flat().reduce((sum, file) => sum + (durations.get(file) ?? guessedSeconds[tierOf(file)]), 0)
+    [unit].flat().reduce((sum, file) => sum + (durations.get(file) ?? guess(file)), 0)
   return units.sort((a, b) => secondsOf(b) - secondsOf(a))
 }
 

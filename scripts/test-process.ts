@@ -5,11 +5,19 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Parser, type Result } from 'tap-parser'
 import { stringify } from 'yaml'
+import { brokerV8Flags } from '../src/cli/v8-flags.ts'
+import { childrenCpuSeconds, growthOf } from './test-cpu.ts'
 
 /** After this long a file that was told to end is killed. By then tap has said which test was under way. */
 const killAfterMs = 3000
-// With that compiler on a helper thread, a process can hang at its end: nodejs/node issue 54918.
-const nodeFlags = ['--no-concurrent-sparkplug']
+const nodeFlags = [
+  ...brokerV8Flags,
+  // Tests provoke the SDK's advice on purpose. They still get it as an event.
+  '--disable-warning=RingMQWarning',
+  `--require=${join(import.meta.dirname, 'test-preload.cjs')}`
+]
+/** Read whenever a process has ended, this is the CPU time of that process and its children. */
+let endedCpuSeconds: (() => number) | undefined
 
 export interface Count {
   passed: number
@@ -22,17 +30,19 @@ export type Unit = string | readonly string[]
 
 export class TestProcess {
   readonly files: readonly string[]
-  /** The time that each file took, and its CPU time if `test-together.ts` ran it. */
+  /** The time that each file took, and its CPU time with that of its child processes. */
   readonly seconds = new Map<string, number>()
   readonly cpuSeconds = new Map<string, number>()
   readonly #isTogether: boolean
   readonly count: Count = { passed: 0, failed: 0, skipped: 0 }
   readonly #print: (line: string) => void
+  readonly #maySkip: (reason: string) => boolean
   #child: ChildProcess | undefined
   #cutBy: string | undefined
   #isStopped = false
 
-  constructor (unit: Unit, print: (line: string) => void) {
+  constructor (unit: Unit, print: (line: string) => void, maySkip: (reason: string) => boolean) {
+    this.#maySkip = maySkip
     this.files = [unit].flat()
     this.#isTogether = typeof unit !== 'string'
     this.#print = print
@@ -57,9 +67,15 @@ export class TestProcess {
     const child = spawn(process.execPath, [...nodeFlags, ...words], {
       env,
       stdio: ['ignore', 'pipe', 'inherit'],
-      detached: true
+      // On Windows this would open a console window, and there are no process groups.
+      detached: process.platform !== 'win32'
     })
     this.#child = child
+    endedCpuSeconds ??= growthOf(childrenCpuSeconds)
+    child.once('exit', () => {
+      const seconds = endedCpuSeconds!()
+      if (!this.#isTogether) this.cpuSeconds.set(this.name, seconds)
+    })
     const parser = new Parser()
     this.#watch(parser, this.#isTogether ? [] : this.files)
     if (this.#isTogether) this.#watchFiles(parser)
@@ -102,7 +118,7 @@ export class TestProcess {
   /** Ends a file that took too long, which is its failure. @param limit  in words, for its line */
   cut (limit: string): void {
     this.#cutBy = `cut: ${limit}`
-    this.#child?.kill('SIGALRM') // tap names the test that is under way
+    if (process.platform !== 'win32') this.#child?.kill('SIGALRM') // tap names the running test
     setTimeout(() => this.#kill(), killAfterMs)
   }
 
@@ -116,7 +132,7 @@ export class TestProcess {
   #kill (): void {
     if (this.#child?.pid === undefined) return
     try {
-      process.kill(-this.#child.pid, 'SIGKILL')
+      process.kill(process.platform === 'win32' ? this.#child.pid : -this.#child.pid, 'SIGKILL')
     } catch {} // all of them have ended
   }
 
@@ -143,9 +159,13 @@ export class TestProcess {
     parser.on('assert', ({ ok, name, skip, todo, diag, closingTestPoint }: Result) => {
       if (this.#isStopped) return
       const place = [...path, name].join(' > ')
-      if (skip !== false) {
+      const reason = typeof skip === 'string' ? skip : ''
+      if (skip !== false && !this.#maySkip(reason)) {
+        count.failed++
+        this.#print(`not ok  ${place} was skipped, and scripts/test-skips.ts does not list the reason "${reason}"`)
+      } else if (skip !== false) {
         count.skipped++
-        this.#print(`skip    ${place} ${skip === true ? '' : skip}`)
+        this.#print(`skip    ${place} ${reason}`)
       } else if (!ok && todo === false && (!closingTestPoint || count.failed === failedBefore)) {
         count.failed++
         this.#print(`not ok  ${place}\n${diag === null ? '' : stringify(diag).replace(/^/gm, '    ')}`)

@@ -1,11 +1,17 @@
 /** Runs test files, some at a time and within limits, and says what was cut. */
+import { growthOf, idleMs } from './test-cpu.ts'
 import { TestProcess, type Unit } from './test-process.ts'
 
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const idleCheckMs = 500
 
 export interface RunOptions {
   /** Processes that run at the same time. */
   readonly jobs: number
+  /** More processes start while the cores are idle, up to this number. */
+  readonly jobsMax?: number
+  /** A skip for any other reason is a failure. */
+  readonly maySkip?: (reason: string) => boolean
   readonly fileMsMax: number
   readonly runMsMax: number
   readonly print: (line: string) => void
@@ -25,9 +31,9 @@ export interface RunResult {
  */
 export async function runTests (
   units: readonly Unit[],
-  { jobs, fileMsMax, runMsMax, print }: RunOptions
+  { jobs, jobsMax = jobs, maySkip = () => true, fileMsMax, runMsMax, print }: RunOptions
 ): Promise<RunResult> {
-  const files = units.map(unit => new TestProcess(unit, print))
+  const files = units.map(unit => new TestProcess(unit, print, maySkip))
   const waiting = [...files]
   const running = new Set<TestProcess>()
   let cut: string | undefined
@@ -50,6 +56,7 @@ export async function runTests (
       await file.run()
       clearTimeout(fileLimit)
       running.delete(file)
+      if (running.size >= jobs) return
     }
   }
   // Files run in process groups of their own, which neither a terminal's Ctrl-C nor the end of this process reaches.
@@ -59,7 +66,13 @@ export async function runTests (
   const endAll = (): never => process.exit(1)
   process.on('exit', stopAll)
   for (const signal of endSignals) process.on(signal, endAll)
-  await Promise.all(Array.from({ length: jobs }, work))
+  const workers = Array.from({ length: jobs }, work)
+  const newIdleMs = growthOf(idleMs)
+  const filler = setInterval(() => {
+    if (newIdleMs() > idleCheckMs / 5 && running.size < jobsMax && waiting.length > 0) workers.push(work())
+  }, idleCheckMs)
+  for (const worker of workers) await worker
+  clearInterval(filler)
   for (const signal of endSignals) process.off(signal, endAll)
   process.off('exit', stopAll)
   clearTimeout(runLimit)

@@ -1,12 +1,12 @@
 /** The tiers of the tests. The name of a file says which one it belongs to. */
 import { globSync } from 'node:fs'
 
-export const tiers = ['fast', 'integration', 'deep'] as const
+export const tiers = ['fast', 'integration', 'deep', 'clients'] as const
 export type Tier = typeof tiers[number]
 
 export const isTier = (name: string): name is Tier => (tiers as readonly string[]).includes(name)
 
-/** `NAME.integration.test.ts` and `NAME.deep.test.ts` name their tier. Every other test file is fast. */
+/** A file such as `NAME.integration.test.ts` names its tier. Every other test file is fast. */
 export const tierOf = (path: string): Tier => tiers.find(tier => path.endsWith(`.${tier}.test.ts`)) ?? 'fast'
 
-export const testFiles = (): string[] => globSync('test/**/*.test.ts').sort()
+export const testFiles = (): string[] => globSync('test/**/*.test.ts').map(path => path.replaceAll('\\', '/')).sort()

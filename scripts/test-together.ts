@@ -5,6 +5,7 @@
 import { registerHooks } from 'node:module'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
+import { cpuSecondsWithChildren } from './test-cpu.ts'
 
 // Before tap loads: it puts the arguments into the name of each `t.testdir()`, which may have only 255 bytes.
 const files = process.argv.splice(2)
@@ -24,12 +25,13 @@ registerHooks({
       : nextResolve(specifier, context)
 })
 
+let counted = 0
 for (const file of files) {
   root.test(file, async subtest => {
-    const before = process.cpuUsage()
     subtest.teardown(() => {
-      const { user, system } = process.cpuUsage(before)
-      root.comment(`cpu ${(user + system) / 1e6} ${file}`)
+      const total = cpuSecondsWithChildren()
+      root.comment(`cpu ${total - counted} ${file}`)
+      counted = total
     })
     current = subtest
     await import(pathToFileURL(file).href)

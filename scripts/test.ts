@@ -5,26 +5,26 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { useCurrentBuild } from './build/current.mjs'
+import { costTable } from './test-costs.ts'
 import { planTests, readDurations, saveDurations } from './test-plan.ts'
 import { runTests } from './test-run.ts'
+import { maySkip } from './test-skips.ts'
 import { isTier, testFiles, tierOf, tiers } from './test-tiers.ts'
 
 // Three times what a slow, busy machine needs: only what hangs meets them.
 const minutesMax = { file: 20, run: 70 }
 const minuteMs = 60_000
-/** A fast file above this is named, but does not fail: times depend on the machine. */
-const fastCpuSecondsMax = 5
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     tier: { type: 'string', default: 'fast' },
-    // One more than there are cores, as many files wait for timers.
-    jobs: { type: 'string', default: String(availableParallelism() + 1) }
+    jobs: { type: 'string' }
   }
 })
 const chosenTiers = values.tier.split(',')
-const jobs = Number(values.jobs)
+// One more than there are cores, as many files wait for timers.
+const jobs = Number(values.jobs ?? availableParallelism() + 1)
 if (!chosenTiers.every(isTier)) throw new Error(`--tier takes one or more of ${tiers.join(',')}`)
 if (!Number.isInteger(jobs) || jobs < 1) throw new Error('--jobs takes the number of files that run at the same time')
 
@@ -35,17 +35,14 @@ const units = positionals.length > 0
   : planTests(testFiles().filter(path => chosenTiers.includes(tierOf(path))), durations)
 const { passed, failed, seconds, cpuSeconds } = await runTests(units, {
   jobs,
+  jobsMax: values.jobs === undefined ? 2 * jobs : jobs,
+  maySkip,
   fileMsMax: minutesMax.file * minuteMs,
   runMsMax: minutesMax.run * minuteMs,
   print: line => console.log(line)
 })
 saveDurations(new Map([...durations, ...seconds]))
-for (const [file, used] of [...cpuSeconds].sort(([, a], [, b]) => b - a)) {
-  if (used > fastCpuSecondsMax) console.log(`slow    ${file}  ${used.toFixed(1)} s of CPU, above ${fastCpuSecondsMax}`)
-}
-if (cpuSeconds.size > 0) {
-  console.log(`The fast files took ${cpuSeconds.values().reduce((sum, used) => sum + used).toFixed(0)} s of CPU.`)
-}
+if (positionals.length === 0) console.log(costTable({ seconds, cpuSeconds }).join('\n'))
 if (passed + failed === 0) console.log('No test ran.')
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1
 console.log(`${passed} passed, ${failed} failed`)

@@ -232,7 +232,7 @@ t.test('output that cannot be written is a failure; a reader that has enough is 
 })
 
 t.test('the address of a broker on ::1 can be used as it is printed', {
-  skip: !Object.values(networkInterfaces()).flat().some(at => at?.address === '::1')
+  skip: !Object.values(networkInterfaces()).flat().some(at => at?.address === '::1') && 'there is no IPv6'
 }, async t => {
   const local = await startBroker({ dataDir: 'memory', port: 0, bindAddr: '::1', loggingLevel: 'error' })
   t.teardown(() => local.close())

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { planTests } from '../../scripts/test-plan.ts'
 
-t.test('fast files of one folder share a process, unless they change it; long ones start first', async t => {
+t.test('files of one folder and tier share a process, unless they change it; long ones start first', async t => {
   const texts: Readonly<Record<string, string>> = {
     'test/log/a.test.ts': 'a process ends',
     'test/log/b.test.ts': "process.chdir('..')",
@@ -14,10 +14,10 @@ t.test('fast files of one folder share a process, unless they change it; long on
   t.same(planTests(Object.keys(texts), new Map([['test/raft/g.test.ts', 30]]), file => texts[file]!), [
     'test/log/f.deep.test.ts',
     ['test/raft/g.test.ts'],
-    'test/log/e.integration.test.ts',
+    ['test/log/e.integration.test.ts'],
     ['test/log/a.test.ts', 'test/log/files/d.test.ts'],
-    ['test/log/b.test.ts'],
-    ['test/log/c.test.ts']
+    'test/log/b.test.ts',
+    'test/log/c.test.ts'
   ])
 })
 

@@ -1,6 +1,8 @@
 import { join } from 'node:path'
 import { mock } from 'node:test'
 import t, { type Test } from 'tap'
+import { costTable } from '../../scripts/test-costs.ts'
+import { maySkip } from '../../scripts/test-skips.ts'
 import { runTests, type RunResult } from '../../scripts/test-run.ts'
 
 const passes = "import t from 'tap'\nt.ok(true, 'fine')\n"
@@ -116,4 +118,31 @@ t.test('a run that reaches its limit says what was cut, as one failure', async t
     'stopped hangs.ts',
     'CUT: the run reached its limit of 60 minutes; stopped: hangs.ts; not run: 2 of 3 files'
   ])
+})
+
+t.test('CI fails on an unlisted skip and on uncaught errors, and counts the CPU time of children', async t => {
+  const spin = 'while (process.cpuUsage().user < 300000);'
+  const later = (code: string): string =>
+    `${passes}t.test('a', t => { setTimeout(() => { ${code} }); setTimeout(() => t.end(), 50) })`
+  const files = {
+    'unlisted.ts': `${passes}t.test('old data', { skip: 'the clone is shallow' }, () => {})`,
+    'throws.ts': later("throw new Error('thrown on purpose')"),
+    'rejects.ts': later("Promise.reject(new Error('rejected on purpose'))"),
+    'listed.ts': `${passes}t.test('a full disk', { skip: 'no mount namespaces' }, () => {})
+      process.getBuiltinModule('child_process').execFileSync(process.execPath, ['-e', '${spin}'])`
+  }
+  const folder = t.testdir(files)
+  const paths = Object.keys(files).map(name => join(folder, name))
+  const lines: string[] = []
+  const result = await runTests(paths, {
+    ...limits,
+    jobs: 1,
+    print: line => lines.push(line),
+    maySkip: reason => maySkip(reason, { CI: 'true' })
+  })
+  t.same(paths.map(path => lines.some(line => line.startsWith(`ok      ${path}`))), [false, false, false, true])
+  t.match(lines[0], 'does not list the reason "the clone is shallow"')
+  t.ok(maySkip('the clone is shallow', {}), 'outside CI any skip is allowed')
+  t.ok(result.cpuSeconds.get(paths[3]!)! >= 0.3)
+  t.match(costTable(result).slice(-2), [/\d {2}fast: 4 files$/, /\d {2}all files$/])
 })
