@@ -91,7 +91,7 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
     console.log(`${file} is written and listed in src/protocol/apis.ts. What is left:
   1. its fields, and since when it is flexible
   2. frames written by hand, in test/protocol/golden/frames.ts
-  3. node test/protocol/golden.test.ts --rewrite
+  3. node test/protocol/golden.integration.test.ts --rewrite
   4. its handler, in src/net/kafka/routes.ts
   5. npm run docs protocol`)
   }

@@ -117,7 +117,7 @@ export function openSocket (handle: unknown, read: ReadInto, ended?: () => void)
 /** Wraps a raw handle in a socket. */
 export function tcpSocket (handle: unknown, read: ReadInto, ended?: () => void): net.Socket {
   // Passing `handle` with `onread` makes an accepted socket read into our own buffer. Node documents `onread` only for
-  // outgoing connections, so test/net/connection.test.ts checks that this still works.
+  // outgoing connections, so test/net/connection.integration.test.ts checks that this still works.
   const socket = new net.Socket(
     { handle, onread: read, allowHalfOpen: ended !== undefined } as unknown as net.SocketConstructorOpts
   )

@@ -33,15 +33,15 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
     const bindPort = await freePort()
     t.equal((await openClient(t, await openBroker(t, { port: undefined, bindPort }))).socket.remotePort, bindPort)
   },
-  data_dir: 'test/broker/settings.test.ts',
+  data_dir: 'test/broker/settings.integration.test.ts',
   log_dir: async t => t.match(await linesOf(t, 'ringmq.log', folder => ({ logDir: folder })), 'RingMQ is ready'),
   raft_addr: 'test/broker/brokers.ts',
   enable_follower_read: 'test/net/kafka/requests/follower-read.test.ts',
 
-  'raft.rtt_millisecond': 'test/sim/raft-settings.test.ts',
-  'raft.heartbeat_rtt': 'test/sim/raft-settings.test.ts',
-  'raft.election_rtt': 'test/sim/raft-settings.test.ts',
-  'raft.check_quorum': 'test/sim/raft-settings.test.ts',
+  'raft.rtt_millisecond': 'test/sim/raft-settings.integration.test.ts',
+  'raft.heartbeat_rtt': 'test/sim/raft-settings.integration.test.ts',
+  'raft.election_rtt': 'test/sim/raft-settings.integration.test.ts',
+  'raft.check_quorum': 'test/sim/raft-settings.integration.test.ts',
   'raft.snapshot_entries': async t => await writesSnapshots(t, { raftSnapshotEntries: 3 }),
   'raft.controller_snapshot_freq': async t => await writesSnapshots(t, { raftControllerSnapshotFreq: 3 }),
   'raft.compaction_overhead': 'test/broker/metadata-snapshots.integration.test.ts',
@@ -50,10 +50,10 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
 
   'discovery.type': 'test/discovery/etcd-server.integration.test.ts',
   'discovery.endpoints': 'test/discovery/etcd-server.integration.test.ts',
-  'discovery.timeout': 'test/discovery/listed-brokers.test.ts',
+  'discovery.timeout': 'test/discovery/listed-brokers.integration.test.ts',
 
   'performance.max_batch_size': 'unused',
-  'performance.max_batch_bytes': 'test/sim/raft-settings.test.ts',
+  'performance.max_batch_bytes': 'test/sim/raft-settings.integration.test.ts',
   'performance.batch_timeout': 'unused',
   'performance.write_cache_size': async t => {
     t.ok(await readNewest(t, { performanceWriteCacheBytes: '1MiB' }) > 0)
@@ -73,9 +73,9 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
   compression_enabled: 'test/broker/topic-compression.test.ts',
   compression_type: 'test/broker/topic-compression.test.ts',
   compression_threshold: 'test/broker/topic-compression.test.ts',
-  deduplication_enabled: 'test/broker/deduplication.test.ts',
-  deduplication_ttl: 'test/broker/deduplication.test.ts',
-  deduplication_max_size: 'test/broker/deduplication.test.ts',
+  deduplication_enabled: 'test/broker/deduplication.integration.test.ts',
+  deduplication_ttl: 'test/broker/deduplication.integration.test.ts',
+  deduplication_max_size: 'test/broker/deduplication.integration.test.ts',
 
   'logging.level': async t => {
     t.match(
