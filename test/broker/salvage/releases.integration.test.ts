@@ -8,7 +8,7 @@ import { journalsAtOnce } from '../../compat/0727fdaa/journals.ts'
 import { checkLimits, checkWorkflows } from '../../compat/0727fdaa/workflows.ts'
 import * as earlier from '../../compat/50de253/contents.ts'
 import { Archive } from '../../compat/kit/archive.ts'
-import { type Contents, type Holds, prefixes } from '../../compat/kit/copies.ts'
+import { type Holds, lasting, prefixes } from '../../compat/kit/copies.ts'
 import { install } from '../../compat/kit/installation.ts'
 import { setDate } from '../../compat/shifted-date.ts'
 import { Clients, readStored, type StoredTopic } from '../../compat/stored.ts'
@@ -21,14 +21,6 @@ t.setTimeout(600_000)
 const compat = join(import.meta.dirname, '../../compat')
 // The restored cluster gets a new security folder. Its certificates are issued before a test moves the date.
 const security = await securityFolder(t)
-
-/** A restore into one broker changes the number of replicas, empties the groups and ends the transactions. */
-function lasting (contents: Contents): unknown {
-  const changing = ['replicas', 'members', 'assignor', 'transactions', 'committed']
-  return JSON.parse(JSON.stringify(contents, function (key, value) {
-    return changing.includes(key) || (key === 'state' && 'members' in this) ? undefined : value
-  }))
-}
 
 t.test('0.1.0', async t => {
   const site = await Site.open(t)

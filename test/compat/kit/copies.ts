@@ -16,7 +16,10 @@ import { longSilence, type Threshold, withThresholds } from './thresholds.ts'
 export const prefixes = ['early', 'late'] as const
 export type Prefix = typeof prefixes[number]
 
-export interface Contents { readonly groups: object, readonly [part: string]: unknown }
+export interface Contents {
+  readonly groups: Readonly<Record<string, { readonly state: string }>>
+  readonly [part: string]: unknown
+}
 
 /** The notes beside a release's folders. */
 export interface Holds<Handles> {
@@ -41,6 +44,8 @@ export interface Writing<Handles> {
   readonly root: string
   /** They make the release write at once the files that it otherwise writes only for a large log. */
   readonly thresholds: readonly Threshold[]
+  /** False if the release derives from its election timeout how long a peer may be silent. */
+  readonly hasFixedSilence?: boolean
   readonly store: (clients: Clients, prefix: Prefix) => Promise<Handles>
   readonly readContents: ReadContents<Handles>
 }
@@ -53,11 +58,12 @@ const twoDaysMs = 2 * 86_400_000
 
 /** Starts the release's brokers and stores both copies. The brokers go on running. */
 export async function storeCopies<Handles> (
-  t: Test, brokers: Installation, { root, thresholds, store, readContents }: Writing<Handles>
+  t: Test, brokers: Installation, { root, thresholds, hasFixedSilence = true, store, readContents }: Writing<Handles>
 ): Promise<Holds<Handles>> {
   const [release, roots] = [await importPackage(root), brokers.cluster.nodes.map(() => root)]
+  const silence = hasFixedSilence ? [longSilence] : []
   const storeCopy = async (prefix: Prefix, thresholds: readonly Threshold[], env = {}): Promise<Handles> => {
-    await brokers.start({ roots, env: { ...env, ...longTimeouts, ...withThresholds([longSilence, ...thresholds]) } })
+    await brokers.start({ roots, env: { ...env, ...longTimeouts, ...withThresholds([...silence, ...thresholds]) } })
     await using clients = await brokers.connect(release)
     return await store(clients, prefix)
   }
@@ -78,14 +84,32 @@ export type Roots = readonly [string[], string[]]
 export interface Reading<Handles> {
   readonly holds: Holds<Handles>
   readonly readContents: ReadContents<Handles>
+  /** Runs before the checks, while the brokers hold only what the release stored. */
+  readonly first?: (t: Test, clients: Clients) => Promise<void>
   readonly atOnce: Checks<Handles>
   readonly twoDaysLater: Checks<Handles>
   readonly roots?: Roots | undefined
 }
 
+/** A restore into one broker changes the number of replicas, empties the groups and ends the transactions. */
+export function lasting (contents: Contents): unknown {
+  const changing = ['replicas', 'members', 'assignor', 'transactions', 'committed']
+  return JSON.parse(JSON.stringify(contents, function (key, value) {
+    return changing.includes(key) || (key === 'state' && 'members' in this) ? undefined : value
+  }))
+}
+
+/** The checks use different topics and groups, so they run at the same time. */
+export function runChecks<Handles> (t: Test, checks: Checks<Handles>, copies: ReadonlyArray<Copy<Handles>>): void {
+  t.jobs = copies.length * Object.keys(checks).length
+  for (const copy of copies) {
+    for (const [name, run] of Object.entries(checks)) t.test(`${copy.prefix}: ${name}`, async t => await run(t, copy))
+  }
+}
+
 /** Runs brokers whose folders hold both copies, at both dates. */
 export async function checkCopies<Handles> (
-  t: Test, brokers: Installation, { holds, readContents, atOnce, twoDaysLater, roots }: Reading<Handles>
+  t: Test, brokers: Installation, { holds, readContents, first, atOnce, twoDaysLater, roots }: Reading<Handles>
 ): Promise<void> {
   const start = async (t: Test, ageMs: number, roots: string[] | undefined): Promise<Clients> => {
     // With the usual timeout, a busy machine spends most of the test in elections.
@@ -94,25 +118,20 @@ export async function checkCopies<Handles> (
     t.teardown(clients[Symbol.asyncDispose])
     return clients
   }
-  /** The checks use different topics and groups, so they run at the same time. */
-  const check = (t: Test, checks: Checks<Handles>, clients: Clients): void => {
-    t.jobs = prefixes.length * Object.keys(checks).length
-    for (const prefix of prefixes) {
-      for (const [name, run] of Object.entries(checks)) {
-        t.test(`${prefix}: ${name}`, async t => await run(t, { ...clients, prefix, handles: holds.handles[prefix] }))
-      }
-    }
-  }
+  const check = (t: Test, checks: Checks<Handles>, clients: Clients): void =>
+    runChecks(t, checks, prefixes.map(prefix => ({ ...clients, prefix, handles: holds.handles[prefix] })))
 
   await t.test('a minute later', async t => {
     const clients = await start(t, 60_000, roots?.[0])
     let contents = holds.contents
-    // As in Kafka, the list of groups leaves out those whose partition is between two leaders.
+    // As in Kafka, the list of groups leaves out those whose partition is between two leaders. A KIP-848 group
+    // is in another state until its new coordinator has computed the assignment.
     await until(async () => {
       contents = await readContents(clients, holds.handles)
-      return Object.keys(holds.contents.groups).every(group => group in contents.groups)
-    }, 'all groups are listed')
+      return Object.entries(holds.contents.groups).every(([name, { state }]) => contents.groups[name]?.state === state)
+    }, 'all groups are listed in their stored states')
     t.strictSame(contents, holds.contents, 'all is as the release saw it')
+    await first?.(t, clients)
     check(t, atOnce, clients)
   })
   await brokers.stop()

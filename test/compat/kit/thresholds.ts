@@ -8,7 +8,7 @@ export type Threshold = readonly [file: string, usual: string, changed: string]
 
 export const quickRetention: Threshold = ['/src/actors/partition/maintenance.ts', 'checkMs: 30_000', 'checkMs: 1000']
 
-/** On a busy machine, brokers would otherwise take each other for dead. No setting of the releases changes this. */
+/** On a busy machine, brokers would otherwise take each other for dead. Up to 0727fdaa, no setting changes this. */
 export const longSilence: Threshold = ['/liveness.ts', 'silentMsMax = 500', 'silentMsMax = 10_000']
 
 const variable = 'TEST_THRESHOLDS'
