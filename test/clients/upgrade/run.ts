@@ -2,17 +2,25 @@
  * The rolling upgrade with consumers of Java, librdkafka, franz-go, kafkajs and both SDKs. Four rounds cover all
  * variants.
  *
- * `npm run trial upgrade -- [--rounds 0,1,2,3] [--short]`
+ * `npm run trial upgrade -- [--from be458845|0727fdaa] [--rounds 0,1,2,3] [--short]`
  */
 import { parseArgs } from 'node:util'
 import t from 'tap'
+import * as version2 from '../../compat/0727fdaa/release.ts'
+import * as version3 from '../../compat/be458845/release.ts'
 import { clients } from '../clients.ts'
 import { upgradeTrial } from './trial.ts'
 
 const { values } = parseArgs({
-  options: { rounds: { type: 'string', default: '0,1,2,3' }, short: { type: 'boolean', default: false } }
+  options: {
+    from: { type: 'string', default: 'be458845' },
+    rounds: { type: 'string', default: '0,1,2,3' },
+    short: { type: 'boolean', default: false }
+  }
 })
 if (!/^\d+(,\d+)*$/.test(values.rounds)) throw new Error(`--rounds ${values.rounds}: it must be a list such as 0,1`)
+const release = { be458845: version3, '0727fdaa': version2 }[values.from]?.openRelease()
+if (release === undefined) throw new Error(`--from ${values.from}: it must be be458845 or 0727fdaa`)
 const rounds = values.rounds.split(',').map(Number)
 const chosen = clients.filter(({ name }) => ['java', 'confluent-kafka', 'franz-go', 'kafkajs'].includes(name))
 
@@ -20,5 +28,9 @@ const timeout = 1_800_000
 t.setTimeout(rounds.length * timeout)
 await Promise.all(chosen.map(async client => await client.prepare()))
 for (const round of rounds) {
-  await t.test(`round ${round}`, { timeout }, t => upgradeTrial(t, { clients: chosen, round, isShort: values.short }))
+  await t.test(
+    `round ${round}`,
+    { timeout },
+    t => upgradeTrial(t, { release, clients: chosen, round, isShort: values.short })
+  )
 }

@@ -1,6 +1,6 @@
 /** A short round of `npm run trial upgrade`, with the clients that need only Node.js. */
 import t from 'tap'
-import { withoutRelease } from '../../compat/0727fdaa/release.ts'
+import { openRelease, withoutRelease } from '../../compat/0727fdaa/release.ts'
 import { firstSeed } from '../../seeds.ts'
 import { kafkaJs } from '../kafkajs.ts'
 import { upgradeTrial } from './trial.ts'
@@ -8,5 +8,5 @@ import { upgradeTrial } from './trial.ts'
 t.setTimeout(600_000)
 
 t.test('consumers wait through a rolling upgrade', { skip: withoutRelease }, async t => {
-  await upgradeTrial(t, { clients: [kafkaJs], round: firstSeed, isShort: true })
+  await upgradeTrial(t, { release: openRelease(), clients: [kafkaJs], round: firstSeed, isShort: true })
 })

@@ -1,6 +1,6 @@
 /**
- * Three brokers of 0727fdaa are upgraded one at a time while consumers wait. The upgrade lowers the end offsets of
- * partitions that end with hidden batches, and no consumer may skip or repeat a message because of that.
+ * Three brokers of a release are upgraded one at a time while consumers wait, and no consumer may skip or repeat a
+ * message. The upgrade from 0727fdaa lowers the end offsets of partitions that end with hidden batches.
  *
  * Each client has four groups: one that always runs and one that stops and resumes, on a topic that keeps its messages
  * and on one that retention empties. A new message would conceal a wrong offset, so the partitions rest for different
@@ -8,9 +8,8 @@
  */
 import type { Test } from 'tap'
 import { projectRoot } from '../../../bench/harness.ts'
-import { featureRange } from '../../../src/base/versions.ts'
+import { featureRange, visibleOffsetsLevel } from '../../../src/base/versions.ts'
 import { ClusterClient, sleep } from '../../cluster/cluster-client.ts'
-import { openRelease } from '../../compat/0727fdaa/release.ts'
 import { importPackage } from '../../compat/kit/installation.ts'
 import { commit, fetchAt, levelsOf } from '../../compat/kit/offsets.ts'
 import { longSilence, quickRetention, withThresholds } from '../../compat/kit/thresholds.ts'
@@ -20,6 +19,8 @@ import { sdkOf } from './sdk.ts'
 import { endings, Topic } from './topic.ts'
 
 export interface TrialOptions {
+  /** The release's checkout, and its highest feature level. */
+  readonly release: { readonly root: string, readonly level: number }
   /** The SDKs of both versions take part too. */
   readonly clients: readonly GroupClient[]
   /** Rounds differ in the groups' isolation levels, the partitions' endings and the time of retention. */
@@ -36,15 +37,16 @@ async function each<T> (items: readonly T[], act: (item: T) => Promise<unknown>)
   await Promise.all(items.map(act))
 }
 
-export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialOptions): Promise<void> {
-  const release = openRelease()
+export async function upgradeTrial (t: Test, { release, clients, round, isShort }: TrialOptions): Promise<void> {
+  const endsFall = release.level < visibleOffsetsLevel
+  const silence = endsFall ? [longSilence] : []
   const roots = [release.root, release.root, release.root]
   const cluster = await prepareCluster(t, roots.length, {
     // A stopping broker hands its partitions over, so short timeouts would only cause elections on a busy machine.
     flags: [...sizeFlags(isShort), '--raft-rtt-millisecond', '200'],
     each: index => ({
       root: roots[index]!,
-      env: isShort ? withThresholds([quickRetention, ...roots[index] === release.root ? [longSilence] : []]) : {}
+      env: isShort ? withThresholds([quickRetention, ...roots[index] === release.root ? silence : []]) : {}
     })
   })
   const brokers = cluster.addresses
@@ -93,7 +95,7 @@ export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialO
       await group.stop()
     })
   /**
-   * The release's retention moves the start past hidden batches, and its brokers then reject the offsets before them.
+   * In 0727fdaa, retention moves the start past hidden batches, and its brokers then reject the offsets before them.
    * That affects kafkajs even while it runs, because it returns to its committed offsets after each leader change. It
    * commits the offsets of hidden batches only together with a message, of any partition.
    */
@@ -141,7 +143,7 @@ export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialO
 
   for (const { index, name } of cluster.nodes) {
     const isLast = index === roots.length - 1
-    if (isLast) {
+    if (isLast && endsFall) {
       const { end } = (await kept.bounds()).find(({ end }, partition) => end > kept.ends[partition]!) ?? {}
       t.ok(end, 'until the level rises, end offsets include hidden batches')
     }
@@ -169,7 +171,7 @@ export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialO
     return true
   })
   t.pass(`the cluster is at level ${featureRange.max}`)
-  // The release's retention moves the start past hidden batches, and so past stopped groups that have read everything.
+  // In 0727fdaa, retention moves the start past hidden batches, and so past stopped groups that have read everything.
   // They move to the start that one leader reports now, which must stay valid under all others.
   for (const [partition, { start }] of (await expiring.bounds()).entries()) {
     expiring.ends[partition] = Math.max(start, expiring.ends[partition]!)
