@@ -63,6 +63,21 @@ t.test('a touch and a repeated claim give the whole TTR from their response on',
   await jobs.done()
 })
 
+t.test('a claim that a retry replaces gets a retriable error, and the retry gets the job', async t => {
+  const jobs = await setUp()
+  const id = await jobs.put('x')
+  const commit = await jobs.holdCommits()
+  const claim = jobs.claimRequest()
+  const [first, second] = [jobs.send(claim), jobs.send(claim)]
+  await jobs.cluster.run(100)
+  t.same([first()?.errorCode, second()], [ErrorCode.NOT_LEADER_OR_FOLLOWER, undefined])
+  await commit()
+  await jobs.cluster.until(() => second() !== undefined, 'the job')
+  t.match(second().jobs, [{ id, attempts: 1 }])
+  t.match(await jobs.call(claim), { jobs: [{ id, attempts: 1 }] })
+  await jobs.done()
+})
+
 t.test('no job of a claim runs out of time while the claim waits for its other jobs', async t => {
   const jobs = await setUp()
   await jobs.put('on disk', { ttrMs: 500 })

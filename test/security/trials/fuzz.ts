@@ -31,7 +31,6 @@ class Tally {
   read = 0
   opened = 0
   closed = 0
-  abandoned = 0
 
   constructor (kind: Kind, due: number) {
     this.kind = kind
@@ -57,6 +56,7 @@ export async function fuzz (t: Test, { isShort, inputs, seed }: FuzzOptions): Pr
   const pageBefore = await target.metrics()
   const cpuBefore = cpuSeconds(target.cluster)
   const entries: string[] = []
+  const unanswered: string[] = []
   const memoryMiB: number[] = []
   let logins = 0
   let hasExited = false
@@ -87,7 +87,10 @@ export async function fuzz (t: Test, { isShort, inputs, seed }: FuzzOptions): Pr
     })
     for (const wire of wires) {
       if (wire.received.includes(privateText)) entered('a response has the private text')
-      if (wire.isAbandoned) tally.abandoned++
+      if (wire.isAbandoned) {
+        const input = Buffer.from(wire.unanswered ?? []).toString('hex', 0, 100)
+        unanswered.push(`${tally.kind.name}, connection ${number}: ${input}`)
+      }
       wire.socket.destroy()
     }
     tally.closed++
@@ -107,9 +110,9 @@ export async function fuzz (t: Test, { isShort, inputs, seed }: FuzzOptions): Pr
 
   const page = await target.metrics()
   const grown = (name: string): number => metricIn(page, name) - metricIn(pageBefore, name)
-  for (const { kind, read, opened, abandoned, outcomes } of tallies) {
+  for (const { kind, read, opened, outcomes } of tallies) {
     const parts = [...outcomes].sort().map(([outcome, count]) => `${outcome}: ${count}`).join(', ')
-    t.comment(`${kind.name}: ${read} inputs (${parts}) on ${opened} connections, ${abandoned} of them abandoned`)
+    t.comment(`${kind.name}: ${read} inputs (${parts}) on ${opened} connections`)
   }
   t.comment(`seed ${seed}: ${total()} inputs in ${Math.round(cpuSeconds(target.cluster) - cpuBefore)} CPU-seconds`)
   const counters = ['requests_total', 'malformed_frames_total', 'logins_total', 'tls_rejections_total']
@@ -127,7 +130,9 @@ export async function fuzz (t: Test, { isShort, inputs, seed }: FuzzOptions): Pr
   t.ok(grown('logins_total{outcome="accepted"}') <= logins, 'only valid credentials were accepted')
   t.same(await guardedState(target), stateBefore, 'nothing has changed without a right')
   await until(async () => metricIn(await target.metrics(), 'connections') <= 1, 'all connections are closed')
+  // The remaining checks need a machine that is not overloaded.
   if (isShort) return
+  t.same(unanswered.slice(0, 10), [], 'every input got a response, or its connection was closed')
   const peak = (from: number, to: number): number => Math.max(...memoryMiB.slice(from, to))
   t.ok(peak(memorySamples / 2, Infinity) <= growthMax * peak(0, memorySamples / 2), 'memory stays flat')
 }

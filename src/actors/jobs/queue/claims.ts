@@ -266,7 +266,9 @@ export class Claims {
       return true
     }
     if (open !== undefined) {
-      this.#open.delete(open.request)
+      // The replaced request would block its connection until its deadline. Its sender may still want the jobs, if an
+      // older attempt has arrived late, and all senders retry this error with the same token.
+      this.#respond(open.request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
       open.request = request
       open.isAbandoned = false
       return true

@@ -1,13 +1,18 @@
 /** A connection of the fuzzer, which keeps all that the broker sends. */
 import type { Socket } from 'node:net'
 
-/** Some inputs rightly make the broker wait. The fuzzer then moves on, and does not count what got no response. */
-const silenceMsMax = 5000
+/**
+ * The fuzzer gives up after this much silence. It is longer than the broker waits for a login or for the rest of an
+ * HTTP request, and shorter than the deadline that would hide a request which an actor has dropped.
+ */
+const silenceMsMax = 20_000
 
 export class Wire {
   readonly socket: Socket
   /** Whether the fuzzer gave up. Otherwise a closed connection was closed by the broker. */
   isAbandoned = false
+  /** The first input that has no response yet. */
+  unanswered: Uint8Array | undefined
   #chunks: Buffer[] = []
   #isClosed = false
   #changed = (): void => {}
@@ -47,12 +52,15 @@ export class Wire {
     const before = this.frames.length
     if (!this.#isClosed) this.socket.write(Buffer.concat(frames))
     await this.#until(() => this.frames.length >= before + frames.length)
-    return this.frames.slice(before)
+    const responses = this.frames.slice(before)
+    this.unanswered ??= frames[responses.length]
+    return responses
   }
 
   /** Sends the last bytes, and returns whether the broker then closed the connection. */
   async finish (bytes: Uint8Array): Promise<boolean> {
     if (this.#isClosed) return false
+    this.unanswered = bytes
     this.socket.end(bytes)
     await this.#until(() => false)
     return !this.isAbandoned
@@ -61,6 +69,7 @@ export class Wire {
   /** As {@link finish}, but this side stays open, because an HTTP server would drop the request otherwise. */
   async request (bytes: Uint8Array): Promise<boolean> {
     if (this.#isClosed) return false
+    this.unanswered = bytes
     this.socket.write(bytes)
     await this.#until(() => false)
     return !this.isAbandoned
