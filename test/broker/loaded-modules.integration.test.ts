@@ -18,6 +18,12 @@ const security = new RegExp([
   '/src/broker/security/(reactor-security|open-(tls|logins|audit)|security-files-watch|token-keys-watch)\\.ts'
 ].join('|'))
 
+/** Adds the source files to a file of the build, in which a comment names each of them. */
+const withSources = (url: string): string[] =>
+  url.includes('/dist/') && !url.includes('/node_modules/')
+    ? [url, ...Array.from(readFileSync(new URL(url), 'utf8').matchAll(/^\/\/ (src\/.+)/gm), ([, path]) => `/${path}`)]
+    : [url]
+
 t.test('a standalone broker with security off', async t => {
   const folder = await temporaryFolder(t)
   const broker = await startRingmq({
@@ -36,7 +42,7 @@ t.test('a standalone broker with security off', async t => {
     const paths = ['0', '1', '2'].map(thread => join(folder, thread))
     const read = (path: string): { atMs: number, modules: string[] } => JSON.parse(readFileSync(path, 'utf8'))
     await until(() => paths.every(path => existsSync(path) && read(path).atMs > sinceMs))
-    return paths.map(path => read(path).modules.filter(name => pattern.test(name)))
+    return paths.map(path => read(path).modules.flatMap(withSources).filter(name => pattern.test(name)))
   }
   const threadsWith = async (pattern: RegExp): Promise<boolean[]> =>
     (await loaded(pattern)).map(modules => modules.length > 0)
@@ -58,6 +64,9 @@ t.test('a standalone broker with security off', async t => {
   t.same(await loaded(unusedConsole), [[], [], []], 'loads nothing for a console that is not used')
   t.same(await threadsWith(/jobs-server\.ts/), [false, false, true], "the job queue's thread serves no job clients")
 
+  for (const files of await loaded(/\/dist\/bundles\//)) t.ok(files.length <= 30, `${files.length} files of bundles`)
+
   t.same(await admin.listUsers(), [], 'serves a security request')
   t.match((await loaded(security)).flat().join(), /lazy-routes/, 'and loads its handler then')
+  for (const sources of await loaded(/^\/src\//)) t.same(sources, [...new Set(sources)], 'loads no module twice')
 })

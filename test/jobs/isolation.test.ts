@@ -1,4 +1,4 @@
-/** The limits of isolating a stalled job. What tasks do with it is in task.test.ts. */
+/** The limits of isolating a stalled job. What tasks do with it is in task.integration.test.ts. */
 import t from 'tap'
 import { Isolation } from '../../src/jobs/tasks/isolation.ts'
 import { VirtualClock } from './virtual-clock.ts'

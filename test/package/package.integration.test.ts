@@ -79,6 +79,19 @@ t.test('it contains the manual and the other files that its README links to', as
   t.strictSame(paths.filter(path => !existsSync(join(installed, path))), [])
 })
 
+t.test('a checkout builds once for each state of its sources, and never runs a stale build', async t => {
+  const version = async () =>
+    await run(process.execPath, ['scripts/ringmq.mjs', '--version'], { cwd: sources, env: environment })
+  t.match(await version(), { stdout: /^\d+\.\d+/, stderr: /^$/ })
+  writeFileSync(join(sources, 'src/base/assert.ts'), 'export const = 1')
+  await t.rejects(version(), { code: 1, stdout: /^$/, stderr: /is built again[^]*assert\.ts/ })
+})
+
+t.test("Node's require and import share one copy", async t => {
+  const text = "import('ringmq').then(({ RingMQ }) => console.log(RingMQ === require('ringmq/client').RingMQ))"
+  t.strictSame(await program('both.cjs', text), { code: 0, output: 'true\n' })
+})
+
 t.test('ES modules and CommonJS import it, and a start in memory says nothing', async t => {
   const right = { code: 0, output: 'ok\nwaiting\ntrue\n' }
   t.strictSame(await program('module.mjs', `import { ConfigError, RingMQ, startBroker } from 'ringmq'\n${use}`), right)

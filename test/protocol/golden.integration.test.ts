@@ -92,8 +92,9 @@ function fails (run: () => unknown): boolean {
 
 /**
  * One line a message: API, version, side, sample, bytes. The bytes of versions that Apache Kafka 4.3.1 speaks were read
- * by its own message classes and came out of them unchanged. `node test/protocol/golden.integration.test.ts --rewrite` writes the
- * file anew, to be reviewed as a difference.
+ * by its own message classes and came out of them unchanged.
+ * `node test/protocol/golden.integration.test.ts --rewrite`
+ * writes the file anew, to be reviewed as a difference.
  */
 t.test('all messages', t => {
   const file = join(import.meta.dirname, 'golden', 'messages.txt')
