@@ -15,9 +15,11 @@ export async function testCluster (t: Test, project: Project, node: string): Pro
   const ringmq = [node, cli]
   const run = async (line: string): Promise<string> => await project.output([...ringmq, ...line.split(' ')], asAdmin)
   const { brokers, client } = await startSecured(t, project, ringmq, 3)
+  // The first write also waits until the new cluster has settled.
+  await run('topic create kept --timeout 2m')
+  await run('produce kept lamp --timeout 2m')
   await testWorkload(t, project, [node], { client })
 
-  await run('produce kept lamp --timeout 2m')
   const login = { ...client.tls, auth: `admin:${client.sasl.password}`, agent: false }
   const [response] = await once(get(`https://${client.brokers[1]}/api/v1/topics`, login), 'response')
   t.match(await text(response as IncomingMessage), '"kept"', "the console's API responds")

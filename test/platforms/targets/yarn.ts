@@ -13,7 +13,9 @@ export const target: Target = {
     const yarn = ['node', join(await npmTools('@yarnpkg/cli-dist@4.19.0'), '@yarnpkg/cli-dist/bin/yarn.js')]
     // Yarn does not read npm's settings.
     const npmRegistryServer = (await project.output(['npm', 'config', 'get', 'registry', '--silent'])).trim()
-    project.write('.yarnrc.yml', JSON.stringify({ npmRegistryServer, globalFolder: 'store' }))
+    // As docs/reference/platforms.md advises.
+    const packageExtensions = { '@peculiar/asn1-x509@*': { dependencies: { asn1js: '^4.1.0' } } }
+    project.write('.yarnrc.yml', JSON.stringify({ npmRegistryServer, packageExtensions, globalFolder: 'store' }))
     project.write('yarn.lock', '')
     await project.output([...yarn, 'add', `ringmq@file:${await packageFile()}`])
     t.notOk(existsSync(project.path('node_modules')))
