@@ -17,7 +17,7 @@ import {
   type Values
 } from './setting.ts'
 
-export const clientCommands = [
+const clientCommands = [
   'create-topic',
   'list-topics',
   'describe-topic',

@@ -18,7 +18,7 @@ const twoTo32 = 2 ** 32
  * The header that tells consumers when a delayed message was created, in decimal milliseconds since 1970. The record's
  * own timestamp is the time of delivery.
  */
-export const createdHeader = 'ringmq-created-at'
+const createdHeader = 'ringmq-created-at'
 /** The header's name as bytes, used to replace the old header when a delivered message is delayed again. */
 export const createdName = new TextEncoder().encode(createdHeader)
 /** The maximum size of the `ringmq-created-at` header: its name, a value of up to 16 digits, and their lengths. */

@@ -88,7 +88,7 @@ for (const [name, tag] of Object.entries(columnTags)) names[tag] = name as Optio
 const holdsText = names.map(name => name! in textTags)
 
 /** @throws if this version does not know the tag */
-export function columnOf (tag: number): OptionalColumn {
+function columnOf (tag: number): OptionalColumn {
   const name = names[tag]
   if (name === undefined) throw new Error(`column ${tag} of a pending message is from a later version of RingMQ`)
   return name

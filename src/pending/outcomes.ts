@@ -5,7 +5,7 @@
 import { OffsetTable } from './offset-table.ts'
 import { copied } from '../base/collections/index-heap.ts'
 
-export const outcomesMax = 262_144
+const outcomesMax = 262_144
 const sizeMin = 64
 
 export class Outcomes {

@@ -7,9 +7,9 @@ import type { Message } from '../base/effect.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { Memory } from './rings/ring.ts'
 
-export const messagePackCode = 0
+const messagePackCode = 0
 /** The highest type code that a message codec may use. Higher codes are reserved for the runtime. */
-export const codeMax = 119
+const codeMax = 119
 
 /**
  * Payloads of at least this size use pooled buffers, because allocating and discarding a few such buffers triggers a

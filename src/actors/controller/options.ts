@@ -40,7 +40,7 @@ export interface ControllerTiming {
   readonly controllerWaitMs: number
 }
 
-export const controllerTiming: ControllerTiming = {
+const controllerTiming: ControllerTiming = {
   beatMs: 1000,
   sessionMs: 6000,
   balanceMs: 10_000,

@@ -35,7 +35,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { ClockJump } from '../timing-wheel/messages.ts'
 import type { Signals } from './signals.ts'
 
-export const unpackedBytesMax = 32 * 1024 * 1024
+const unpackedBytesMax = 32 * 1024 * 1024
 /**
  * The size limit of each appended batch. Its messages may later be copied to the end of the log together with others,
  * and the resulting batch must fit the 32 MiB limit of a message between brokers.

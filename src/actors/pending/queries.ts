@@ -40,7 +40,7 @@ import { describeGone, describeRow, statusOf } from './describe-row.ts'
 import type { Signals } from './signals.ts'
 
 const queriesMax = 1000
-export const listedMax = 1000
+const listedMax = 1000
 /** Once requests have examined this many pending messages in one event loop turn, the rest wait for the next turn. */
 const rowsPerTurnMax = 16_384
 

@@ -93,7 +93,7 @@ export const quotaNames = [
 ] as const
 
 /** Broad categories for counting the errors in responses. Errors are grouped by who has to act on them. */
-export const errorClasses = ['retriable', 'client', 'corrupt', 'too-large', 'unsupported', 'storage', 'defect'] as const
+const errorClasses = ['retriable', 'client', 'corrupt', 'too-large', 'unsupported', 'storage', 'defect'] as const
 export type ErrorClass = (typeof errorClasses)[number]
 export const errorIndex = (name: ErrorClass): number => errorClasses.indexOf(name)
 

@@ -41,7 +41,7 @@ export interface Plan {
   readonly next: Progression
 }
 
-export const noBacklog = { backlogMs: 0, freshMs: 0 } as const
+const noBacklog = { backlogMs: 0, freshMs: 0 } as const
 /** A scheduled run must be this late to indicate an outage, rather than just slow polling or a slow commit. */
 export const outageMsMin = 3000
 

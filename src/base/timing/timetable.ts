@@ -33,7 +33,7 @@ export interface Step {
 }
 
 /** If a schedule's `sinceMs` lies more than this far in the future, the clock that set it must have been wrong. */
-export const aheadMsMax = 3 * 3_600_000
+const aheadMsMax = 3 * 3_600_000
 /** Setting the clock back by more than this causes a warning, because schedules pause until the clock catches up. */
 export const skewMsMax = 5000
 export const countedTicksMax = 1000

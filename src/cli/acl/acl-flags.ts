@@ -71,7 +71,7 @@ export function patternsIn (flags: AclFlags): Pattern[] {
 
 const operations = Object.keys(Operation).filter(name => name !== 'Any') as AclOperation[]
 
-export const operationsIn = ({ operation = [] }: AclFlags): AclOperation[] =>
+const operationsIn = ({ operation = [] }: AclFlags): AclOperation[] =>
   operation.flatMap(text => text.split(',')).map(text =>
     operations.find(name => name.toLowerCase() === text.toLowerCase().replaceAll(/[\s_-]/g, '')) ??
       reject('--operation', text, operations.join(', '))

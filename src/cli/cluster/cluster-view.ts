@@ -16,7 +16,7 @@ interface Partitions {
   readonly moving: readonly Moving[]
 }
 
-export function underReplicated (placed: readonly Placed[]): Placed[] {
+function underReplicated (placed: readonly Placed[]): Placed[] {
   return placed.filter(({ replicas, inSync }) => replicas.some(id => !inSync.includes(id)))
 }
 

@@ -123,7 +123,7 @@ function warnOfField (message: object, name: string, fields: readonly string[]):
  * Whether this is a consumed message that is being forwarded. Its partition and timestamp describe its source, and are
  * ignored.
  */
-export const isPassedOn = (message: RawMessage, partitioner: Partitioner): boolean =>
+const isPassedOn = (message: RawMessage, partitioner: Partitioner): boolean =>
   'offset' in message && partitioner !== 'manual'
 
 /** Returns the partition that the program has chosen, or undefined if the producer should choose. */

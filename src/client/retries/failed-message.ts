@@ -135,7 +135,7 @@ export function letterOf (message: ConsumedMessage, names: RetryNames): DeadLett
 }
 
 /** Returns a letter's id from its position in the dead-letter topic. */
-export const letterId = ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): string =>
+const letterId = ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): string =>
   `${partition}-${offset}`
 
 /** Returns the time of a message's next attempt, or undefined if it becomes a dead letter. */

@@ -71,7 +71,7 @@ const reserving = `
 const reservingWithOptions = `${reserving}, key, keep_ms, parent, is_run, unique_id`
 const burying = 'UPDATE {jobs} SET debounce_id = NULL, wait_ms = coalesce(? + keep_failed_ms, 0) WHERE id = ?'
 
-export const stateOf = (state: RowState): NodeState => state === 'keyed' ? 'ready' : state
+const stateOf = (state: RowState): NodeState => state === 'keyed' ? 'ready' : state
 
 export class SQLiteJobs {
   /** The time of the current call. */

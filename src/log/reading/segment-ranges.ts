@@ -30,7 +30,7 @@ import type { ReadPlan } from './read-plan.ts'
 import type { OpenFile } from './segment-reading.ts'
 
 /** The minimum size for `sendfile`. For a smaller range, the extra system calls cost more than copying it. */
-export const rangeBytesMin = 64 * 1024
+const rangeBytesMin = 64 * 1024
 /**
  * `sendfile` is not used if the average batch is smaller than this, because reading all the headers would cost as much
  * as copying the batches. A few small batches, such as commit or abort records, are tolerated.

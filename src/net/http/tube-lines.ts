@@ -11,7 +11,7 @@ export interface TubeMetric {
 }
 
 /** The metrics of each tube. The counters restart from zero when another broker becomes the job queue's leader. */
-export const tubeMetrics: readonly TubeMetric[] = [
+const tubeMetrics: readonly TubeMetric[] = [
   { name: 'ready', help: 'Jobs that wait for a worker', value: ({ ready }) => ready },
   { name: 'delayed', help: 'Jobs that are not due yet', value: ({ delayed }) => delayed },
   { name: 'reserved', help: 'Jobs that a worker has reserved', value: ({ reserved }) => reserved },

@@ -49,7 +49,7 @@ import { Drop, type LinkTimer, Peers } from './peers.ts'
 import { type Identity, type Incoming, Reception, type ReceptionHost } from './reception.ts'
 import type { FrameConnection, FrameHandler, TransportListener } from './transport.ts'
 
-export { peerLimits, type PeerLimits, type PeerLinksOptions, type PeerLinksParts } from './peer-links-options.ts'
+export type { PeerLimits, PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 
 const sweepMs = 1000
 const subscribeMs = 250

@@ -22,7 +22,7 @@ export interface Password {
 export const textOf = (bytes: Uint8Array): string =>
   new TextDecoder(markedEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
 
-export const isBinary = (bytes: Buffer): boolean => bytes[0] === tags.sequence && !bytes.includes('-----BEGIN ')
+const isBinary = (bytes: Buffer): boolean => bytes[0] === tags.sequence && !bytes.includes('-----BEGIN ')
 
 export const pemOf = (label: string, der: Buffer): string =>
   `-----BEGIN ${label}-----\n${der.toString('base64').replaceAll(/.{1,64}/g, '$&\n')}-----END ${label}-----\n`

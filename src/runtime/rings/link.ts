@@ -43,7 +43,7 @@ const waitingFramesMax = 1 << 17
 const firstPieceCode = 120
 const pieceCode = 121
 const firstPieceHeaderBytes = 8
-export const actorIdBits = 24
+const actorIdBits = 24
 
 /** A frame that waits for free space in the ring. Its bytes are a copy. */
 interface WaitingFrame {

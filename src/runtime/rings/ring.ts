@@ -44,8 +44,8 @@ const referenceBytes = 8
 const warmBytes = 1 << 20
 const smallFrameBytes = 32 * 1024
 
-export const ringBytesMin = 1 << 10
-export const ringBytesMax = 1 << 30
+const ringBytesMin = 1 << 10
+const ringBytesMax = 1 << 30
 
 /**
  * Makes the shared memory of one ring.

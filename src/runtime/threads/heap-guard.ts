@@ -15,7 +15,7 @@ const shareMax = 0.8
 /** The size to which the heap of this thread may grow. */
 export const heapBytesMax = (): number => getHeapStatistics().heap_size_limit
 
-export class HeapFull extends Error {
+class HeapFull extends Error {
   override name = 'HeapFull'
   readonly code = 'RINGMQ_HEAP_FULL'
 }

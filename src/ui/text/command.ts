@@ -30,7 +30,7 @@ export function urlOf ({ path, query }: Call): string {
 }
 
 /** Quotes one word for a shell. Hidden characters become escapes, so what a user reads is what the shell runs. */
-export function shellWord (word: string): string {
+function shellWord (word: string): string {
   if (/^[\w@%+:,./-]+$/.test(word)) return word
   if (word.search(hiddenCharacters) < 0) return `'${word.replaceAll("'", "'\\''")}'`
   return `$'${word.replace(/['\\]/g, '\\$&').replace(hiddenCharacters, octal)}'`

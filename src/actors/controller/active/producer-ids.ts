@@ -9,7 +9,7 @@ import type { MetadataState } from '../metadata/state.ts'
 
 const blockSize = 1000
 /** The maximum number of requests that may wait while a new block of producer ids is being reserved. */
-export const waitersMax = 10_000
+const waitersMax = 10_000
 
 /** Durably reserves the ids below `end`, and tells `done` whether that succeeded. */
 export type ReserveIds = (end: number, done: (reserved: boolean, out: Outbox) => void, out: Outbox) => void

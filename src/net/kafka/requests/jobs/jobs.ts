@@ -99,7 +99,7 @@ const newJob = (job: RequestOf<typeof jobPut>['jobs'][number], keepsTrace: boole
     : undefined
 })
 
-export const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) => {
+const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) => {
   const { tubes, id, limit, token, maxWaitMs, endsWait } = request
   if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTubeName)))) {
     return reject(exchange, ErrorCode.INVALID_REQUEST)
