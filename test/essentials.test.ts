@@ -33,7 +33,7 @@ t.test('a job reaches a worker', async t => {
 
 t.test('another broker takes over from the leader', async t => {
   await using client = connect()
-  const { leader } = (await client.admin().describeTopic('orders')).partitions[0]!
+  const { leader } = (await client.admin().getTopicInfo('orders')).partitions[0]!
   const { name } = (await brokers.status(0)).brokers.find(({ nodeId }) => nodeId === leader)!
   await brokers.stop(Number(name.at(-1)))
   t.same(await sendAndRead('paid'), ['placed', 'paid'])

@@ -126,7 +126,7 @@ t.test('CI fails on an unlisted skip and on uncaught errors, and counts the CPU 
     `${passes}t.test('a', t => { setTimeout(() => { ${code} }); setTimeout(() => t.end(), 50) })`
   const files = {
     'unlisted.ts': `${passes}t.test('old data', { skip: 'the clone is shallow' }, () => {})`,
-    'throws.ts': later("throw new Error('thrown on purpose')"),
+    'throws.ts': later("process.getBuiltinModule('fs').closeSync(2); throw new Error('thrown on purpose')"),
     'rejects.ts': later("Promise.reject(new Error('rejected on purpose'))"),
     'listed.ts': `${passes}t.test('a full disk', { skip: 'no mount namespaces' }, () => {})
       process.getBuiltinModule('child_process').execFileSync(process.execPath, ['-e', '${spin}'])`
