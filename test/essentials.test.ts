@@ -45,5 +45,7 @@ t.test('messages and jobs survive a restart of all brokers', async t => {
   await brokers.live()
   t.same(await sendAndRead('shipped'), ['placed', 'paid', 'shipped'])
   await using client = connect()
-  t.equal(String((await client.jobs().reserve('mail'))?.body), 'reminder')
+  const job = (await client.jobs().reserve('mail'))!
+  t.equal(String(job.body), 'reminder')
+  await client.jobs().delete(job)
 })
