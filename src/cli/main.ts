@@ -28,3 +28,5 @@ process.env.MIMALLOC_ALLOW_THP ??= '0'
 const { brokerProgram, runWith } = await import('./base-program.ts')
 const program = args[0] === 'broker' ? brokerProgram() : (await import('./program.ts')).buildProgram()
 process.exitCode = await runWith(program, args)
+// The channel to a process manager such as PM2 would keep a failed or stopped broker alive, and shown as running.
+process.channel?.unref()

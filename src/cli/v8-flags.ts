@@ -1,6 +1,7 @@
 /**
  * Gives the command its V8 flags. Its first line cannot pass them, because BusyBox's `env` takes only one word there.
  */
+import { hasPreloads } from '../base/node-flags.ts'
 
 /** With that compiler on a helper thread, a process can hang when it exits: nodejs/node issue 54918. */
 const safeExit = '--no-concurrent-sparkplug'
@@ -23,8 +24,8 @@ export function applyV8Flags (isBroker: boolean): void {
 }
 
 function canRestart (): boolean {
-  // A caller that passes flags to Node.js has made its own choice, and its preloads must not run twice.
-  return process.execArgv.length === 0 &&
+  // A caller that passes flags to Node.js has made its own choice, and a preload in NODE_OPTIONS must not run twice.
+  return process.execArgv.length === 0 && !hasPreloads() &&
     // This leaves out node.exe, and programs that load or contain Node.js.
     /\/node[\w-]*$/.test(process.execPath) &&
     // A restart closes inherited descriptors, such as the channel of `fork` or the pipe of `--config <(…)`.

@@ -1,11 +1,13 @@
 /** The bundled broker: its V8 flags, its stack traces, and an installation over it while it runs. */
-import { fork, spawn } from 'node:child_process'
+import { fork, spawn, spawnSync } from 'node:child_process'
+import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { builtCommand } from '../../bench/start-command.ts'
+import { exitCode } from '../../src/cli/failure.ts'
 import { brokerV8Flags } from '../../src/cli/v8-flags.ts'
 import { RingMQ } from '../../src/client/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
@@ -54,4 +56,17 @@ t.test('a broker that a process manager has forked keeps its channel', async t =
   t.teardown(async () => await broker.end('SIGKILL'))
   await broker.until(ready)
   t.ok(broker.child.connected)
+})
+
+t.test('a broker that cannot start exits, although node:cluster listens on its channel', async t => {
+  cluster.setupPrimary({ exec: main, args: ['broker', '--threads', 'many'], execArgv: [], silent: true })
+  const worker = cluster.fork()
+  t.teardown(() => worker.process.kill('SIGKILL'))
+  t.same(await once(worker, 'exit'), [exitCode.usage, null])
+})
+
+t.test('a preload in NODE_OPTIONS runs once', async t => {
+  const env = { ...process.env, NODE_OPTIONS: "--import=data:text/javascript,console.log('preloaded')" }
+  const { stdout } = spawnSync(process.execPath, [main, 'broker', '--help'], { env, encoding: 'utf8' })
+  t.same(stdout.match(/preloaded|Usage/g), ['preloaded', 'Usage'])
 })
