@@ -13,7 +13,10 @@ export function loadLate<Code> (load: () => Promise<Code>): () => Promise<Code> 
     if (installed !== version) {
       throw new Error(`RingMQ ${installed} was installed over this running broker of version ${version}; restart it`)
     }
-    code = await load()
+    code = await load().catch((cause: NodeJS.ErrnoException) => {
+      if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
+      throw new Error(`another build was installed over this running broker; restart it: ${cause.message}`, { cause })
+    })
     return code
   }
 }

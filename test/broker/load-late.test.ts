@@ -11,7 +11,7 @@ t.test('code of another version is not loaded', async t => {
   const manifest = join(folder, 'package.json')
   const install = (version: string): void => writeFileSync(manifest, JSON.stringify({ type: 'module', version }))
   install('1.0.0')
-  for (const path of ['src/base/package-version.ts', 'src/broker/load-late.ts']) {
+  for (const path of ['src/base/package-files.ts', 'src/base/package-version.ts', 'src/broker/load-late.ts']) {
     cpSync(join(import.meta.dirname, '../..', path), join(folder, path))
   }
   const { loadLate } = await import(pathToFileURL(join(folder, 'src/broker/load-late.ts')).href) as typeof LoadLate
@@ -26,4 +26,6 @@ t.test('code of another version is not loaded', async t => {
   t.equal(await used(), 'used', 'code that is already loaded keeps working')
   install('1.0.0')
   t.equal(await unused(), 'unused', 'the same version may be installed again')
+  const replaced = loadLate(async () => await import(pathToFileURL(join(folder, 'gone.js')).href))
+  await t.rejects(replaced(), /another build was installed over this running broker; restart it/)
 })
