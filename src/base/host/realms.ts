@@ -9,7 +9,9 @@ export const { isArrayBuffer, isDate, isMap, isPromise, isUint8Array } = types
 const errorTags = ['[object Error]', '[object DOMException]']
 
 export const isError = (value: unknown): value is Error =>
-  value instanceof Error || (typeof value === 'object' && errorTags.includes(Object.prototype.toString.call(value)))
+  value instanceof Error ||
+  (typeof (value as Error | undefined)?.message === 'string' &&
+    errorTags.includes(Object.prototype.toString.call(value)))
 
 export const isErrorNamed = (value: unknown, name: string): boolean => isError(value) && value.name === name
 
