@@ -1,9 +1,11 @@
 /**
  * Bundles what a thread or process starts with, because loading hundreds of modules takes longer than running them.
- * Packages stay outside the bundles, and names are not shortened, so that stack traces stay readable.
+ * Names are not shortened, so that stack traces stay readable.
  */
+import { isBuiltin } from 'node:module'
 import { isAbsolute, join, normalize } from 'node:path'
 import { build } from 'rolldown'
+import { writeLicenses } from './licenses.mjs'
 import { outsideJest } from './outside-jest.mjs'
 
 /**
@@ -27,16 +29,24 @@ const programs = {
   }
 }
 
+/** Every start loads these packages, which have 50 files. All other packages stay outside the bundles. */
+const startPackages = /^(@msgpack\/msgpack|comlink|commander|pino|valibot)(\/|$)/
+const isPackage = name => !name.startsWith('.') && !isAbsolute(name)
+
 /** Every file lies two folders below the package's root, which src/base/package-files.ts relies on. */
 export async function bundlePrograms (root, folder) {
   const source = name => join(root, 'src', `${name}.ts`)
+  const staysOutside = (name, importer) =>
+    isBuiltin(name) || (isPackage(name) && !startPackages.test(name) && importer.startsWith(join(root, 'src')))
   const bundle = (input, output) =>
     build({
       cwd: root,
       input,
       preserveEntrySignatures: output.format === 'cjs' ? 'strict' : false,
       platform: 'node',
-      external: name => !name.startsWith('.') && !isAbsolute(name),
+      external: output.format === 'cjs' ? isPackage : staysOutside,
+      // Unused code can be left out only of ES modules.
+      resolve: { mainFields: ['module', 'main'] },
       transform: { target: 'node22.15' },
       checks: { ineffectiveDynamicImport: false, pluginTimings: false },
       output: {
@@ -50,8 +60,9 @@ export async function bundlePrograms (root, folder) {
       }
     })
 
+  const bundled = []
   for (const [entry, sets] of Object.entries(programs)) {
-    await bundle(
+    const { output } = await bundle(
       { [entry]: source(entry) },
       {
         // With the hash, a running broker can never load a file of another build.
@@ -59,7 +70,9 @@ export async function bundlePrograms (root, folder) {
         codeSplitting: { groups: [{ name: chunkNamer(sets, source), includeDependenciesRecursively: false }] }
       }
     )
+    bundled.push(...output.flatMap(chunk => chunk.moduleIds))
   }
+  writeLicenses(root, bundled, join(folder, 'bundles'))
   // Jest cannot load ES modules without a flag. Node.js itself never uses these files.
   await bundle(
     { index: source('index'), client: source('client/index'), jobs: source('jobs/index') },

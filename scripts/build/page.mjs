@@ -1,7 +1,7 @@
 /** Bundles the console's page with its libraries' licence notices. It uses esbuild, which also bundles CSS. */
-import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { writeLicenses } from './licenses.mjs'
 
 export async function bundlePage (root, folder) {
   const outdir = join(folder, 'ui')
@@ -22,14 +22,5 @@ export async function bundlePage (root, folder) {
     banner: { js: '/*! The licences of the bundled libraries are in licenses.txt. */' },
     metafile: true
   })
-
-  const packages = new Set(
-    Object.keys(metafile.inputs).flatMap(path => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [])
-  )
-  const notices = [...packages].sort().map(folder => {
-    const { name, version } = JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
-    return `${name} ${version}\n\n${readFileSync(join(root, folder, 'LICENSE'), 'utf8').trim()}\n`
-  })
-
-  writeFileSync(join(outdir, 'licenses.txt'), notices.join(`\n${'-'.repeat(80)}\n\n`))
+  writeLicenses(root, Object.keys(metafile.inputs), outdir)
 }

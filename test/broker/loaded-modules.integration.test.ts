@@ -21,7 +21,13 @@ const security = new RegExp([
 /** Adds the source files to a file of the build, in which a comment names each of them. */
 const withSources = (url: string): string[] =>
   url.includes('/dist/') && !url.includes('/node_modules/')
-    ? [url, ...Array.from(readFileSync(new URL(url), 'utf8').matchAll(/^\/\/ (src\/.+)/gm), ([, path]) => `/${path}`)]
+    ? [
+      url,
+      ...Array.from(
+        readFileSync(new URL(url), 'utf8').matchAll(/^\/\/ ((?:src|node_modules)\/.+)/gm),
+        ([, path]) => `/${path}`
+      )
+    ]
     : [url]
 
 t.test('a standalone broker with security off', async t => {

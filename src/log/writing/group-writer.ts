@@ -9,6 +9,7 @@
  * ```
  * The completion message is one reused object, so a group write allocates no closure.
  */
+import { untouchedBuffer } from '../../base/buffers.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Post } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -29,9 +30,9 @@ import type { Segment } from '../segments/segment.ts'
 const smallGroupBytes = 65536
 const preallocateBytesMin = 65536
 const preallocateBytesMax = 1 << 20
-/** Zeros for preallocation and padding. They are allocated on first use, to save memory on threads that need none. */
-let zeros: Uint8Array | undefined
-const zerosOf = (bytes: number): Uint8Array => (zeros ??= new Uint8Array(preallocateBytesMax)).subarray(0, bytes)
+/** Zeros for preallocation and padding. */
+const zeros = untouchedBuffer(preallocateBytesMax)
+const zerosOf = (bytes: number): Uint8Array => new Uint8Array(zeros, 0, Math.min(bytes, preallocateBytesMax))
 /**
  * If slow synchronous writes add up to more than `slowTotalMsMax` within a second, writes move to libuv's pool for a
  * second. A write is slow if it exceeds `slowWriteMs`, even if the thread was merely descheduled.

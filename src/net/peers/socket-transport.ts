@@ -45,7 +45,7 @@ export interface SocketTransportOptions {
 
 export class SocketTransport implements Transport {
   // This is a plain Uint8Array, not a Buffer, because code that keeps part of a frame relies on `slice` to copy.
-  readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
+  #shared: Uint8Array | undefined
   readonly #pool: FramePool
   readonly #stalledMs: number
   readonly #onAcceptError: (error: Error) => void
@@ -70,7 +70,7 @@ export class SocketTransport implements Transport {
   async listen (at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): Promise<TransportListener> {
     const security = this.#security
     const open = (handle: unknown, remote: string): void => {
-      const socket = new SocketConnection(this.#shared, this.#pool, remote, this.#stalledMs)
+      const socket = new SocketConnection(this.#readBuffer(), this.#pool, remote, this.#stalledMs)
       socket.accept(handle, security)
       socket.handler = accept(socket)
     }
@@ -91,11 +91,16 @@ export class SocketTransport implements Transport {
   }
 
   connect (to: HostPort, handler: FrameHandler): FrameConnection {
-    const socket = new SocketConnection(this.#shared, this.#pool, formatAddress(to), this.#stalledMs)
+    const socket = new SocketConnection(this.#readBuffer(), this.#pool, formatAddress(to), this.#stalledMs)
     socket.handler = handler
     if (this.#security === undefined) socket.connect(to)
     else socket.connectSecurely(to, this.#security)
     return socket
+  }
+
+  /** The buffer is made on first use, because a single broker has no links. */
+  #readBuffer (): Uint8Array {
+    return (this.#shared ??= new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer))
   }
 }
 
