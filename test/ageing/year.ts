@@ -62,7 +62,8 @@ export function liveYear ({ brokers, config = {}, trace, onWeek }: YearOptions):
       missing = workload.catchUp()
     }
     const held = measure(machines)
-    const start = machines.restart(number % 5 === 0 ? 'SIGKILL' : 'SIGTERM')
+    // The halves of the year are compared, so they have their kills in the same weeks, one of them after a burst.
+    const start = machines.restart(number % (weekCount / 2) % 5 === 4 ? 'SIGKILL' : 'SIGTERM')
     weeks.push({ number, load, aliveBytes: workload.aliveBytes, ...held, start, missing })
     onWeek?.(weeks.at(-1)!, machines)
   }
@@ -72,8 +73,6 @@ export function liveYear ({ brokers, config = {}, trace, onWeek }: YearOptions):
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
-/* eslint-disable-next-line no-new-func -- TypeScript cannot parse this syntax, which the simulator turns on */
-const finishCompiling = new Function('%FinalizeOptimization()') as () => void
 const sum = (numbers: Iterable<number>): number => Iterator.from(numbers).reduce((total, number) => total + number, 0)
 
 function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'descriptors' | 'memoryBytes'> {
@@ -81,8 +80,6 @@ function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'de
   const highest = (of: (disk: typeof disks[number]) => number): number => Math.max(...disks.map(of))
   // A simulated disk would keep removed files in memory, because a power loss could bring them back.
   for (const { disk } of brokers) disk.commitNames()
-  // A compilation that waits for a helper thread holds its function's closure, and through it a stopped broker.
-  finishCompiling()
   // The second collection finishes freeing the buffers that the first one found.
   collectGarbage()
   collectGarbage()
