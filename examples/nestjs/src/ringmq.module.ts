@@ -1,5 +1,5 @@
 // Provides one client for the whole process, and the job queue on its connections.
-import { Module, type OnApplicationShutdown } from '@nestjs/common'
+import { Module, type BeforeApplicationShutdown } from '@nestjs/common'
 import { RingMQ } from 'ringmq/client'
 import { JobQueue } from 'ringmq/jobs'
 
@@ -10,11 +10,11 @@ import { JobQueue } from 'ringmq/jobs'
   ],
   exports: [RingMQ, JobQueue]
 })
-export class RingMQModule implements OnApplicationShutdown {
+export class RingMQModule implements BeforeApplicationShutdown {
   constructor (private readonly client: RingMQ) {}
 
   // Nest calls this hook last, when the HTTP server has answered its open requests.
-  async onApplicationShutdown () {
+  async beforeApplicationShutdown () {
     await this.client.close()
   }
 }
