@@ -9,13 +9,13 @@ export type Durations = ReadonlyMap<string, number>
 
 const durationsFile = '.tap/durations.json'
 /** For files that have not run here yet. */
-const guessedSeconds = { fast: 0.2, integration: 4, deep: 60, clients: 50 }
+const guessedSeconds = { fast: 0.2, integration: 6, deep: 60, clients: 60 }
 const guessedLongSeconds = 60
 /** The integration tests in these folders spend their time in other processes, and many take minutes. */
 const longFolders =
   /^test\/(bench|clients|cluster|compat|console\/browser|crash|deploy\w*|docs|examples|linux|package|platforms)\//
 /** More would save little, and leave a core idle at the end. */
-const filesTogetherMax = 12
+const filesTogetherMax = { fast: 40, integration: 12 }
 
 /** A file with one of these uses or changes what a process has only once. */
 const processWide = [
@@ -45,7 +45,8 @@ export function planTests (
   const { shared = [], alone = [] } = Object.groupBy(quick, file => mayShare(file) ? 'shared' : 'alone')
   const units: Unit[] = [...slow, ...alone]
   for (const group of Map.groupBy(shared, file => `${tierOf(file)} ${file.split('/')[1]}`).values()) {
-    for (let at = 0; at < group.length; at += filesTogetherMax) units.push(group.slice(at, at + filesTogetherMax))
+    const size = filesTogetherMax[tierOf(group[0]!) === 'fast' ? 'fast' : 'integration']
+    for (let at = 0; at < group.length; at += size) units.push(group.slice(at, at + size))
   }
   const secondsOf = (unit: Unit): number =>
     [unit].flat().reduce((sum, file) => sum + (durations.get(file) ?? guess(file)), 0)

@@ -7,6 +7,7 @@ import { Parser, type Result } from 'tap-parser'
 import { stringify } from 'yaml'
 import { brokerV8Flags } from '../src/cli/v8-flags.ts'
 import { childrenCpuSeconds, growthOf } from './test-cpu.ts'
+import { tierOf } from './test-tiers.ts'
 
 /** After this long a file that was told to end is killed. By then tap has said which test was under way. */
 const killAfterMs = 3000
@@ -64,7 +65,9 @@ export class TestProcess {
       TAP_TIMEOUT: '0'
     }
     const words = this.#isTogether ? [join(import.meta.dirname, 'test-together.ts'), ...this.files] : this.files
-    const child = spawn(process.execPath, [...nodeFlags, ...words], {
+    // Simulations make many short-lived objects, which a larger young generation collects less often.
+    const heapFlags = tierOf(this.name) === 'deep' ? ['--min-semi-space-size=32'] : []
+    const child = spawn(process.execPath, [...nodeFlags, ...heapFlags, ...words], {
       env,
       stdio: ['ignore', 'pipe', 'inherit'],
       // On Windows this would open a console window, and there are no process groups.

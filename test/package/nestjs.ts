@@ -11,7 +11,7 @@ import { environment, npm, root, run, startBrokerProcess } from './kit.ts'
 /** @param packed  the file that `npm pack` has written */
 export async function installNestExample (cwd: string, packed: string): Promise<string> {
   cpSync(join(root, 'examples/nestjs'), cwd, { recursive: true, filter: path => !/\/(node_modules|dist)$/.test(path) })
-  await npm(cwd, 'install', '--no-save', packed)
+  await npm(cwd, 'install', '--no-save', '--legacy-peer-deps', packed)
   return cwd
 }
 

@@ -22,7 +22,7 @@ t.test('files of one folder and tier share a process, unless they change it; lon
 })
 
 t.test('a large folder takes several processes, and no file is left out', async t => {
-  const files = Array.from({ length: 30 }, (_, index) => `test/log/${index}.test.ts`)
+  const files = Array.from({ length: 100 }, (_, index) => `test/log/${index}.test.ts`)
   const units = planTests(files, new Map(), () => '')
   t.equal(units.length, 3)
   t.same(units.flat(), files)
