@@ -38,9 +38,7 @@ export async function runTrial (t: Test, rounds: readonly Round[], checkout = pr
   const sdk = { ...await import(join(root, 'dist/jobs/index.js')), ...await import(join(root, 'dist/client/index.js')) }
   const env = {
     NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'collect.cjs'))}`,
-    COMPILED_ROOT: root,
-    // The cache would fill with entries for a folder that is never used again.
-    NODE_DISABLE_COMPILE_CACHE: '1'
+    COMPILED_ROOT: root
   }
   const dataDir = await temporaryFolder(t)
   const folder = await securityFolder(t)
