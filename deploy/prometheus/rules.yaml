@@ -34,7 +34,7 @@ groups:
           severity: critical
         annotations:
           summary: A partition has no leader
-          description: Start the missing brokers. "ringmq cluster status" names the partitions.
+          description: If brokers are down, start them. "ringmq cluster status" names the partitions.
       - alert: RingMQUnderReplicated
         expr: max by (job, broker) (ringmq_broker_replicas_behind) > 0
         for: 5m

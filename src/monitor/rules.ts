@@ -78,7 +78,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       resource: 'cluster',
       reporter: 'controller',
       condition: 'A partition has no leader',
-      remedy: 'Start the missing brokers. "ringmq cluster status" names the partitions.',
+      remedy: 'If brokers are down, start them. "ringmq cluster status" names the partitions.',
       forMs,
       promql: 'max by (job) (ringmq_offline_partitions and ringmq_active_controller == 1) > 0',
       check: above('offline', 0),

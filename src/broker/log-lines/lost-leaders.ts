@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
 
 const namesMax = 10
+const advice = `after a start or a new topic, they may still be opening; otherwise, ${lostMajorityAdvice}`
 
 export class LostLeaders {
   readonly #logger: Logger
@@ -39,7 +40,7 @@ export class LostLeaders {
     const wereAllLed = this.#wereAllLed
     this.#wereAllLed = count === 0
     if (wereAllLed || count === this.#leaderless) return
-    if (count > 0) this.#logger.warn({ count, advice: lostMajorityAdvice }, 'partitions of this broker have no leader')
+    if (count > 0) this.#logger.warn({ count, advice }, 'partitions of this broker have no leader')
     else this.#logger.info({}, 'all partitions of this broker have a leader')
     this.#leaderless = count
   }

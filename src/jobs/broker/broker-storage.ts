@@ -397,7 +397,9 @@ function failure (error: unknown, { full, opens = false }: CallOptions): unknown
   }
   // The user may have given the beanstalkd port, which accepts the connection but never answers Kafka requests.
   const advice = opens && code === 'TIMEOUT' ? '; `brokers` must name the Kafka port, not the one for jobs' : ''
-  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}${advice}`, {
+  // Only calls that add to the queue can find it full.
+  const doubt = canRetry && full !== undefined ? '; the call may or may not have taken effect' : ''
+  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}${advice}${doubt}`, {
     canRetry,
     cause: error
   })
