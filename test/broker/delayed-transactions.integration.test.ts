@@ -52,6 +52,8 @@ t.test('a transaction that commits has its delayed messages delivered, one that 
   client = await RawClient.connect(broker.address)
   t.teardown(() => client.close())
   await transactions[0]!.abort()
+  // The partition may still be opening, and then refuses fetches.
+  await until(async () => (await values()).length > 0)
   t.same(await values(), ['0 now', '1 now'], 'what is delayed waits for the commit')
   await transactions[1]!.commit()
   await until(async () => (await values()).length === 4)
