@@ -29,8 +29,11 @@ const programs = {
   }
 }
 
-/** Every start loads these packages, which have 50 files. All other packages stay outside the bundles. */
-const startPackages = /^(@msgpack\/msgpack|comlink|commander|pino|valibot)(\/|$)/
+/**
+ * Every start loads these packages, which have 50 files. All others stay outside the bundles. That includes comlink, so
+ * that a thread which needs a preload to find packages fails at once, and is started again with it.
+ */
+const startPackages = /^(@msgpack\/msgpack|commander|pino|valibot)(\/|$)/
 const isPackage = name => !name.startsWith('.') && !isAbsolute(name)
 
 /** Every file lies two folders below the package's root, which src/base/package-files.ts relies on. */
