@@ -146,9 +146,9 @@ t.test('its commands are accepted by the command line', async t => {
 })
 
 t.test('its configuration files are valid', async t => {
-  // Files of Compose, Kubernetes and Prometheus are YAML too.
+  // Files of Compose, Kubernetes, Prometheus and Yarn are YAML too.
   const files = pages.flatMap(page => blocksOf(page, 'yaml'))
-    .filter(({ code }) => !/^(?:services|apiVersion|groups|scrape_configs):/m.test(code))
+    .filter(({ code }) => !/^(?:services|apiVersion|groups|scrape_configs|packageExtensions):/m.test(code))
   t.ok(files.length > 0)
   for (const { code, place } of files) {
     const file = { name: place, text: code }

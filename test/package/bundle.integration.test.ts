@@ -68,9 +68,10 @@ for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
     const folder = await temporaryFolder(t)
     const file = join(folder, `client.${ending}`)
     const inputs = await bundle(sendAndRead('src/client/index.ts'), format, file)
+    const foreign = inputs.filter(path => !/^(<stdin>$|src\/(base|client|config|domain|jobs|protocol|record|sasl)\/)/.test(path))
     t.same(
-      inputs.filter(path => !/^(<stdin>$|src\/(base|client|config|domain|jobs|protocol|record|sasl)\/)/.test(path)),
-      ['node_modules/croner/dist/croner.js'],
+      [...new Set(foreign.map(path => path.split('/dist/')[0]))],
+      ['node_modules/croner', 'node_modules/@opentelemetry/api'],
       'no broker and no other package'
     )
     t.equal(await run(file, `zstd-${format}`, 'zstd'), 'hello\n')
