@@ -3,8 +3,9 @@ const { parentPort, threadName } = require('node:worker_threads')
 
 if (threadName === 'reactor-0') {
   const callbacks = []
-  const { setInterval } = globalThis
-  globalThis.setInterval = (callback, periodMs) => {
+  const timers = require('node:timers')
+  const { setInterval } = timers
+  timers.setInterval = (callback, periodMs) => {
     callbacks.push(callback)
     return setInterval(callback, periodMs)
   }

@@ -68,7 +68,9 @@ for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
     const folder = await temporaryFolder(t)
     const file = join(folder, `client.${ending}`)
     const inputs = await bundle(sendAndRead('src/client/index.ts'), format, file)
-    const foreign = inputs.filter(path => !/^(<stdin>$|src\/(base|client|config|domain|jobs|protocol|record|sasl)\/)/.test(path))
+    const foreign = inputs.filter(path =>
+      !/^(<stdin>$|src\/(base|client|config|domain|jobs|protocol|record|sasl)\/)/.test(path)
+    )
     t.same(
       [...new Set(foreign.map(path => path.split('/dist/')[0]))],
       ['node_modules/croner', 'node_modules/@opentelemetry/api'],

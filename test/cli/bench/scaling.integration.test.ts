@@ -75,7 +75,7 @@ for (const [victim, signal, code, message] of endings) {
     t.teardown(() => child.kill())
     const closed = once(child, 'close')
     await until(() => globSync('*/topics/*-1', { cwd: dir }).length > 0)
-    const line = processesIn(dir).find(line => line.includes('keeper.ts') === (victim === 'keeper'))!
+    const line = processesIn(dir).find(line => line.includes('keeper.js') === (victim === 'keeper'))!
     process.kill(victim === 'command' ? child.pid! : parseInt(line), signal)
     t.equal((await closed)[0], code)
     t.match(stderr(), message)
