@@ -155,3 +155,7 @@ t.test('its configuration files are valid', async t => {
     t.doesNotThrow(() => isClientFile(file) ? loadClient({}, file, {}) : loadConfig({ file }), place)
   }
 })
+
+t.test('it tells users of macOS why syncs are slow, and which setting helps', async t => {
+  t.match(readFileSync('docs/operations/durability.md', 'utf8'), /macOS[^#]*F_FULLFSYNC[^#]*log[.-]flush/)
+})
