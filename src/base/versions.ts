@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 14 } as const
+export const featureRange = { min: 1, max: 15 } as const
 
 /**
  * From this feature level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such
@@ -103,6 +103,12 @@ export const backupLevel = 14
  */
 export const groupProtocolsLevel = 14
 
+/**
+ * From this feature level on, brokers tell each other whether they are fit to lead, and awake partitions rely on the
+ * links between brokers instead of frequent heartbeats. Earlier versions would start elections without those.
+ */
+export const healthLevel = 15
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -126,5 +132,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   14: 'end offsets that follow the last message; removed brokers stay out until they are admitted; cancelling, ' +
     'debounce, search, strict rates, stack traces and trace context of jobs; control of schedules; ' +
     'owners of schedules and of claims on dead letters; backups of a running cluster; KIP-848 consumer groups, ' +
-    'share groups and group settings'
+    'share groups and group settings',
+  15: 'brokers that are unfit to lead; fewer heartbeats; rebalancing; three replicas by default in new clusters'
 }
