@@ -7,7 +7,7 @@ import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
 import type { ReadEntries } from './entries.ts'
 import type { AmnesiaEffects } from './amnesia.ts'
-import type { QuotaOf } from './throttle.ts'
+import type { QuotaOf } from './catch-up/throttle.ts'
 
 export interface ReplicaTiming extends RaftTiming {
   readonly tickMs: number

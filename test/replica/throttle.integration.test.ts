@@ -1,7 +1,7 @@
 /** A returning broker catches up at a limited rate, without delaying the replicas that are in sync. */
 import t from 'tap'
 import type { MemberId } from '../../src/base/ids.ts'
-import type { Quota } from '../../src/replica/throttle.ts'
+import type { Quota } from '../../src/replica/catch-up/throttle.ts'
 import { ValuesCluster } from './values.ts'
 
 // A busy machine is no failure.

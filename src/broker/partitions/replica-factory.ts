@@ -16,7 +16,7 @@ import { peersId, votesId, type ReactorInit } from '../actor-specs.ts'
 import type { RaftLimits } from '../../raft/options.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
-import type { QuotaOf } from '../../replica/throttle.ts'
+import type { QuotaOf } from '../../replica/catch-up/throttle.ts'
 import { ReplicationQuotas } from './replication-quotas.ts'
 import { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 

@@ -2,10 +2,10 @@
  * Decides which followers a replication quota applies to. The leader sends such a follower no batches while its quota
  * is spent, and tries again at the next heartbeat. Heartbeats, probes and votes are never held back.
  */
-import type { MemberId } from '../base/ids.ts'
-import { hasQuorum, isVoter } from '../raft/configuration.ts'
-import type { Progress } from '../raft/progress.ts'
-import type { Raft } from '../raft/raft.ts'
+import type { MemberId } from '../../base/ids.ts'
+import { hasQuorum, isVoter } from '../../raft/configuration.ts'
+import type { Progress } from '../../raft/progress.ts'
+import type { Raft } from '../../raft/raft.ts'
 
 export interface Quota {
   isSpent(): boolean
