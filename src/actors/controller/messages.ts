@@ -1,4 +1,5 @@
 /** The controller's requests and replies, and the image of the cluster's metadata that every thread holds. */
+import type { UnfitCause } from '../../domain/unfitness.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { BrokerConfigs } from '../../config/replication-rates.ts'
@@ -544,6 +545,8 @@ export interface BrokerImage {
    * broker can lead.
    */
   readonly fenced: boolean
+  /** Why the broker is unfit to lead; omitted if it is fit. An unfit broker's own metadata may be stale. */
+  readonly unfit?: UnfitCause
 }
 
 export interface ClusterImage {
