@@ -2,7 +2,7 @@
 import type { ActorId, MemberId, PartitionIndex, TopicId } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
-import type { LeaderElected } from './placement-messages.ts'
+import type { LeaderElected, LeaderResigned } from './placement-messages.ts'
 
 export interface AnnouncementsOptions {
   readonly replica: Replica
@@ -31,6 +31,11 @@ export class Announcements {
   get isDue (): boolean {
     const { replica } = this.#options
     return replica.term !== this.term || replica.state.configurations.version !== this.#version
+  }
+
+  resign (out: Outbox): void {
+    const { controller, topicId, partition } = this.#options
+    out.tell<LeaderResigned>(controller, { kind: 'leader-resigned', topicId, partition })
   }
 
   /**

@@ -7,7 +7,7 @@
  *              partition-assigned, transfer-leader, take-lead, announce-leader
  *   controller ---------------------------------------------------------------> PlacedReplica
  *              <---------------------------------------------------------------
- *                             partition-started, leader-elected
+ *                    partition-started, leader-elected, leader-resigned
  * ```
  * The actor owns the {@link Replica} and is its {@link PlacedOwner}:
  *
@@ -160,6 +160,7 @@ export class PlacedReplica {
     // During a leadership transfer, delay failing the open requests until their clients can look up the new leader.
     if (this.#leads && !leads && this.#held.holds) return
     if (this.#leads && (!leads || term !== this.#announcements.term)) this.#options.owner.deposed(out)
+    if (this.#leads && !leads) this.#announcements.resign(out)
     if (leads !== this.#leads) this.#options.onLeading(leads)
     this.#leads = leads
     if (leads && (checksInSync || this.#announcements.isDue)) this.#announcements.tell(false, out)

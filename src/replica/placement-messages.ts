@@ -78,6 +78,13 @@ export interface LeaderElected extends Message {
   readonly generation?: number
 }
 
+/** From a replica that no longer leads to its broker's controller. */
+export interface LeaderResigned extends Message {
+  readonly kind: 'leader-resigned'
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+}
+
 /** The messages with which the controller directs a replica's membership and leadership. */
 export type PlacementMessage = PartitionAssigned | TransferLeader | TakeLead | AnnounceLeader
 

@@ -2,9 +2,10 @@
 import type { Message } from '../../base/effect.ts'
 import type { BackupMessage } from '../backup/messages.ts'
 import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messages.ts'
-import type { LeaderElected, PartitionStarted } from '../../replica/placement-messages.ts'
+import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../replica/placement-messages.ts'
 import type { ControllerIn, MemberStatus } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
+import type { ClaimExpired } from './own-claims.ts'
 import type { JoinAttempted } from './rejoin.ts'
 import type { ShutdownHandoverStep } from './shutdown-handover.ts'
 import type { RetryPlacement } from './local-replicas.ts'
@@ -34,6 +35,8 @@ export type ControllerMessage =
   ControllerIn |
   MemberStatus |
   LeaderElected |
+  LeaderResigned |
+  ClaimExpired |
   PartitionStarted |
   PartitionsPlaced |
   PlacementFailed |

@@ -34,6 +34,9 @@ import { awaitLeaders, Creations } from './creations.ts'
 import { CurrentMetadata } from './current-metadata.ts'
 import { tellDeleted, tellNames } from './group-topics.ts'
 import { ShutdownHandover } from './shutdown-handover.ts'
+import { MetadataLag } from './degraded/metadata-lag.ts'
+import { SpareProducerIds } from './degraded/spare-producer-ids.ts'
+import { OwnClaims } from './own-claims.ts'
 import { Forwards } from './forwards.ts'
 import { Gossip } from './gossip.ts'
 import { GroupHandover } from './group-handover.ts'
@@ -67,6 +70,9 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #publisher: Publisher
   readonly #security: SecurityFeed
   readonly #gossip: Gossip
+  readonly #claims: OwnClaims
+  readonly #lag: MetadataLag
+  readonly #spareIds: SpareProducerIds
   readonly #groupHandover: GroupHandover
   readonly #forwards: Forwards
   readonly #creations = new Creations()
@@ -119,12 +125,13 @@ export class Controller implements Actor<ControllerMessage> {
       state,
       readMetadata: done => this.#metadata.read(done)
     })
+    const lag = this.#lag = new MetadataLag(options)
     this.#security = new SecurityFeed(entries, this.#metadata)
     this.#publisher = new Publisher({
       gateways,
       security: this.#security,
       sources: { state, leaders, self: nodeId, actorOf: ({ id }, partition) => replicas.actorOf(id, partition) },
-      cluster: () => clusterImage(state, { nodeId, member: self, registration }, this.#leader, this.#threadPorts)
+      cluster: () => clusterImage(state, { nodeId, member: self, registration, lag }, this.#leader, this.#threadPorts)
     })
     this.#gossip = new Gossip({
       self,
@@ -133,6 +140,8 @@ export class Controller implements Actor<ControllerMessage> {
       others: () => this.#others(),
       threadPorts: threads?.ports
     })
+    this.#claims = new OwnClaims({ options, leaders, gossip: this.#gossip, learn: report => this.#learn(report) })
+    this.#spareIds = new SpareProducerIds(state, (request, respond) => this.#request(request, respond))
     this.#groupHandover = new GroupHandover({ self, groups: options.groups, state, leaders, replicas })
     this.#forwards = new Forwards(options.random.uint32())
     this.#shutdownHandover = new ShutdownHandover({
@@ -212,7 +221,14 @@ export class Controller implements Actor<ControllerMessage> {
       case 'leader-elected':
         this.#leaderElected(message)
         break
+      case 'leader-resigned':
+        this.#claims.ended(message, out)
+        break
+      case 'claim-expired':
+        this.#claims.expire(message, out, now)
+        break
       case 'partition-started':
+        this.#claims.ended(message, out)
         this.#tellIntent(message.topicId, message.partition)
         break
       case 'partitions-placed':
@@ -355,6 +371,7 @@ export class Controller implements Actor<ControllerMessage> {
       this.#report()
     }
     if (!this.#publisher.begun && this.#mayServe) this.#publisher.begin(this.#out)
+    if (this.#isClustered && this.#reportedReady) this.#spareIds.refill(this.#now)
   }
 
   #activate (out: Outbox): void {
@@ -393,7 +410,9 @@ export class Controller implements Actor<ControllerMessage> {
   // ---- requests
 
   #onLocalRequest ({ replyTo, correlation, ...request }: LeaderRequest): void {
-    this.#request(request, (reply, out) => out.tell<Reply>(replyTo, { ...reply, correlation }))
+    const respond: Respond = (reply, out) => out.tell<Reply>(replyTo, { ...reply, correlation })
+    if (request.kind === 'allocate-producer-id') this.#spareIds.allocate(respond, this.#now)
+    else this.#request(request, respond)
   }
 
   #request (request: ActiveRequest, respondToClient: Respond): void {
@@ -569,27 +588,13 @@ export class Controller implements Actor<ControllerMessage> {
 
   // ---- leaders
 
-  #leaderElected (
-    { topicId, partition, term, leader, inSync, voters, joint = false, generation = -1 }: LeaderElected
-  ): void {
+  #leaderElected (message: LeaderElected): void {
+    const { topicId, partition, generation = -1 } = message
     // The supervisor has not yet confirmed that the partition's actor started, so clients cannot be routed to it.
     // Ignoring the report is safe, because the actor is asked to repeat it when the confirmation arrives.
     const actor = this.#replicas.actorOf(topicId, partition)
     if (actor === noActor) return
-    const { member: self, threads } = this.#options
-    const report: LeaderReport = {
-      topicId,
-      partition,
-      term,
-      leader: leader ?? self,
-      inSync: inSync ?? [self],
-      voters: voters ?? [self],
-      joint,
-      generation,
-      saidAt: this.#now,
-      thread: threads?.threadOf(actor)
-    }
-    if (this.#learn(report)) this.#gossip.add(report, this.#out)
+    this.#claims.elected(message, actor, this.#out, this.#now)
     // The partition reports another version of its replica assignment than the metadata has, for example because its
     // actor has restarted. Send it the current assignment.
     if (this.#isClustered && this.#state.topics.get(topicId)?.partitions[partition]?.generation !== generation) {
@@ -633,6 +638,8 @@ export class Controller implements Actor<ControllerMessage> {
     this.#out.timer(this.#options.timing.beatMs, controllerTick)
     this.#report()
     this.#gossip.refresh(this.#out)
+    if (this.#lag.check()) this.#publisher.cluster(this.#out)
+    this.#spareIds.tick(this.#out, this.#now)
     this.#groupHandover.check(this.#out, this.#now)
     this.#forwards.expire(this.#now, this.#out)
     this.#peers.expire(this.#out, this.#now)

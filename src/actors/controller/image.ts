@@ -61,9 +61,9 @@ function partitionImage (
 const isLive = (node: NodeId, state: MetadataState, self: NodeId): boolean =>
   !(state.brokers.get(node)?.fenced ?? node !== self)
 
-/** Returns the broker that leads a partition, or {@link noNode} if none is known or the last known one is down. */
+/** Returns the broker that leads a partition, or {@link noNode} if the last known one is down or has stepped down. */
 export function liveLeader (leadership: Leadership | undefined, state: MetadataState, self: NodeId): NodeId {
-  const leader = leadership === undefined ? noNode : nodeOf(leadership.leader, state)
+  const leader = leadership === undefined || leadership.isWithdrawn === true ? noNode : nodeOf(leadership.leader, state)
   return isLive(leader, state, self) ? leader : noNode
 }
 
@@ -124,6 +124,7 @@ export interface Self {
   readonly nodeId: NodeId
   readonly member: MemberId
   readonly registration: BrokerRegistration
+  readonly lag?: { readonly isBehind: boolean }
 }
 
 /**
@@ -150,6 +151,7 @@ export function clusterImage (
     controller: nodeOf(controller, state),
     self: self.nodeId,
     featureLevel: state.featureLevel,
+    ...self.lag?.isBehind === true && { isBehind: true },
     ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs },
     ...state.silences.length === 0 ? {} : { silences: state.silences },
     ...state.lastBackup && { lastBackup: state.lastBackup }

@@ -22,6 +22,8 @@ export interface Leadership {
   readonly saidAt: number
   /** The leader's thread, if clients can connect to that thread directly. */
   readonly thread?: number | undefined
+  /** Set once `leader` has stepped down. The other fields then describe the end of its term. */
+  readonly isWithdrawn?: true
 }
 
 export interface LeaderReport extends Leadership {
@@ -47,13 +49,14 @@ export class LeadersTable {
   /** Stores a leader's report, unless a newer one is known. Returns whether the partition's leadership changed. */
   learn ({ topicId, partition, ...report }: LeaderReport): boolean {
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.#partitionsMax) return false
-    const { term, leader, inSync, voters, joint, generation, saidAt, thread } = report
+    const { term, leader, inSync, voters, joint, generation, saidAt, thread, isWithdrawn } = report
     const partitions = this.#partitionsOf(topicId)
     const known = partitions[partition]
     if (known !== undefined && (term < known.term || (term === known.term && saidAt < known.saidAt))) return false
-    partitions[partition] = { term, leader, inSync, voters, joint, generation, saidAt, thread }
+    const leadership = { term, leader, inSync, voters, joint, generation, saidAt, thread }
+    partitions[partition] = isWithdrawn === true ? { ...leadership, isWithdrawn } : leadership
     return known === undefined || term !== known.term || leader !== known.leader || joint !== known.joint ||
-      generation !== known.generation || thread !== known.thread ||
+      generation !== known.generation || thread !== known.thread || isWithdrawn !== known.isWithdrawn ||
       !sameMembers(inSync, known.inSync) || !sameMembers(voters, known.voters)
   }
 
@@ -75,7 +78,8 @@ export class LeadersTable {
   *ledBy (member: MemberId): Generator<LeaderReport> {
     for (const [topicId, partitions] of this.#leaders) {
       for (const [partition, leadership] of partitions.entries()) {
-        if (leadership?.leader === member) yield { topicId, partition: partition as PartitionIndex, ...leadership }
+        if (leadership?.leader !== member || leadership.isWithdrawn === true) continue
+        yield { topicId, partition: partition as PartitionIndex, ...leadership }
       }
     }
   }

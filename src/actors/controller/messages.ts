@@ -82,6 +82,8 @@ export interface TopicsDeleted extends Reply {
 /** The reply is {@link ProducerIdAllocated}, with an id that was never allocated before. */
 export interface AllocateProducerId extends Request {
   readonly kind: 'allocate-producer-id'
+  /** Asks for this many consecutive ids, of which the reply names the first. Since feature level 15. */
+  readonly count?: number
 }
 
 export interface ProducerIdAllocated extends Reply {
@@ -554,6 +556,8 @@ export interface ClusterImage {
   /** The active controller, or {@link noNode} if none is known. */
   readonly controller: NodeId
   readonly self: NodeId
+  /** Set while this broker's metadata does not follow the cluster's. */
+  readonly isBehind?: true
   /** The feature level that all brokers of the cluster work at; see docs/internals/controller.md. */
   readonly featureLevel: number
   /** The broker settings that the metadata stores. Omitted if there are none. */

@@ -80,6 +80,12 @@ export class MetadataCache {
     return this.#cluster
   }
 
+  /** Whether other brokers may know of topics and leaders that this one will not hear of. */
+  get isInDoubt (): boolean {
+    const { self, isBehind } = this.#cluster
+    return isBehind === true || this.#brokers.get(self)?.fenced === true
+  }
+
   /** The cluster's feature level in the first metadata that this cache received. */
   get firstLevel (): number {
     return this.#firstLevel

@@ -98,6 +98,10 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Whether the client has named its software, and can parse the response fields that point to a new leader. */
   takesHints = false
   isJava = false
+  /** Whether the client asks another broker by itself when Metadata says `isInDoubt`. */
+  comparesBrokers = false
+  /** When the client began to look up leaders or coordinators here although this broker's metadata is in doubt. */
+  doubtedSince: number | undefined
   hasFetchedInternal = false
   #speaksHttp = false
   /**

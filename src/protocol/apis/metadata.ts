@@ -4,6 +4,9 @@
  * A null `topics` requests all topics; in version 0, which has no null, an empty list does. Version 4 adds automatic
  * creation, 10 topic ids in responses, 12 topic ids in requests (`name` is then null), and 13 a top-level error code.
  * Authorized operations are bit fields, and -2^31 means "not requested".
+ *
+ * A client that sets RingMQ's own field `comparesBrokers` gets `isInDoubt` from a broker that is unfit, fenced or
+ * behind in the metadata, and should then ask another. Such a broker closes the connections of other clients instead.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, string, uuid, zeroUuid } from '../schema.ts'
@@ -20,7 +23,8 @@ export const metadata = defineApi({
     }).nullable(1),
     allowAutoTopicCreation: bool().since(4).or(true),
     includeClusterAuthorizedOperations: bool().since(8).until(10).or(false),
-    includeTopicAuthorizedOperations: bool().since(8).or(false)
+    includeTopicAuthorizedOperations: bool().since(8).or(false),
+    comparesBrokers: bool().since(9).or(false).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().since(3).or(0),
@@ -49,6 +53,7 @@ export const metadata = defineApi({
       topicAuthorizedOperations: int32().since(8).or(-0x80000000)
     }),
     clusterAuthorizedOperations: int32().since(8).until(10).or(-0x80000000),
-    errorCode: int16().since(13).or(0)
+    errorCode: int16().since(13).or(0),
+    isInDoubt: bool().since(9).or(false).tagged(10000)
   }
 })

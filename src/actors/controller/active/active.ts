@@ -168,7 +168,7 @@ export class Active {
     }
     switch (request.kind) {
       case 'allocate-producer-id':
-        return this.#producerIds.allocate(respond, out)
+        return this.#producerIds.allocate(request.count, respond, out)
       case 'elect-leaders':
       case 'transfer-leaders':
         return this.#handOver(request, respond, out)

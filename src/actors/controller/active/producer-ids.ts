@@ -26,7 +26,9 @@ export class ProducerIds {
     this.#reserve = reserve
   }
 
-  allocate (respond: Respond, out: Outbox): void {
+  /** @param count  the size of a block that a broker wants for itself, or undefined for a single id */
+  allocate (count: number | undefined, respond: Respond, out: Outbox): void {
+    if (count !== undefined) return this.#giveBlock(count, respond, out)
     if (this.#waiting.length >= waitersMax) {
       reject(respond, out)
       return
@@ -34,6 +36,14 @@ export class ProducerIds {
     this.#waiting.push(respond)
     // If earlier requests are waiting, a new block of ids is already being reserved, and this one waits for it too.
     if (this.#waiting.length === 1) this.#give(out)
+  }
+
+  #giveBlock (count: number, respond: Respond, out: Outbox): void {
+    const producerId = this.#state.producerIdEnd
+    this.#reserve(producerId + count, (reserved, out) => {
+      if (reserved) respond({ kind: 'producer-id-allocated', errorCode: ErrorCode.NONE, producerId }, out)
+      else reject(respond, out)
+    }, out)
   }
 
   #give (out: Outbox): void {

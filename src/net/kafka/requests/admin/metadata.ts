@@ -11,10 +11,11 @@ import { onListener } from '../../listener-addresses.ts'
 import type { Exchange } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { ThreadAddresses } from '../../thread-addresses.ts'
-import { askController } from '../ask-controller.ts'
+import { callForClient } from '../ask-one.ts'
 import { clusterOperations, operationsNotRequested, topicOperations } from '../authorized-operations.ts'
 import { controllerOf, liveBrokers } from './cluster.ts'
 import { distinctBy } from '../distinct.ts'
+import { sendElsewhere } from '../doubtful-lookups.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { topicDefaults } from './topic-defaults.ts'
 
@@ -31,10 +32,21 @@ const largePartitions = 1000
 const autoCreateMs = 5000
 /** Clients that use an earlier version of Metadata do not know LISTENER_NOT_FOUND, and would not retry. */
 const listenerErrorVersion = 6
+/**
+ * The outcomes of an automatic creation after which the client should ask again. It gets LEADER_NOT_AVAILABLE, because
+ * some clients retry no other error of Metadata.
+ */
+const mayYetAppear: ReadonlySet<number> = new Set([
+  ErrorCode.NONE,
+  ErrorCode.TOPIC_ALREADY_EXISTS,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NOT_CONTROLLER
+])
 
 export function handleMetadata (exchange: Exchange, requested: MetadataRequest, context: RequestContext): boolean {
   // Version 0 has no null, so an empty list means all topics.
   const request = exchange.version === 0 && requested.topics?.length === 0 ? { ...requested, topics: null } : requested
+  exchange.session.comparesBrokers ||= request.comparesBrokers
   const missing = namesToCreate(request, context)
   if (missing.length === 0) {
     const response = describe(exchange, request, context)
@@ -42,37 +54,33 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
       exchange.session.holdForLargeResponse()
     }
     exchange.respond(response)
+    sendElsewhere(exchange, context)
     return true
   }
-  askController(
-    exchange,
-    context,
-    {
-      kind: 'create-topics',
-      topics: missing.map(name => ({ name, partitions: -1, replicas: -1, config: topicDefaults(context) })),
-      validateOnly: false,
-      timeoutMs: autoCreateMs
-    },
-    autoCreateMs * 2,
-    () => describe(exchange, request, context),
-    (reply: TopicsCreated) => {
-      chargeMutations(exchange, reply.results, ({ partitions }) => partitions)
-      // The controller may have rejected some of the topics. The others are in the metadata by now.
-      const rejected = new Map(
-        reply.results.filter(result =>
-          result.errorCode !== ErrorCode.NONE && result.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS
-        )
-          .map(result => [result.name, result.errorCode])
-      )
-      const response = describe(exchange, request, context)
-      return {
-        ...response,
-        topics: response.topics.map(topic =>
-          rejected.has(topic.name ?? '') ? { ...topic, errorCode: rejected.get(topic.name!)! } : topic
-        )
+  const creation = {
+    kind: 'create-topics',
+    topics: missing.map(name => ({ name, partitions: -1, replicas: -1, config: topicDefaults(context) })),
+    validateOnly: false,
+    timeoutMs: autoCreateMs
+  } as const
+  callForClient(exchange, context, context.gateway.controller, creation, autoCreateMs * 2, reply => {
+    const results = reply.kind === 'topics-created' ? (reply as TopicsCreated).results : []
+    chargeMutations(exchange, results, ({ partitions }) => partitions)
+    const errors = new Map<string | null | undefined, number>(
+      missing.map(name => [name, ErrorCode.LEADER_NOT_AVAILABLE])
+    )
+    for (const { name, errorCode } of results) {
+      if (!mayYetAppear.has(errorCode)) errors.set(name, errorCode)
+      // After a timeout, the topic may be in the metadata but still lack leaders.
+      else if (errorCode !== ErrorCode.REQUEST_TIMED_OUT && context.metadata.byName(name) !== undefined) {
+        errors.delete(name)
       }
     }
-  )
+    const response = describe(exchange, request, context)
+    const topics = response.topics.map(topic => ({ ...topic, errorCode: errors.get(topic.name) ?? topic.errorCode }))
+    exchange.respond({ ...response, topics })
+    sendElsewhere(exchange, context)
+  })
   return true
 }
 
@@ -94,6 +102,9 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
   const { threads } = context.options
   const { listener } = exchange.session
   const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? topicOperations : operationsNotRequested
+  const { ready, isInDoubt } = context.metadata
+  // Clients give up on a topic that is called unknown, unless they know to ask another broker.
+  const canDenyTopics = ready && (!isInDoubt || request.comparesBrokers)
   const described = topics === null
     ? [...context.metadata.topics()].map(topic => ({
       ...describeTopic(exchange, topic, context, threads),
@@ -107,7 +118,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
         ? ErrorCode.UNKNOWN_TOPIC_ID
         : topicNameProblem(name!) !== undefined
         ? ErrorCode.INVALID_TOPIC_EXCEPTION
-        : context.metadata.ready
+        : canDenyTopics
         ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         : ErrorCode.LEADER_NOT_AVAILABLE
       // An empty name stays empty. Kafka returns null, after which Java's consumer stops updating its metadata.
@@ -118,6 +129,7 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
     clusterId: context.options.broker.clusterId,
     controllerId: controllerOf(context, listener),
     topics: described,
+    isInDoubt: isInDoubt && request.comparesBrokers,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsNotRequested
   }
 }

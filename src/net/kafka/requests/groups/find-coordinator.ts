@@ -8,7 +8,9 @@ import type { Gateway } from '../../../gateway/gateway.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { Exchange } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
-import { askController, controllerDeadlineMs } from '../ask-controller.ts'
+import { controllerDeadlineMs } from '../ask-controller.ts'
+import { callForClient } from '../ask-one.ts'
+import { sendElsewhere } from '../doubtful-lookups.ts'
 
 type Request = RequestOf<typeof findCoordinator>
 type Response = ResponseOf<typeof findCoordinator>
@@ -35,23 +37,25 @@ const notFound = (errorCode: number, errorMessage: string): Found => ({
 
 export function handleFindCoordinator (exchange: Exchange, request: Request, context: RequestContext): boolean {
   const missing = missingTopic(request.keyType, context.gateway)
-  const respond = (problem: string): Response => {
+  const respond = (problem: string): void => {
     const find = (key: string): Found => findOne(request.keyType, key, exchange, context.gateway, problem)
-    return { ...find(request.key), coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) })) }
+    const response: Response = {
+      ...find(request.key),
+      coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) }))
+    }
+    exchange.respond(response)
+    sendElsewhere(exchange, context)
   }
   if (missing === undefined) {
-    exchange.respond(respond('the coordinator partition has no leader'))
+    respond('the coordinator partition has no leader')
     return true
   }
   const { name } = missing
-  askController(
-    exchange,
-    context,
-    { kind: 'create-internal-topic', name, timeoutMs: makeTopicMs },
-    controllerDeadlineMs(makeTopicMs),
-    (_errorCode, errorMessage) => respond(errorMessage),
-    ({ results }: TopicsCreated) => respond(results[0]?.errorMessage ?? `topic ${name} is being created`)
-  )
+  const creation = { kind: 'create-internal-topic', name, timeoutMs: makeTopicMs } as const
+  callForClient(exchange, context, context.gateway.controller, creation, controllerDeadlineMs(makeTopicMs), reply => {
+    if (reply.kind === 'undeliverable') respond('the controller is not available')
+    else respond((reply as TopicsCreated).results[0]?.errorMessage ?? `topic ${name} is being created`)
+  })
   return true
 }
 

@@ -1,0 +1,64 @@
+/**
+ * Turns what this broker's replicas say about their leadership into reports for the table of leaders and the other
+ * brokers. A replica that steps down withdraws its claim, because a broker that is cut off never hears of a successor.
+ */
+import type { Message } from '../../base/effect.ts'
+import type { ActorId, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
+import { healthLevel } from '../../base/versions.ts'
+import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../replica/placement-messages.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import type { Gossip } from './gossip.ts'
+import type { LeaderReport, LeadersTable } from './leaders-table.ts'
+import type { ControllerOptions } from './options.ts'
+
+/** How long a claim outlives the leadership, so that clients see no gap when a successor takes over at once. */
+const graceMs = 250
+
+export interface ClaimExpired extends Message {
+  readonly kind: 'claim-expired'
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  readonly term: Term
+}
+
+interface Parts {
+  readonly options: Pick<ControllerOptions, 'member' | 'threads' | 'entries'>
+  readonly leaders: LeadersTable
+  readonly gossip: Gossip
+  /** Stores and publishes a report. Returns whether it changed anything. */
+  readonly learn: (report: LeaderReport) => boolean
+}
+
+export class OwnClaims {
+  readonly #parts: Parts
+
+  constructor (parts: Parts) {
+    this.#parts = parts
+  }
+
+  elected (message: LeaderElected, actor: ActorId, out: Outbox, now: number): void {
+    const { options: { member: self, threads }, gossip, learn } = this.#parts
+    const { topicId, partition, term, leader = self, inSync = [self], voters = [self] } = message
+    const { joint = false, generation = -1 } = message
+    const thread = threads?.threadOf(actor)
+    const report = { topicId, partition, term, leader, inSync, voters, joint, generation, saidAt: now, thread }
+    if (learn(report)) gossip.add(report, out)
+  }
+
+  /** Handles a replica that has stepped down, or whose actor has started anew and therefore follows. */
+  ended ({ topicId, partition }: LeaderResigned | PartitionStarted, out: Outbox): void {
+    const { options: { member: self }, leaders } = this.#parts
+    const claim = leaders.get(topicId, partition)
+    // An only voter has no successor. It still serves reads, and tells writers what is wrong.
+    if (claim?.leader !== self || claim.voters.every(voter => voter === self)) return
+    out.timer<ClaimExpired>(graceMs, { kind: 'claim-expired', topicId, partition, term: claim.term })
+  }
+
+  expire ({ topicId, partition, term }: ClaimExpired, out: Outbox, now: number): void {
+    const { options: { entries }, leaders, gossip, learn } = this.#parts
+    const claim = leaders.get(topicId, partition)
+    if (claim?.term !== term) return
+    const report: LeaderReport = { ...claim, topicId, partition, saidAt: now, isWithdrawn: true }
+    if (learn(report) && entries.machine.state.featureLevel >= healthLevel) gossip.add(report, out)
+  }
+}
