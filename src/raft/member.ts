@@ -1,5 +1,6 @@
 /** The state and actions of a member that its roles share. {@link Raft} implements and documents them. */
 import type { MemberId, Offset, Term } from '../base/ids.ts'
+import type { InSyncSet } from './in-sync.ts'
 import type { RaftMessage } from './messages.ts'
 import type { RaftOptions } from './options.ts'
 
@@ -14,6 +15,7 @@ export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'port' | 'con
   readonly highWatermark: Offset
   readonly isOnlyVoter: boolean
   readonly amnesia: boolean
+  readonly inSync: InSyncSet
   send(message: RaftMessage): void
   becomeFollower(term: Term, leader: MemberId): void
   wake(): void

@@ -1,6 +1,7 @@
 /** The options of one member of a Raft group. */
 import type { MemberId, Offset, Term } from '../base/ids.ts'
 import type { Configurations } from './configurations.ts'
+import type { InSyncSet } from './in-sync.ts'
 import type { RaftLog, RaftPort } from './ports.ts'
 
 export interface RaftTiming {
@@ -37,6 +38,7 @@ export interface RaftOptions {
   readonly highWatermark: Offset
   readonly timing: RaftTiming
   readonly limits: RaftLimits
+  readonly inSync?: InSyncSet
   /** Whether the log has lost (`surely`) or may have lost (`maybe`) acknowledged entries; see {@link Amnesia}. */
   readonly amnesia?: 'maybe' | 'surely' | undefined
   /** The members that the controller has assigned to the group; see {@link Raft.intendedMembers}. Empty by default. */

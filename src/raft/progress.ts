@@ -13,11 +13,13 @@
  */
 import type { MemberId, Offset } from '../base/ids.ts'
 import { Inflights } from './inflights.ts'
-import type { RaftLimits } from './options.ts'
+import { Standing } from './in-sync.ts'
+import type { Member } from './member.ts'
 
 export class Progress {
   readonly member: MemberId
   readonly inflights: Inflights
+  readonly standing: Standing
   state: 'probe' | 'replicate' | 'reset' = 'probe'
   /** How far the follower has confirmed, in this term, that its log is durable. The offset is exclusive. */
   match = 0 as Offset
@@ -37,36 +39,46 @@ export class Progress {
   down = false
   /** The ticks since the follower was last caught up. */
   behindTicks = 0
-  /** Whether the follower has been caught up at least once in this term. */
-  wasCaughtUp = false
+  /** Whether the follower has responded in this term, and since it was last reported down. */
+  isPresent = false
   /** Whether the follower last reported that it can vote. False while it recovers from a possible data loss. */
   whole = false
   /** The number of the latest leadership check before a read (Raft's ReadIndex) that the follower has confirmed. */
   readRound = 0
 
-  constructor (member: MemberId, next: Offset, { inflightBytesMax, inflightMessagesMax }: RaftLimits) {
+  constructor (member: MemberId, raft: Member) {
     this.member = member
-    this.next = next
-    this.inflights = new Inflights(inflightBytesMax, inflightMessagesMax)
+    this.next = raft.log.endOffset
+    this.inflights = new Inflights(raft.limits.inflightBytesMax, raft.limits.inflightMessagesMax)
+    this.standing = new Standing(raft, member)
   }
 
   passed (ticks: number, caughtUp: boolean): void {
     this.behindTicks = caughtUp ? 0 : this.behindTicks + ticks
-    this.wasCaughtUp ||= caughtUp
+    this.standing.passed(ticks, this.behindTicks)
   }
 
-  /**
-   * Whether the follower has been behind for `ticksMax`, or for `newTicksMax` if it has never caught up in this term.
-   */
-  lags (ticksMax: number, newTicksMax: number): boolean {
-    return this.behindTicks >= (this.wasCaughtUp ? ticksMax : newTicksMax)
+  /** Takes note of a response in which the follower says that its log matches up to `endOffset`. */
+  responded (endOffset: Offset, caughtUp: boolean): void {
+    this.isPresent = true
+    if (caughtUp) this.behindTicks = 0
+    this.standing.holds(Math.min(endOffset, this.match) as Offset, caughtUp)
+  }
+
+  wentDown (): void {
+    this.isPresent = false
+    this.standing.leave()
   }
 
   becomeProbe (next: Offset): void {
     this.state = 'probe'
     this.next = next
     // `match` can go back: a follower that does not sync every write can lose log entries that it has acknowledged.
-    if (next < this.match) this.match = next
+    if (next < this.match) {
+      this.match = next
+      this.standing.leave()
+    }
+    this.standing.endsAt(next)
     this.isProbeInFlight = false
     this.inflights.clear()
   }
@@ -79,6 +91,7 @@ export class Progress {
   }
 
   becomeReset (offset: Offset): void {
+    this.standing.leave()
     this.state = 'reset'
     this.next = offset
     this.inflights.clear()

@@ -27,6 +27,7 @@ import type { Configurations } from './configurations.ts'
 import { Follower } from './follower.ts'
 import { Amnesia } from './amnesia.ts'
 import { HardState } from './hard-state.ts'
+import { InSyncSet } from './in-sync.ts'
 import { Leader } from './leader.ts'
 import { isLonger } from './log-end.ts'
 import type { Member, Role } from './member.ts'
@@ -47,6 +48,7 @@ export class Raft implements Member {
   readonly configurations: Configurations
   readonly timing: RaftTiming
   readonly limits: RaftLimits
+  readonly inSync: InSyncSet
 
   role: Role = 'follower'
   /** The leader of the current term; 0 if none is known. */
@@ -91,6 +93,7 @@ export class Raft implements Member {
     this.configurations = options.configurations
     this.timing = options.timing
     this.limits = options.limits
+    this.inSync = options.inSync ?? new InSyncSet()
     this.intendedMembers = options.intendedMembers ?? []
     this.#hardState = new HardState(options.port, options.term, options.vote)
     this.highWatermark = options.highWatermark
@@ -265,6 +268,7 @@ export class Raft implements Member {
   peerStatus (member: MemberId, up: boolean): void {
     if (up) this.#down.delete(member)
     else this.#down.add(member)
+    if (!up) this.inSync.wentDown(member)
     if (!membersOf(this.configurations.current).includes(member)) return
     if (this.#leading !== undefined) {
       this.wake()

@@ -16,6 +16,9 @@ export class Announcements {
   /** A summary of the last report to the controller, kept to avoid sending the same report again. */
   #lastSent = ''
   #version = -1
+  #inSyncVersion = -1
+  /** The assignment that the group had fully adopted at the last report, if it had. */
+  #settledGeneration: number | undefined
   /** The number of in-sync voters at the last check, the leader included. */
   inSyncCount = 0
   /** The newest term that was reported; 0 if none was. */
@@ -27,10 +30,11 @@ export class Announcements {
     this.#options = options
   }
 
-  /** Whether the term or the configuration has changed since the last report. */
+  /** Whether the term, the configuration or the in-sync set has changed since the last report. */
   get isDue (): boolean {
     const { replica } = this.#options
-    return replica.term !== this.term || replica.state.configurations.version !== this.#version
+    return replica.term !== this.term || replica.state.configurations.version !== this.#version ||
+      replica.inSyncSet.version !== this.#inSyncVersion
   }
 
   resign (out: Outbox): void {
@@ -45,6 +49,8 @@ export class Announcements {
   tell (again: boolean, out: Outbox): void {
     const { replica, controller, topicId, partition } = this.#options
     const { generation } = this
+    if (!again && !this.isDue && generation === this.#settledGeneration) return
+    this.#inSyncVersion = replica.inSyncSet.version
     const { term } = replica
     this.term = term
     this.#version = replica.state.configurations.version
@@ -52,6 +58,7 @@ export class Announcements {
     this.inSyncCount = inSync.length
     const { voters } = replica.committedConfiguration
     const joint = !replica.settled
+    this.#settledGeneration = joint ? undefined : generation
     const summary = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation}`
     if (!again && summary === this.#lastSent) return
     this.#lastSent = summary

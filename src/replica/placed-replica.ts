@@ -122,6 +122,9 @@ export class PlacedReplica {
         this.#replica.takeLead(placement.term, out)
         this.follow(out, now)
         return true
+      case 'in-sync-announced':
+        this.#replica.inSyncSet.announced = placement.inSync
+        return true
       case 'announce-leader':
         if (this.#replica.role === 'leader') this.#announcements.tell(true, out)
         return true

@@ -51,6 +51,12 @@ export interface TakeLead extends Message {
   readonly term: Term
 }
 
+/** From this broker's controller: the in-sync replicas that the leader announced. The next leader starts with them. */
+export interface InSyncAnnounced extends Message {
+  readonly kind: 'in-sync-announced'
+  readonly inSync: readonly MemberId[]
+}
+
 /** Asks a replica to send {@link LeaderElected} again if it leads. */
 export interface AnnounceLeader extends Message {
   readonly kind: 'announce-leader'
@@ -86,7 +92,7 @@ export interface LeaderResigned extends Message {
 }
 
 /** The messages with which the controller directs a replica's membership and leadership. */
-export type PlacementMessage = PartitionAssigned | TransferLeader | TakeLead | AnnounceLeader
+export type PlacementMessage = PartitionAssigned | TransferLeader | TakeLead | AnnounceLeader | InSyncAnnounced
 
 /** Tells the receiver to drop its state for a deleted topic. There is no reply. */
 export interface ForgetTopic extends Message {

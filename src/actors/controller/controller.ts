@@ -119,6 +119,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#options = options
     this.#isClustered = peers.length > 0
     const replicas = this.#replicas = new LocalReplicas({
+      leaders,
       placer,
       self,
       peers,
@@ -610,6 +611,7 @@ export class Controller implements Actor<ControllerMessage> {
   #learn (report: LeaderReport): boolean {
     if (!this.#leaders.learn(report)) return false
     this.#publisher.topic(report.topicId, this.#out)
+    this.#replicas.tellInSync(report.topicId, report.partition, this.#out)
     this.#active?.leaderChanged(report.topicId, report.partition, this.#out)
     return true
   }

@@ -28,8 +28,9 @@ import {
 } from '../../base/ids.ts'
 import { groupsTopic, isInternal } from '../../domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import { announceLeader, type PartitionAssigned } from '../../replica/placement-messages.ts'
+import { announceLeader, type InSyncAnnounced, type PartitionAssigned } from '../../replica/placement-messages.ts'
 import type { RaftGroupsChanged } from '../../replica/link-messages.ts'
+import type { LeadersTable } from './leaders-table.ts'
 import { noActor } from './messages.ts'
 import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementFailed } from './placement-messages.ts'
 import type { PartitionSpec } from './partition-spec.ts'
@@ -67,6 +68,7 @@ export interface LocalReplicasOptions {
   readonly peers: readonly ActorId[]
   /** The committed metadata. */
   readonly state: MetadataState
+  readonly leaders?: LeadersTable
   /** Calls `done(true)` once this broker has caught up with the committed metadata, or `done(false)` if unsure. */
   readonly readMetadata: (done: (known: boolean, out: Outbox) => void) => void
 }
@@ -305,6 +307,14 @@ export class LocalReplicas {
     if (actor !== noActor) this.#tellIntent(topic, partition, actor, out)
   }
 
+  /** Tells a partition's replica on this broker, if there is one, which replicas its leader has called in sync. */
+  tellInSync (topicId: TopicId, partition: number, out: Outbox): void {
+    const actor = this.actorOf(topicId, partition)
+    const leadership = this.#options.leaders?.get(topicId, partition)
+    if (actor === noActor || leadership === undefined || leadership.voters.length === 1) return
+    out.tell<InSyncAnnounced>(actor, { kind: 'in-sync-announced', inSync: leadership.inSync })
+  }
+
   /** Returns all Raft groups that run here, for a newly started actor that routes messages between brokers. */
   raftGroups (): RaftGroupsChanged['placed'] {
     return [...this.#local].flatMap(([topicId, locals]) =>
@@ -384,6 +394,7 @@ export class LocalReplicas {
       settled: origin === null,
       certain: this.#trusted
     })
+    this.tellInSync(topic.id, partition, out)
   }
 
   #tellLinks (placed: RaftGroupsChanged['placed'], removed: RaftGroupsChanged['removed'], out: Outbox): void {

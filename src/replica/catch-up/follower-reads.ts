@@ -2,7 +2,6 @@
 import type { Effect, Message } from '../../base/effect.ts'
 import type { MemberId, Offset, Term } from '../../base/ids.ts'
 import type { Edition } from '../../raft/messages.ts'
-import type { Progress } from '../../raft/progress.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { ReplicaDamage } from '../damage.ts'
 import type { Editions } from '../editions.ts'
@@ -31,16 +30,12 @@ export class FollowerReads {
     this.#damage = damage
   }
 
-  readonly isInSync = (progress: Progress): boolean =>
-    !progress.down && progress.behindTicks * this.#options.timing.tickMs < this.#options.timing.lagMsMax
-
   quotaOf (raft: Raft, follower: MemberId): Quota | undefined {
-    return mayThrottle(raft, follower, this.isInSync) ? this.#options.quotaOf?.(follower) : undefined
+    return mayThrottle(raft, follower) ? this.#options.quotaOf?.(follower) : undefined
   }
 
   load (raft: Raft, to: MemberId, offset: Offset, endOffset: Offset, bytesMax: number): Effect {
-    const { tickMs, lagMsMax, electionTicks } = this.#options.timing
-    const lags = raft.leading!.progress.get(to)!.lags(lagMsMax / tickMs, electionTicks)
+    const lags = !raft.leading!.progress.get(to)!.standing.isInSync && mayThrottle(raft, to)
     const plan = this.#options.log.readStored(
       offset,
       bytesMax,

@@ -4,7 +4,6 @@
  */
 import type { MemberId } from '../../base/ids.ts'
 import { hasQuorum, isVoter } from '../../raft/configuration.ts'
-import type { Progress } from '../../raft/progress.ts'
 import type { Raft } from '../../raft/raft.ts'
 
 export interface Quota {
@@ -18,12 +17,12 @@ export type QuotaOf = (follower: MemberId) => Quota | undefined
 
 /**
  * Returns whether a follower may be throttled, which is so if commits do not depend on it. Either it has no vote, or it
- * lags and the in-sync voters form a majority without it. Only the leader may call this.
+ * is out of sync and the voters that keep up form a majority without it. Only the leader may call this.
  */
-export function mayThrottle (raft: Raft, follower: MemberId, isInSync: (progress: Progress) => boolean): boolean {
+export function mayThrottle (raft: Raft, follower: MemberId): boolean {
   const { progress } = raft.leading!
   const { current } = raft.configurations
   if (!isVoter(current, follower)) return true
-  if (isInSync(progress.get(follower)!)) return false
-  return hasQuorum(current, member => member === raft.self || isInSync(progress.get(member)!))
+  if (progress.get(follower)!.standing.isInSync) return false
+  return hasQuorum(current, member => member === raft.self || progress.get(member)!.standing.keepsUp)
 }

@@ -328,6 +328,8 @@ export class BrokerNode {
       case 'transfer-leader':
         if (partition.group.leader === this.member) partition.group.transferTo = message.to
         break
+      case 'in-sync-announced':
+        break
       case 'take-lead':
         if (partition.group.term === message.term) partition.group.transferTo = this.member
         break

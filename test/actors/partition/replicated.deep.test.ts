@@ -494,6 +494,7 @@ t.test('a leader announces itself: once in its term, and again when the group ch
   leader.tell({ kind: 'announce-leader' })
   t.same(cluster.announcements(leader).length, before + 1, 'asked to say it again')
   one.tell({ kind: 'announce-leader' })
+  for (const node of cluster.live) node.tell({ kind: 'in-sync-announced', inSync: [1, 2, 3] })
   t.same(cluster.announcements(one), [])
   leader.crash(false)
   cluster.tellPeers(leader.member, false)
