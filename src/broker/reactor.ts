@@ -517,7 +517,13 @@ class Reactor {
   // ---- actors whose code most threads never load
 
   get #parts (): ReactorParts {
-    return { context: this.#context, ports: this.#ports, metrics: this.#metrics, logger: this.#logger }
+    return {
+      context: this.#context,
+      ports: this.#ports,
+      threadLinks: this.#replicas.links,
+      metrics: this.#metrics,
+      logger: this.#logger
+    }
   }
 
   async #makeController (): Promise<Actor> {

@@ -68,12 +68,13 @@ export class Candidacy {
   }
 
   /** Requests a vote or pre-vote from each voter that has not responded. Repeats are harmless: each counts once. */
-  ask (): void {
-    const { self, role, term, log, configurations: { current } } = this.#raft
+  ask (isRetry = false): void {
+    const { self, role, term, log, port, configurations: { current } } = this.#raft
     const { lastTerm, endOffset } = log
     const votes = role === 'pre-candidate' ? this.#preVotes : this.#votes
     for (const to of membersOf(current)) {
       if (to === self || !isVoter(current, to) || votes.has(to)) continue
+      if (isRetry && port.links?.mayRetry(to) === false) continue
       if (role === 'pre-candidate') {
         this.#raft.send({
           kind: 'pre-vote',

@@ -43,7 +43,21 @@ export interface LogSnapshot {
   readonly state: Uint8Array
 }
 
+/** The links between brokers, which watch liveness once for all groups. Safety depends on nothing here. */
+export interface RaftLinks {
+  /** The members that are reported down. Raft reads them at its start, and then follows {@link Raft.peerStatus}. */
+  readonly down: ReadonlySet<MemberId>
+  /** Whether the followers on all brokers rely on the links, so that a leader may send them fewer heartbeats. */
+  readonly allRely: boolean
+  /** Takes one retry from the link's budget, or returns false if that is spent for now. */
+  mayRetry(to: MemberId): boolean
+  /** Takes a place in the queue of campaigns, and returns the ticks to wait for it. */
+  queueCampaign(): number
+}
+
 export interface RaftPort {
+  /** Undefined for a group that watches liveness with its own heartbeats and timers while it is awake. */
+  readonly links?: RaftLinks | undefined
   /** Sends a message, which may be lost. Its bytes are valid only within the call. */
   send(message: RaftMessage): void
   /**

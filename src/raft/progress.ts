@@ -11,6 +11,7 @@
  * - `replicate`: the leader pipelines appends, within the limits of {@link Inflights}.
  * - `reset`: the leader has told the follower to reset its log to an offset that the leader's log still has.
  */
+import type { HeartbeatPace } from './heartbeat-pace.ts'
 import type { MemberId, Offset } from '../base/ids.ts'
 import { Inflights } from './inflights.ts'
 import { Standing } from './in-sync.ts'
@@ -20,6 +21,8 @@ export class Progress {
   readonly member: MemberId
   readonly inflights: Inflights
   readonly standing: Standing
+  /** Undefined unless the group relies on the links between brokers. */
+  pace: HeartbeatPace | undefined
   state: 'probe' | 'replicate' | 'reset' = 'probe'
   /** How far the follower has confirmed, in this term, that its log is durable. The offset is exclusive. */
   match = 0 as Offset
@@ -33,7 +36,7 @@ export class Progress {
   loading = false
   /** Whether the follower has responded since the last quorum check. */
   active = true
-  /** Whether the follower has responded to a heartbeat since the group became idle. */
+  /** Whether the follower has responded since the leader last had a reason to doubt that it follows. */
   heard = false
   /** Whether the connections between brokers report the follower's broker as down. */
   down = false

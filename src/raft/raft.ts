@@ -28,6 +28,7 @@ import { Follower } from './follower.ts'
 import { Amnesia } from './amnesia.ts'
 import { HardState } from './hard-state.ts'
 import { InSyncSet } from './in-sync.ts'
+import { backstopTicks } from './heartbeat-pace.ts'
 import { Leader } from './leader.ts'
 import { isLonger } from './log-end.ts'
 import type { Member, Role } from './member.ts'
@@ -80,7 +81,13 @@ export class Raft implements Member {
    * The members that the broker's connections report as down. A Raft message from such a member does not remove it from
    * this set, because the message may be older than the report.
    */
-  readonly #down = new Set<MemberId>()
+  readonly #down: Set<MemberId>
+  /** The leader of this term that the links have reported down. It is followed again if that was a false alarm. */
+  #suspect: MemberId = noMember
+  /** In a new group, the preferred leader, until it proves unable to campaign. The other members wait for it. */
+  #founder: MemberId = noMember
+  /** Whether `#timeout` includes the wait for this member's place in the queue of campaigns. */
+  #isQueued = false
   /** The number of consecutive election timeouts in which this member could not campaign and heard no leader. */
   #leaderlessTimeouts = 0
   readonly #amnesia: Amnesia
@@ -99,6 +106,10 @@ export class Raft implements Member {
     this.highWatermark = options.highWatermark
     this.configurations.commit(options.highWatermark)
     this.#amnesia = new Amnesia(options.amnesia, options.self, options.timing.electionTicks)
+    this.#down = new Set(options.port.links?.down)
+    if (options.port.links !== undefined && options.term === 0) {
+      this.#founder = this.configurations.current.voters[0] ?? noMember
+    }
     this.#drawTimeout()
   }
 
@@ -131,6 +142,18 @@ export class Raft implements Member {
     return this.#leading !== undefined && this.#leading.transferee === noMember && this.log.writable
   }
 
+  /**
+   * Whether this follower leaves it to the links to notice that its leader has failed, and keeps its own timer only as
+   * a backstop. It cannot during a membership change, because a removed leader stops on a broker that stays up.
+   */
+  get reliesOnLinks (): boolean {
+    const leader = this.leader === noMember ? this.#founder : this.leader
+    if (this.role !== 'follower' || this.port.links === undefined || leader === this.self) return false
+    const { current } = this.configurations
+    return current.voters.includes(leader) && !isJoint(current) && !this.isDown(leader) && !this.amnesia &&
+      this.configurations.isCommitted(this.highWatermark)
+  }
+
   // ---- events
 
   /** Advances the Raft clock by one tick. */
@@ -144,10 +167,15 @@ export class Raft implements Member {
     // The election timer pauses while term and vote are being saved, because the member cannot send anything meanwhile.
     if (this.#hardState.isUnsaved) return
     this.#elapsed++
-    if (this.#elapsed >= this.#timeout) {
+    if (this.reliesOnLinks) {
+      const backstop = backstopTicks(this.timing)
+      if (this.#elapsed === backstop >> 1) this.#wakeLeader()
+      if (this.#elapsed >= backstop) this.#forgetLeader(this.#drawShortTimeout())
+    } else if (this.#elapsed >= this.#timeout) {
+      if (this.#queues()) return
       if (this.#mayLead) this.campaign()
       else this.#pollMembers()
-    } else if (this.role !== 'follower' && this.#elapsed % this.timing.heartbeatTicks === 0) this.#candidacy.ask()
+    } else if (this.role !== 'follower' && this.#elapsed % this.timing.heartbeatTicks === 0) this.#candidacy.ask(true)
   }
 
   /** Starts an election. In a group with several voters it begins with a pre-vote. */
@@ -264,8 +292,9 @@ export class Raft implements Member {
   /**
    * Reports that the connections between brokers see a member as down, or as up again. This is only a hint: it shortens
    * waits, and safety does not depend on it.
+   * @param wasFalseAlarm  whether the member's process is the one that was reported down
    */
-  peerStatus (member: MemberId, up: boolean): void {
+  peerStatus (member: MemberId, up: boolean, wasFalseAlarm = false): void {
     if (up) this.#down.delete(member)
     else this.#down.add(member)
     if (!up) this.inSync.wentDown(member)
@@ -273,11 +302,16 @@ export class Raft implements Member {
     if (this.#leading !== undefined) {
       this.wake()
       this.#leading.peerStatus(member, up)
-    } else if (!up && member === this.leader) {
-      this.wake()
-      this.leader = noMember
+    } else if (!up && (member === this.leader || member === this.#founder)) {
+      if (this.port.links !== undefined) this.#suspect = this.leader
+      this.#forgetLeader(this.#drawShortTimeout())
+    } else if (up && member === this.#suspect) {
+      this.#suspect = noMember
+      if (!wasFalseAlarm || this.leader !== noMember) return
+      this.#follow(member)
       this.#elapsed = 0
-      this.#timeout = 1 + Math.floor(this.port.random() * this.timing.heartbeatTicks * 2)
+      this.#drawTimeout()
+      this.#wakeLeader()
     }
   }
 
@@ -289,6 +323,10 @@ export class Raft implements Member {
 
   becomeFollower (term: Term, leader: MemberId, vote = noMember): void {
     this.wake()
+    // Followers that rely on the links would wait for their backstop. A vote means that a successor has told them.
+    if (this.#leading !== undefined && this.port.links !== undefined && vote === noMember) {
+      this.#poll(this.#leading.progress.keys())
+    }
     this.#leading = undefined
     this.#follow(leader)
     if (term > this.term) this.#remember(term, vote)
@@ -368,10 +406,40 @@ export class Raft implements Member {
   /** Whether a leader is known to be alive. If so, a member that requests votes has merely lost contact with it. */
   get #hearsFromLeader (): boolean {
     return this.timing.checkQuorum && this.leader !== noMember &&
-      (this.role === 'leader' || this.#elapsed < this.timing.electionTicks)
+      (this.role === 'leader' || this.#elapsed < this.timing.electionTicks || this.reliesOnLinks)
+  }
+
+  #forgetLeader (timeout: number): void {
+    this.wake()
+    this.leader = this.#founder = noMember
+    this.#elapsed = 0
+    this.#timeout = timeout
+    this.#isQueued = false
+  }
+
+  /**
+   * Makes a sleeping leader announce its sleep again. If all followers have missed the announcement, they would
+   * otherwise elect another leader. The response confirms no entry and no read.
+   */
+  #wakeLeader (): void {
+    if (this.leader !== noMember) this.#sendEmptyResponse(this.leader)
+  }
+
+  /** Postpones a timeout once, if many groups of this thread campaign at the same time. */
+  #queues (): boolean {
+    const ticks = this.#isQueued ? 0 : this.port.links?.queueCampaign() ?? 0
+    this.#isQueued = ticks > 0
+    if (this.#isQueued) this.#timeout = this.#elapsed + ticks
+    return this.#isQueued
+  }
+
+  /** Returns a few ticks, which differ between members so that they do not split the vote. */
+  #drawShortTimeout (): number {
+    return 1 + Math.floor(this.port.random() * this.timing.heartbeatTicks * 2)
   }
 
   #drawTimeout (): void {
+    this.#isQueued = false
     this.#timeout = this.timing.electionTicks + Math.floor(this.port.random() * this.timing.electionTicks)
   }
 
@@ -379,6 +447,7 @@ export class Raft implements Member {
     // A new term may bring a leader with a different log, so forget how much of this log was verified against the old
     // leader's. This applies even if this member raises the term itself.
     if (term > this.term) this.#follower.begin()
+    this.#suspect = this.#founder = noMember
     this.#hardState.remember(term, vote)
   }
 
@@ -412,7 +481,11 @@ export class Raft implements Member {
     if (!members.includes(this.self)) return
     // After a possible data loss, a member may vote again sooner if it hears from every possible voter. So it also
     // polls the members that the controller has assigned, which may not know of this member.
-    for (const to of this.amnesia ? new Set([...members, ...this.intendedMembers]) : members) {
+    this.#poll(this.amnesia ? new Set([...members, ...this.intendedMembers]) : members)
+  }
+
+  #poll (members: Iterable<MemberId>): void {
+    for (const to of members) {
       if (to !== this.self) {
         this.send({
           kind: 'pre-vote',
@@ -435,13 +508,13 @@ export class Raft implements Member {
     // A member that only looks for the leader sends a pre-vote with `endOffset` 0. Do not count it as a candidate.
     if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
     // An idle leader sends no heartbeats. If a follower asks for votes, resume the heartbeats to make it back down.
-    if (this.#leading?.progress.has(message.from) === true) this.wake()
+    this.#leading?.remind(message.from)
     if (message.term > this.term) {
-      if (message.from === this.leader) {
+      if (message.from === this.#suspect) this.#suspect = noMember
+      if (message.from === this.leader || (message.from === this.#founder && message.round === 0)) {
         // The leader itself is asking for votes, so it no longer leads. Restart the election timer, which is stopped
         // while the group is idle.
-        this.wake()
-        this.leader = noMember
+        this.#forgetLeader(this.#timeout)
       } else if (this.#hearsFromLeader) return
     }
     // If two members start a pre-vote at the same time with equal logs, the lower id wins. Otherwise both would become
@@ -513,21 +586,19 @@ export class Raft implements Member {
       case 'append-entries':
       case 'heartbeat':
       case 'reset-log':
-        this.send({
-          kind: 'heartbeat-response',
-          from: this.self,
-          to: message.from,
-          term: this.term,
-          sentEnd: 0 as Offset,
-          endOffset: 0 as Offset,
-          readRound: 0
-        })
+        this.#sendEmptyResponse(message.from)
         break
       case 'vote':
         this.send({ kind: 'voted', from: this.self, to: message.from, term: this.term, granted: false })
         break
       default:
     }
+  }
+
+  #sendEmptyResponse (to: MemberId): void {
+    const { self: from, term } = this
+    const none = 0 as Offset
+    this.send({ kind: 'heartbeat-response', from, to, term, sentEnd: none, endOffset: none, readRound: 0 })
   }
 
   #followLeader (from: MemberId): void {

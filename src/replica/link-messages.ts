@@ -29,6 +29,23 @@ export interface PeerStatus extends Message {
   readonly kind: 'peer-status'
   readonly member: MemberId
   readonly up: boolean
+  /** Set if the process that is up is the one that was reported down. */
+  readonly wasFalseAlarm?: true
+}
+
+/** Each second, the other threads tell thread 0 from which of the peers' threads they have received anything. */
+export interface ThreadsHeard extends Message {
+  readonly kind: 'threads-heard'
+  readonly threads: ReadonlyArray<readonly [member: MemberId, thread: number]>
+}
+
+/**
+ * Thread 0 tells the controller that a peer was silent for more than an election timeout, but was not reported down
+ * because earlier false alarms had extended its time.
+ */
+export interface MemberPaused extends Message {
+  readonly kind: 'member-paused'
+  readonly member: MemberId
 }
 
 export interface PeerAddress {

@@ -3,7 +3,7 @@ import type { Message } from '../../base/effect.ts'
 import type { BackupMessage } from '../backup/messages.ts'
 import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messages.ts'
 import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../replica/placement-messages.ts'
-import type { ControllerIn, MemberStatus } from '../../replica/link-messages.ts'
+import type { ControllerIn, MemberPaused, MemberStatus } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
 import type { ClaimExpired } from './own-claims.ts'
 import type { JoinAttempted } from './rejoin.ts'
@@ -34,6 +34,7 @@ export type ControllerMessage =
   BackupMessage |
   ControllerIn |
   MemberStatus |
+  MemberPaused |
   LeaderElected |
   LeaderResigned |
   ClaimExpired |

@@ -216,6 +216,8 @@ export class Controller implements Actor<ControllerMessage> {
       case 'controller-in':
         this.#onPeerMessage(message.from, message.body as BetweenMessage)
         break
+      case 'member-paused':
+        break
       case 'member-status':
         this.#linkChanged(message)
         break

@@ -1,4 +1,5 @@
 /** Creates a thread's Raft replicas, and wires each to the broker's vote storage, peer connections and disk reader. */
+import { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import { ReplicaState, type DerivedState } from '../../replica/replica-state.ts'
 import { metadataGroupKey } from '../../actors/controller/options.ts'
 import { entriesReader } from '../../replica/entries.ts'
@@ -47,6 +48,7 @@ export interface ReplicasOptions {
 
 export class ReplicaFactory {
   readonly quotas: ReplicationQuotas
+  readonly links: ThreadLinks
   readonly #options: ReplicasOptions
   readonly #timing: ReplicaTiming
   readonly #limits: RaftLimits
@@ -55,6 +57,7 @@ export class ReplicaFactory {
     const { config } = options.init
     this.#options = options
     this.#timing = timingOf(config)
+    this.links = new ThreadLinks(options.clock, config.raftRttMs, () => options.metadata()?.cluster.featureLevel ?? 0)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
     // Token buckets limit the replication rate. A throttled leader tries again only at its next heartbeat, so a bucket
@@ -93,6 +96,8 @@ export class ReplicaFactory {
       self: init.membership.member,
       votes: votesId(init.threads),
       peers: peersId(init.threads, thread),
+      // The metadata keeps its own short timers, and its elections wait for no others.
+      links: group === metadataGroupKey ? undefined : this.links,
       random,
       timing: this.#timing,
       limits: this.#limits,

@@ -13,7 +13,7 @@ import type { ReactorParts } from './reactor-parts.ts'
 import { remoteKinds } from './remote-kinds.ts'
 
 export async function openPeers (
-  { context, ports, metrics, logger }: ReactorParts,
+  { context, ports, metrics, logger, threadLinks }: ReactorParts,
   listen: ListenAt | undefined,
   self: ActorId,
   acceptClient: (handle: PreparedHandle) => void
@@ -22,7 +22,7 @@ export async function openPeers (
   const { config, membership, directoryId, raftAddress, incarnation } = init
   const { clusterId, member, nodeId, metadataInitialVoters: founders, peers } = membership
   const me = { nodeName: config.nodeId, directoryId, address: raftAddress! }
-  return await PeerLinks.open({
+  const links = await PeerLinks.open({
     identity: { clusterId, member, nodeName: config.nodeId, directoryId, incarnation },
     thread,
     links: Array.from({ length: threads }, (_, index) => peersId(threads, index)),
@@ -37,10 +37,13 @@ export async function openPeers (
   }, {
     self,
     runtime: system,
+    shared: threadLinks,
     transport: ports.transport,
     acceptClient,
     random: ports.random,
     metrics,
     logger
   })
+  system.onLongTurn = () => links.showLife()
+  return links
 }

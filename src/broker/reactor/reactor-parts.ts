@@ -7,6 +7,7 @@ import type { PeerCalls } from '../../discovery/peer-calls.ts'
 import type { Descriptors } from '../../disk/descriptors.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { Transport } from '../../net/peers/transport.ts'
+import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 
@@ -21,6 +22,7 @@ export interface ReactorParts {
     readonly transport: Transport
     readonly calls: PeerCalls
   }
+  readonly threadLinks: ThreadLinks
   readonly metrics: MetricRow
   readonly logger: Logger
 }

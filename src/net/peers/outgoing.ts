@@ -84,6 +84,8 @@ export class Outgoing {
   readonly #host: OutgoingHost
   readonly #chunkBytes: number
   #attempt: Attempt | undefined
+  /** A replaced connection for beats. Its late responses count until the new one is open or has failed. */
+  #replaced: Attempt | undefined
   #failures = 0
   #retry: TimerId | undefined
   #closed = false
@@ -134,9 +136,10 @@ export class Outgoing {
   /**
    * Checks every second that the connection still reaches the peer. A dead TCP connection accepts small frames for a
    * quarter of an hour, and heartbeats do not reveal it because they use another connection.
+   * @param silentChecksMax  ends the connection after this many checks without word that the peer reads from it
    */
-  check (): void {
-    this.#attempt?.check()
+  check (silentChecksMax: number): void {
+    this.#attempt?.check(silentChecksMax)
   }
 
   /** Ends the current connection, which may be dead without any error, and opens another at once. */
@@ -144,13 +147,26 @@ export class Outgoing {
     const attempt = this.#attempt
     if (this.#closed || attempt === undefined || !attempt.isOpen) return
     this.#attempt = undefined
-    attempt.abandon(reason)
+    if (this.purpose === Purpose.beat) this.#replaced = attempt
+    else attempt.abandon(reason)
     this.connect()
+  }
+
+  /** Called when the handshake of an attempt is complete. */
+  opened (): void {
+    this.#endReplaced()
+    this.#host.opened(this)
+  }
+
+  #endReplaced (): void {
+    this.#replaced?.abandon('replaced by a newer one')
+    this.#replaced = undefined
   }
 
   /** Closes the link permanently. */
   close (reason: string): void {
     this.#closed = true
+    this.#endReplaced()
     if (this.#retry !== undefined) this.#host.cancel(this.#retry)
     this.#attempt?.abandon(reason)
     this.#attempt = undefined
@@ -160,6 +176,7 @@ export class Outgoing {
   ended (attempt: Attempt, reason: string, absent: boolean): void {
     if (this.#attempt !== attempt) return
     this.#attempt = undefined
+    this.#endReplaced()
     const wasOpen = attempt.isOpen
     if (wasOpen && this.#host.now - attempt.openedAt > stableMs) this.#failures = 0
     const retryMs = backOffMs(retryBackOff, ++this.#failures)
@@ -190,6 +207,8 @@ class Attempt implements FrameHandler {
    * response, because older versions never respond to probes and must not be disconnected for that.
    */
   #unacknowledgedHellos = -Infinity
+  /** The checks since the peer last said that it reads from this connection. */
+  #silentChecks = 0
 
   constructor (link: Outgoing, host: OutgoingHost, chunkBytes: number) {
     this.#link = link
@@ -213,7 +232,10 @@ class Attempt implements FrameHandler {
   }
 
   /** Probes the connection with another hello frame, and closes it if too many probes have gone unanswered. */
-  check (): void {
+  check (silentChecksMax: number): void {
+    if (this.isOpen && this.#silentChecks++ >= silentChecksMax) {
+      return this.#connection.destroy(`the peer has read nothing for ${silentChecksMax} s`)
+    }
     this.flush()
     if (this.#queue.unsentFrames > 0) {
       // A probe may be queued behind a large frame, so missing responses prove nothing and are not counted. If the peer
@@ -252,7 +274,7 @@ class Attempt implements FrameHandler {
       if (!this.isOpen) {
         this.#onHelloResponse(key, reader)
       } else if (key === FrameKey.welcome) {
-        this.#unacknowledgedHellos = 0
+        this.#unacknowledgedHellos = this.#silentChecks = 0
       } else {
         if (version !== this.version) throw new ProtocolError(`a frame of version ${version}`)
         this.#host.onResponse(this.#link, key, reader)
@@ -280,7 +302,7 @@ class Attempt implements FrameHandler {
     this.isOpen = true
     this.openedAt = this.#host.now
     this.#host.cancel(this.#deadline)
-    this.#host.opened(this.#link)
+    this.#link.opened()
   }
 
   taken (): void {

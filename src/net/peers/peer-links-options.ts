@@ -5,6 +5,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
+import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import type { Identity, ReceptionHost } from './reception.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
@@ -62,6 +63,8 @@ export interface PeerRuntime {
 export interface PeerLinksParts {
   readonly self: ActorId
   readonly runtime: PeerRuntime
+  /** What this thread's replicas know about the links. */
+  readonly shared?: Pick<ThreadLinks, 'down' | 'allRely'>
   readonly transport: Transport
   readonly random: RandomSource
   readonly metrics: MetricRow

@@ -26,7 +26,8 @@ import type {
   RaftGroupsChanged,
   RaftIn,
   RaftOut,
-  TellPartition
+  TellPartition,
+  ThreadsHeard
 } from '../../replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, RaftGroupKey } from '../../base/ids.ts'
@@ -39,7 +40,7 @@ import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { RemoteRequests } from './remote-requests.ts'
 import { FrameKey, lengthBytes, prefixBytes, RejectReason, rejectReasonNames, writePrefix } from './frames.ts'
 import { RaftGroups } from './raft-groups.ts'
-import { livenessPace } from './liveness.ts'
+import { livenessPace, sweepMs } from './liveness.ts'
 import { OpenJoins } from './open-joins.ts'
 import { OutgoingRequests } from './outgoing-requests.ts'
 import type { Outgoing } from './outgoing.ts'
@@ -51,7 +52,6 @@ import type { FrameConnection, FrameHandler, TransportListener } from './transpo
 
 export type { PeerLimits, PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 
-const sweepMs = 1000
 const subscribeMs = 250
 
 interface Sweep extends Message {
@@ -174,6 +174,9 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       case 'peer-status':
         this.#peers.renew(message as PeerStatus, now)
         break
+      case 'threads-heard':
+        this.#peers.heardThreads((message as ThreadsHeard).threads)
+        break
       case 'beat-due':
         out.tick(livenessPace.beatMs, beatDue)
         this.#peers.beat(now)
@@ -190,6 +193,11 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       default:
         if (!this.#remoteRequests.onReply(message as Reply)) this.#joins.respond(message as Reply)
     }
+  }
+
+  /** Tells the peers that this broker lives, in the middle of a long turn of the event loop. */
+  showLife (): void {
+    this.#reception.repeatBeats()
   }
 
   async close (): Promise<void> {
@@ -328,7 +336,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     out.timer(sweepMs, sweep)
     this.#outgoingRequests.expire(now, out)
     this.#reception.sweep()
-    this.#peers.check()
+    this.#peers.check(this.#reception.takeHeard(this.#parts.shared?.allRely === true))
   }
 
   discovered (): object {

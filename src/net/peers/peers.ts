@@ -2,7 +2,7 @@
  * One thread's view of the other members of the cluster. It keeps a connection to each peer for Raft and other messages
  * (bulk). Thread 0 also keeps one for heartbeats (beat), and decides from the responses which peers are up.
  */
-import type { PeerAddress, PeerStatus } from '../../replica/link-messages.ts'
+import type { MemberPaused, PeerAddress, PeerStatus, ThreadsHeard } from '../../replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -14,7 +14,7 @@ import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import { FramePool } from '../frame-pool.ts'
 import type { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { beatBytes, FrameKey, type Hello, Purpose, writeBeat } from './frames.ts'
-import { Liveness, responseMs, silenceLimitMs } from './liveness.ts'
+import { Liveness, patienceMsMax, responseMs, silenceLimitMs, sweepMs } from './liveness.ts'
 import { Outgoing, type OutgoingHost } from './outgoing.ts'
 import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 import type { SendLimits } from './send-queue.ts'
@@ -84,13 +84,17 @@ export class Peers implements OutgoingHost {
     this.sendLimits = options.limits.send
     this.silentMsMax = silenceLimitMs(options.electionTimeoutMs)
     if (options.thread !== 0) return
-    this.#liveness = new Liveness(this.now, (member, up) => {
-      const status: PeerStatus = { kind: 'peer-status', member, up }
+    const report = (member: MemberId, up: boolean, wasFalseAlarm: boolean): void => {
+      const status: PeerStatus = { kind: 'peer-status', member, up, ...wasFalseAlarm && { wasFalseAlarm } }
       changed(status)
       this.renew(status, this.now)
       this.#count()
-      parts.logger.info({ member, up }, up ? 'peer is up' : 'peer is down')
-    }, this.silentMsMax)
+      const silentThread = this.#liveness!.silentThread(member)
+      parts.logger.info({ member, up, silentThread }, up ? 'peer is up' : 'peer is down')
+    }
+    const paused = (member: MemberId): void =>
+      this.#out!.tell<MemberPaused>(options.controller, { kind: 'member-paused', member })
+    this.#liveness = new Liveness(this.now, report, this.silentMsMax, paused)
   }
 
   /** Whether this thread sends heartbeats and tracks which peers are up. */
@@ -109,9 +113,24 @@ export class Peers implements OutgoingHost {
     }
   }
 
-  /** Checks that the connections for Raft and other messages still reach their peers. Called every second. */
-  check (): void {
-    for (const { bulk } of this.#peers.values()) bulk.check()
+  /**
+   * Checks that the connections for Raft and other messages still work in both directions. Called every second.
+   * @param threads  the peers' threads from which this thread has received anything since the last call
+   */
+  check (threads: ThreadsHeard['threads']): void {
+    const isWatched = this.#parts.shared?.allRely === true
+    const checksMax = isWatched ? Math.max(patienceMsMax, this.silentMsMax) / sweepMs : Infinity
+    for (const { bulk } of this.#peers.values()) bulk.check(checksMax)
+    if (this.#liveness !== undefined) {
+      this.heardThreads(threads)
+      if (isWatched) this.#liveness.sweep()
+    } else if (threads.length > 0) {
+      this.#out!.tell<ThreadsHeard>(this.#options.links[0]!, { kind: 'threads-heard', threads })
+    }
+  }
+
+  heardThreads (threads: ThreadsHeard['threads']): void {
+    for (const [member, thread] of threads) this.#liveness!.heardThread(member, thread)
   }
 
   /** Returns the link for Raft and other messages to a member, or undefined if the member is not a peer. */
@@ -177,28 +196,36 @@ export class Peers implements OutgoingHost {
       const quietMs = Math.min(this.#liveness!.silentMs(member), now - link.openedAt)
       // Replace a silent connection before the peer counts as down. Perhaps only the peer's thread that accepted it has
       // stalled, and a new connection may reach another thread.
-      const quietMsMax = this.#liveness!.isUp(member) === false ? beatRenewMs : this.silentMsMax / 2
+      const quietMsMax = this.#liveness!.isUp(member) === false ? beatRenewMs : this.#liveness!.silentMsMax(member) / 2
       if (link.isOpen && quietMs > quietMsMax) link.renew('no response to beats')
-      if (!link.isOpen) continue
-      const chunk = link.add(beatBytes)
-      if (chunk === undefined) continue // the send queue is full; only silence marks a peer as down
-      writeBeat(chunk.view, chunk.filled - beatBytes, link.version, this.#options.identity.incarnation)
-      link.flush()
+      this.#sendBeat(link)
     }
+  }
+
+  #sendBeat (link: Outgoing): void {
+    const chunk = link.add(beatBytes)
+    if (chunk === undefined) return // the link is closed or its queue is full; only silence marks a peer as down
+    writeBeat(chunk.view, chunk.filled - beatBytes, link.version, this.#options.identity.incarnation)
+    link.flush()
   }
 
   /**
    * Handles a peer going down or coming back. When it is back, an older connection to it is replaced, because that may
    * be dead without any error. Even one opened during the outage may lead to a process that has since ended.
    */
-  renew ({ member, up }: PeerStatus, now: number): void {
+  renew ({ member, up, wasFalseAlarm }: PeerStatus, now: number): void {
+    if (up) this.#parts.shared?.down.delete(member)
+    else this.#parts.shared?.down.add(member)
     const peer = this.#peers.get(member)
     if (peer === undefined) return
     if (!up) {
       peer.downAt = now
       this.#lost(member)
     } else {
-      if (peer.bulk.isOpen && peer.bulk.openedAt <= Math.max(peer.downAt, now - responseMs)) {
+      // A peer that was only busy still has the connection, and replacing it would drop what is queued for that peer.
+      const wasBusy = wasFalseAlarm === true && now - peer.downAt < patienceMsMax &&
+        this.#parts.shared?.allRely === true
+      if (!wasBusy && peer.bulk.isOpen && peer.bulk.openedAt <= Math.max(peer.downAt, now - responseMs)) {
         peer.bulk.renew('the peer was down')
         this.#lost(member)
       }
@@ -260,7 +287,9 @@ export class Peers implements OutgoingHost {
     this.#metrics.add(metrics.peerDropped, frames, Drop.lost)
   }
 
-  opened ({ peer, purpose, version }: Outgoing): void {
+  opened (link: Outgoing): void {
+    const { peer, purpose, version } = link
+    if (purpose === Purpose.beat) this.#sendBeat(link)
     this.#count()
     this.#parts.logger.debug({ member: peer.member, purpose: purposeNames[purpose], version }, 'link to a peer is open')
   }

@@ -120,6 +120,20 @@ export class Reception {
   }
 
   /**
+   * Returns the peers' threads from which anything has arrived since the last call.
+   * @param confirms  whether to tell them so, because their probes may wait behind large frames on a slow link
+   */
+  takeHeard (confirms: boolean): Array<[MemberId, number]> {
+    const heard = [...this.#connections].filter(incoming => incoming.takeHeard(confirms))
+    return heard.map(({ hello }) => [hello!.from, hello!.thread])
+  }
+
+  /** Responds to the beats that may be waiting in the sockets while this thread is too busy to read them. */
+  repeatBeats (): void {
+    for (const incoming of this.#connections) incoming.repeatBeat()
+  }
+
+  /**
    * Drops the connection that `from` replaces. A peer's thread has one connection per purpose, so the older one is dead
    * or about to close.
    */
@@ -157,6 +171,10 @@ export class Incoming implements FrameHandler {
   /** The last heartbeat response, reused for the same correlation id. It is never modified, so sockets may keep it. */
   #beatResponse = noResponse
   #beatCorrelation: number | undefined
+  /** Whether a frame, or a probe, has arrived since the last call of `takeHeard`, and the reads before that call. */
+  #hasFrame = false
+  #hasProbe = false
+  #readCount: number | undefined
   /** Whether the connection is closed or closing. Nothing more is read or written. */
   #closed = false
 
@@ -186,6 +204,7 @@ export class Incoming implements FrameHandler {
     if (this.#closed) return
     const { host } = this.#reception
     host.traffic(end - start + 4, 0)
+    this.#hasFrame = true
     try {
       if (this.#hello === undefined) this.#open(bytes, start, end)
       else this.#receive(this.#hello, bytes, start, end)
@@ -199,8 +218,8 @@ export class Incoming implements FrameHandler {
     const { host, reader } = this.#reception
     const { key, version, correlation } = readHeader(reader.reset(bytes, start, end))
     if (key === FrameKey.hello) { // a repeated hello probes the connection
-      this.#send(welcomeFrame(correlation, { version: this.#version, member: host.identity!.member }))
-      return
+      this.#hasProbe = true
+      return this.#confirm(correlation)
     }
     if (version !== this.#version) throw new ProtocolError(`a frame of version ${version}`)
     if (hello.purpose === Purpose.bulk) {
@@ -215,6 +234,24 @@ export class Incoming implements FrameHandler {
       this.#beatResponse = beatFrame(version, correlation, host.identity!.incarnation)
     }
     this.#send(this.#beatResponse)
+  }
+
+  #confirm (correlation: number): void {
+    this.#send(welcomeFrame(correlation, { version: this.#version, member: this.#reception.host.identity!.member }))
+  }
+
+  takeHeard (confirms: boolean): boolean {
+    if (this.#hello?.purpose !== Purpose.bulk) return false
+    const isHeard = this.#hasFrame || this.#connection.readCount !== this.#readCount
+    if (isHeard && confirms && !this.#hasProbe) this.#confirm(0)
+    this.#hasFrame = this.#hasProbe = false
+    this.#readCount = this.#connection.readCount
+    return isHeard
+  }
+
+  repeatBeat (): void {
+    if (this.#hello?.purpose !== Purpose.beat) return
+    this.#send(beatFrame(this.#version, 0, this.#reception.host.identity!.incarnation))
   }
 
   // ---- opening frames

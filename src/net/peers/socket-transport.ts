@@ -107,6 +107,7 @@ export class SocketTransport implements Transport {
 class SocketConnection implements FrameConnection, CutterOwner {
   readonly remote: string
   handler!: FrameHandler
+  readCount = 0
   #socket!: NodeSocket
   /** Hands an incoming connection to the Kafka server. Unset if the connection is plaintext but brokers use TLS. */
   #handover: SocketHandover | undefined
@@ -135,7 +136,10 @@ class SocketConnection implements FrameConnection, CutterOwner {
   get #onread (): ReadInto {
     return {
       buffer: () => this.#cutter.buffer,
-      callback: (count, buffer) => this.#ending || this.#cutter.take(count, buffer)
+      callback: (count, buffer) => {
+        this.readCount++
+        return this.#ending || this.#cutter.take(count, buffer)
+      }
     }
   }
 

@@ -33,6 +33,8 @@ export interface FrameConnection {
   readonly remote: string
   /** The number of bytes that were written but not yet accepted by the kernel. */
   readonly unsentBytes: number
+  /** The number of reads so far, if a frame can take several. It shows progress within a large frame. */
+  readonly readCount?: number
   /** The maximum size of an incoming frame, without its length. A larger frame ends the connection. */
   frameBytesMax: number
   /**

@@ -49,10 +49,14 @@ import { TurnEnds } from './turn-ends.ts'
 import { Turns } from './turns.ts'
 
 const heldPollMs = 5
+/** The length of the current turn is checked once in this many messages. */
+const receivesPerCheck = 32
 
 export class ActorSystem implements CellHost {
   readonly thread: ThreadIndex
   readonly placement: Placement
+  /** Called between two messages, repeatedly, while a turn keeps the thread from reading its sockets. */
+  onLongTurn: (() => void) | undefined
   readonly #codecs: Codecs
   readonly scheduler: Scheduler
   readonly #limits: SystemLimits
@@ -441,7 +445,9 @@ export class ActorSystem implements CellHost {
   }
 
   #receive (cell: Cell, message: Message): void {
-    this.#receives++
+    if (++this.#receives % receivesPerCheck === 0 && this.onLongTurn !== undefined && this.#turns.checkLong()) {
+      this.onLongTurn()
+    }
     // Record which actor is running. A non-atomic store will do: it is read only to report a hung or exited thread.
     this.#words[currentActorWord] = cell.self
     try {

@@ -4,6 +4,8 @@
  */
 import type { Scheduler } from './scheduler.ts'
 
+const longMs = 80
+
 export class Turns {
   readonly #scheduler: Scheduler
   readonly #restMs: number
@@ -12,6 +14,7 @@ export class Turns {
   #planned = false
   #now: number
   #endedAt = -Infinity
+  #wasLongAt = -Infinity
   #armedFor = Infinity
   #disarm: (() => void) | undefined
 
@@ -51,6 +54,14 @@ export class Turns {
     this.#planned = true
     this.#now = this.#scheduler.clock.monotonicMs()
     this.#scheduler.afterTurn(this.#run)
+    return true
+  }
+
+  /** Returns true once for every `longMs` that the current turn lasts. */
+  checkLong (): boolean {
+    const now = this.#scheduler.clock.monotonicMs()
+    if (now - Math.max(this.#now, this.#wasLongAt) < longMs) return false
+    this.#wasLongAt = now
     return true
   }
 

@@ -158,10 +158,9 @@ t.test('so does what was made in the silence: who was there may have been replac
   await scheduler.advance(1000)
   for (const side of network.sides) side.close('reset')
   network.cut.clear()
-  for (let i = 0; i < 200; i++) {
-    network.lose(side => side.keys.has(FrameKey.beat))
-    await scheduler.advance(20)
-  }
+  network.withheld = (_, key) => key === FrameKey.beat
+  await scheduler.advance(4000)
+  network.withheld = () => false
   t.same(statuses(a), ['2 up', '2 down'])
   network.lose()
   await scheduler.advance(6000)

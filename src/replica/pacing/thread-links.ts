@@ -1,0 +1,56 @@
+/**
+ * What the partitions of one thread share about the links to other brokers: which peers are down, and the budgets for
+ * retries and campaigns. With these budgets, the work that a delay causes does not grow with the number of partitions,
+ * so it cannot prolong the delay.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { MemberId } from '../../base/ids.ts'
+import { healthLevel } from '../../base/versions.ts'
+import type { RaftLinks } from '../../raft/ports.ts'
+
+/** The retries to one peer in a tick. A retry that exceeds them waits, at most until the next regular message. */
+const retriesPerTick = 64
+const campaignsPerTick = 32
+/** A longer queue starts again at its front, because it may consist of campaigns that were cancelled. */
+const queueTicksMax = 100
+
+export class ThreadLinks implements RaftLinks {
+  readonly down = new Set<MemberId>()
+  readonly #clock: Clock
+  readonly #tickMs: number
+  readonly #featureLevel: () => number
+  readonly #retries = new Map<MemberId, number>()
+  #retriesTick = 0
+  /** The first tick with room for a campaign. Its fraction is the part of that room that is taken. */
+  #campaignTick = 0
+
+  constructor (clock: Clock, tickMs: number, featureLevel: () => number) {
+    this.#clock = clock
+    this.#tickMs = tickMs
+    this.#featureLevel = featureLevel
+  }
+
+  get allRely (): boolean {
+    return this.#featureLevel() >= healthLevel
+  }
+
+  mayRetry (to: MemberId): boolean {
+    const tick = this.#tick
+    if (tick !== this.#retriesTick) this.#retries.clear()
+    this.#retriesTick = tick
+    const count = this.#retries.get(to) ?? 0
+    this.#retries.set(to, count + 1)
+    return count < retriesPerTick
+  }
+
+  queueCampaign (): number {
+    const tick = this.#tick
+    const place = this.#campaignTick < tick + queueTicksMax ? Math.max(this.#campaignTick, tick) : tick
+    this.#campaignTick = place + 1 / campaignsPerTick
+    return Math.floor(place) - tick
+  }
+
+  get #tick (): number {
+    return Math.floor(this.#clock.monotonicMs() / this.#tickMs)
+  }
+}
