@@ -40,6 +40,8 @@ export class ClientNetwork {
   readonly arena = new Arena()
   /** Sees the requests and responses of all clients. */
   watch: ResponseWatch | undefined
+  /** Whether clients keep asking the same broker; see `clients/contact.ts`. Otherwise they draw one each time. */
+  areClientsLoyal = false
 
   /** @param latencyMs  the shortest time that a piece takes */
   constructor (world: World, latencyMs: number) {

@@ -12,6 +12,8 @@ export class DiskFaults {
   slowness = 1
   /** Each sync takes this much longer. */
   stallMs = 0
+  /** Each operation of any kind takes this much longer. */
+  hangMs = 0
   /** Chance that a sync fails. */
   syncFails = 0
   /** Chance that a write fails. */
@@ -31,7 +33,7 @@ export class DiskFaults {
 
   delayMs (operation: DiskOperation, path: string): number {
     const ms = this.#diskMs * (operation === 'sync' || operation === 'sync-folder' ? 5 : 1)
-    const stallMs = operation === 'sync' ? this.stallMs : 0
+    const stallMs = this.hangMs + (operation === 'sync' ? this.stallMs : 0)
     if (stallMs > 0) this.#world.note('disk-stalled', this.#broker, () => path)
     const delayMs = ms * (0.5 + this.#random.next()) * this.slowness + stallMs
     if (this.slowness > 1 || stallMs > 0) {

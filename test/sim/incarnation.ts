@@ -12,6 +12,8 @@ export class Incarnation {
   alive = true
   /** Nothing happens to it before it goes on. */
   paused = false
+  /** While its thread is busy, the events that wait for the next turn of its event loop. */
+  backlog: Array<{ readonly work: (() => void) | undefined }> | undefined
   /** Callbacks for the end of this turn of its event loop. */
   #turns: Array<() => void> = []
 

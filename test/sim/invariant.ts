@@ -100,6 +100,10 @@ export interface Invariant {
   appended?(group: GroupView, replica: ReplicaView, entry: Entry): void
   /** Role, term, high watermark or the durable end is another one, or the log is shorter. */
   moved?(group: GroupView, replica: ReplicaView, before: Moving): void
+  /** A leader gets a message from a member, or the links' report about it. */
+  memberSeen?(leader: ReplicaView, member: number, isUp: boolean): void
+  /** A leader names its in-sync replicas. */
+  inSyncTold?(group: GroupView, leader: ReplicaView, members: readonly number[]): void
   /** What a replica has derived from its log, as it takes the lead, after a cut, and when all is over. */
   stateSeen?(group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
   /** A client was given a batch. */

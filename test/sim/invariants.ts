@@ -19,6 +19,7 @@ import { DurableSurvives } from './invariants/durable-survives.ts'
 import { EndsAreVisible } from './invariants/ends-are-visible.ts'
 import { FetchesSkipNothing } from './invariants/fetches-skip-nothing.ts'
 import { IdentityGivenOnce } from './invariants/identity-given-once.ts'
+import { InSyncIsTrue } from './invariants/in-sync-is-true.ts'
 import { JobsKept } from './invariants/jobs-kept.ts'
 import { JoinedOrNothing } from './invariants/joined-or-nothing.ts'
 import { LeaderStays } from './invariants/leader-stays.ts'
@@ -77,6 +78,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new AcknowledgedIsCommitted(violate),
     new MonotonicHighWatermark(violate, promises),
     new MembersKeepTheirLogs(violate),
+    ...process.env.SIM_IN_SYNC ? [new InSyncIsTrue(violate)] : [],
     new NoDuplicateSequence(violate),
     new ReadsBelowHighWatermarkStable(violate),
     new MailboxBounded(violate),

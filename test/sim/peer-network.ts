@@ -5,6 +5,7 @@
  */
 import type { HostPort } from '../../src/base/address.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
+import { FrameKey, Purpose, readHeader, readHello } from '../../src/net/peers/frames.ts'
 import type {
   CloseReason,
   FrameConnection,
@@ -13,6 +14,7 @@ import type {
   Transport,
   TransportListener
 } from '../../src/net/peers/transport.ts'
+import { Reader } from '../../src/protocol/reader.ts'
 import { Arena } from './arena.ts'
 import type { Incarnation } from './incarnation.ts'
 import type { World } from './world.ts'
@@ -43,6 +45,8 @@ export class PeerNetwork {
   readonly random: RandomSource
   readonly weather: Weather
   readonly arena = new Arena()
+  /** The brokers whose bulk connections, old and new, lose every frame. */
+  readonly withoutBulk = new Set<number>()
   readonly #cut = new Map<number, number>()
   /** What waits for a cut way to be mended, in order. */
   readonly #waiting = new Map<number, Array<() => void>>()
@@ -79,6 +83,11 @@ export class PeerNetwork {
     const waiting = this.#waiting.get(way) ?? []
     this.#waiting.delete(way)
     for (const goOn of waiting) goOn()
+  }
+
+  /** Makes the present bulk connection from one broker to another lose every frame, without an error. */
+  silenceBulk (from: number, to: number): void {
+    for (const line of this.#open) line.isSilenced ||= line.dialer.incarnation.broker === from && line.to === to
   }
 
   /** Calls back once the way is whole. */
@@ -141,6 +150,9 @@ class Line {
   readonly dialer: End
   readonly to: number
   acceptor: End | undefined
+  isSilenced = false
+  /** Undefined until the first frame. */
+  #isBulk: boolean | undefined
 
   constructor (net: PeerNetwork, incarnation: Incarnation, to: number, handler: FrameHandler) {
     this.net = net
@@ -152,6 +164,17 @@ class Line {
 
   latency (): number {
     return this.net.weather.latencyMs * (1 + this.net.random.next())
+  }
+
+  /** Whether these frames vanish, because this is a bulk connection with a fault. */
+  swallows (frames: Uint8Array): boolean {
+    if (this.#isBulk === undefined) {
+      const reader = new Reader(frames.subarray(lengthBytes))
+      this.#isBulk = readHeader(reader).key === FrameKey.hello && readHello(reader)?.purpose === Purpose.bulk
+    }
+    const { withoutBulk } = this.net
+    return this.#isBulk &&
+      (this.isSilenced || withoutBulk.has(this.to) || withoutBulk.has(this.dialer.incarnation.broker))
   }
 
   #connect (): void {
@@ -234,6 +257,7 @@ class End implements FrameConnection {
     // The sender's memory is free again when this returns.
     const { net } = this.#line
     const bytes = net.arena.copy(pieces)
+    if (this.#line.swallows(bytes)) return true
     const { loses, doubles, delays } = net.weather
     if (loses + doubles + delays === 0) this.#send(bytes)
     else this.#sendEach(bytes)

@@ -22,9 +22,9 @@ const lookItem = 2 ** 32 - 1
 /** @returns how to take that back */
 export function pacePending (
   world: World,
-  { delays, jobs, workflows, sparse, backups, groupProtocols, ages, isBrief = false }: Shape
+  { delays, jobs, workflows, sparse, backups, groupProtocols, endless, ages, isBrief = false }: Shape
 ): () => void {
-  const shape = delays ?? jobs ?? workflows ?? ((sparse ?? backups ?? groupProtocols) && { bodiesMs: 0 })
+  const shape = delays ?? jobs ?? workflows ?? ((sparse ?? backups ?? groupProtocols ?? endless) && { bodiesMs: 0 })
   if (shape === undefined) return () => {}
   return undoAll(
     // What happens once in many megabytes happens now and then.

@@ -3,6 +3,7 @@ import { backupShapeOf } from './backups/backup-shape.ts'
 import { compactedShapeOf } from './compaction-shape.ts'
 import { denseShapeOf } from './dense-shape.ts'
 import { groupShapeOf } from './groups/group-shape.ts'
+import { endlessShapeOf } from './health/endless-shape.ts'
 import { journalShapeOf } from './journal-shape.ts'
 import { offsetsShapeOf } from './offsets-shape.ts'
 
@@ -19,6 +20,8 @@ export interface ShapeOptions {
   readonly backups?: boolean | undefined
   /** Whether the seed is a short one with KIP-848 groups and share groups. */
   readonly groups?: boolean | undefined
+  /** Whether the seed has faults that never end. */
+  readonly endless?: boolean | undefined
 }
 
 export const shapes = {
@@ -27,7 +30,8 @@ export const shapes = {
   workflows: denseShapeOf,
   offsets: offsetsShapeOf,
   backups: backupShapeOf,
-  groups: groupShapeOf
+  groups: groupShapeOf,
+  endless: endlessShapeOf
 }
 type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: ShapeOptions): ShapeName | undefined =>

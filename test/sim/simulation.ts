@@ -12,7 +12,7 @@ import { check } from '../cluster/checker.ts'
 import { Backups } from './backups/backups.ts'
 import { outputTopic } from './clients/caller.ts'
 import { skewMsOf } from './broker-clock.ts'
-import { Admin, type TopicWish } from './clients/admin.ts'
+import { Admin } from './clients/admin.ts'
 import { Compacted, compactedTopic, compactionSettings } from './clients/compacted.ts'
 import { Consumer } from './clients/consumer.ts'
 import { Delays } from './clients/delays.ts'
@@ -25,7 +25,7 @@ import { LastReader } from './clients/last-reader.ts'
 import { Pruner } from './clients/pruner.ts'
 import { SimClient } from './clients/sim-client.ts'
 import { SlotClient } from './clients/slot-client.ts'
-import { Sparse, sparseTopic } from './clients/sparse.ts'
+import { Sparse } from './clients/sparse.ts'
 import { Transactions } from './clients/transactions.ts'
 import { conditionsTopic, Workflows } from './clients/workflows.ts'
 import { ClientNetwork } from './client-network.ts'
@@ -36,6 +36,9 @@ import type { Battlefield } from './faults/fault-kind.ts'
 import type { GroupView } from './group-view.ts'
 import { runGroups } from './groups/group-run.ts'
 import { Stage } from './groups/stage.ts'
+import { runBurst } from './health/burst.ts'
+import type { Cluster } from './health/cluster.ts'
+import { Endless } from './health/endless.ts'
 import { IdleWeek } from './idle-week.ts'
 import { type JournalCounts, paceJournals } from './journal-shape.ts'
 import type { Mutation } from './mutations/mutation.ts'
@@ -43,10 +46,11 @@ import { Nemesis } from './nemesis.ts'
 import { pace } from './pace.ts'
 import { PeerNetwork } from './peer-network.ts'
 import { Player } from './scenarios/player.ts'
-import { type Scenario, shapeOfScenario, type Subject } from './scenarios/scenario.ts'
+import { type Scenario, shapeOfScenario } from './scenarios/scenario.ts'
 import { shapeNameOf, type ShapeOptions, shapes } from './shapes.ts'
 import { SimBroker } from './sim-broker.ts'
-import { type DelaysShape, type Shape, shapeOf } from './swarm.ts'
+import { type Shape, shapeOf } from './swarm.ts'
+import { dedupSettings, delaysSettings, delaysTopic, prunedTopic, topicsOfSubjects, transfersTopic } from './topics.ts'
 import type { Trace } from './trace.ts'
 import { undoAll } from './undo.ts'
 import { Watch } from './watch.ts'
@@ -115,6 +119,7 @@ export class Simulation {
   readonly #mutation: Mutation | undefined
   readonly #scenario: Scenario | undefined
   readonly #journalCounts: JournalCounts = [0, 0, 0, 0]
+  readonly #endless: Endless | undefined
   #backups: Backups | undefined
   #offsets = 0
 
@@ -130,7 +135,8 @@ export class Simulation {
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers
-    const hasDate = shape.ages || (shape.sparse ?? shape.backups ?? shape.groupProtocols) !== undefined ||
+    const hasDate = shape.ages ||
+      (shape.sparse ?? shape.backups ?? shape.groupProtocols ?? shape.endless) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
       number,
@@ -155,6 +161,8 @@ export class Simulation {
       isDeposed: place => this.#watch.isDeposed(place)
     }
     this.#ledger = new Ledger(world, this.#ledgerOptions)
+    this.#endless = shape.endless && new Endless(this.#cluster('endless'))
+    clients.areClientsLoyal = shape.endless !== undefined
     if (trace !== undefined) trace.statusOf = broker => this.#watch.statusOf(broker)
   }
 
@@ -177,6 +185,7 @@ export class Simulation {
     this.#watch.begin()
     try {
       for (const broker of this.brokers) broker.start()
+      if (this.shape.burst !== undefined) return this.#runBurst()
       return this.shape.groupProtocols === undefined ? this.#run() : this.#runGroups()
     } finally {
       this.#watch.end()
@@ -230,8 +239,9 @@ export class Simulation {
     for (const { stop } of parts) stop()
     const lastMs = world.nowMs + endMs
     world.run(lastMs, () => parts.every(({ idle }) => idle()))
+    const healthy = this.#endless?.core ?? brokers
     // A leader shows readers only what its own disk has, though its followers may have committed more.
-    world.run(Math.max(...this.brokers.map(({ faults }) => faults.delayedUntilMs)) + diskCatchUpMs)
+    world.run(Math.max(...healthy.map(({ faults }) => faults.delayedUntilMs)) + diskCatchUpMs)
     for (const { readAll } of parts) readAll()
     const { workflows } = parts[0]!
     workflows?.drain()
@@ -243,7 +253,8 @@ export class Simulation {
     }
     if (workflows?.hasEnded === false) world.run(Infinity, () => workflows.hasEnded)
     if (compacted !== undefined) awaitRest(world, brokers, compacted, shape.compaction!)
-    this.#watch.finish()
+    this.#endless?.finish()
+    this.#watch.finish(healthy)
     for (const { transactions } of parts) transactions?.finish()
     const report = check(this.#ledger.history, { finished: true })
     if (!report.anomalies.isEmpty) world.violate('History', report.anomalies.toString())
@@ -256,7 +267,17 @@ export class Simulation {
   #runGroups (): Outcome {
     const stage = new Stage(this.#field('stage'), this.shape, this.#watch, this.#nemesis)
     runGroups(stage, this.#ledger, target => this.#haveFaults(undefined, target))
+    this.#endless?.finish()
     return { ...this.#outcome([], 0), counts: stage.counts }
+  }
+
+  #runBurst (): Outcome {
+    runBurst(this.#cluster('burst'))
+    return this.#outcome([], 0)
+  }
+
+  #cluster (name: string): Cluster {
+    return { ...this.#field(name), shape: this.shape, watch: this.#watch, nemesis: this.#nemesis, ledger: this.#ledger }
   }
 
   #field (name: string): Battlefield {
@@ -291,6 +312,7 @@ export class Simulation {
     const field = this.#field('nemesis')
     const hasPrelude = compacted !== undefined && (this.#scenario ?? shape.backups) === undefined
     if (hasPrelude) playPrelude(field, this.#nemesis, compacted, shape)
+    this.#endless?.prepare()
     const endMs = world.nowMs + withinMs
     const lossesMax = shape.flush === 'always' ? Infinity : 1
     this.#nemesis.unleash({
@@ -304,6 +326,7 @@ export class Simulation {
     })
     if (this.#scenario !== undefined) this.#play(this.#scenario, field)
     world.run(Math.max(endMs, world.nowMs))
+    this.#endless?.strike()
   }
 
   #play ({ subject = 'main', script }: Scenario, field: Battlefield): void {
@@ -621,41 +644,6 @@ export class Simulation {
     }
   }
 }
-
-/** The topic with delayed messages, in each cluster. */
-const delaysTopic = 'later'
-/** The one that transactions write to. */
-const transfersTopic = 'transfers'
-const prunedTopic = 'short'
-const topicsOfSubjects: Readonly<Record<Subject, string>> = {
-  metadata: 't1',
-  main: 't1',
-  pruned: prunedTopic,
-  delays: delaysTopic,
-  transfers: transfersTopic,
-  compacted: compactedTopic,
-  conditions: conditionsTopic,
-  sparse: sparseTopic,
-  output: outputTopic,
-  groups: groupsTopic.name,
-  jobs: jobsTopic.name,
-  transactions: transactionsTopic.name
-}
-
-function delaysSettings ({ retention, halfChecksMax }: DelaysShape): TopicWish['configs'] {
-  return [
-    { name: 'ringmq.delay', value: 'true' },
-    { name: 'ringmq.half.check.max', value: String(halfChecksMax) },
-    { name: 'ringmq.half.check.interval.ms', value: '1000' },
-    ...retention === undefined ? [] : [retention]
-  ]
-}
-
-/** Clocks jump by an hour. */
-const dedupSettings = [
-  { name: 'ringmq.dedup', value: 'content' },
-  { name: 'ringmq.dedup.ttl.ms', value: String(30 * 86_400_000) }
-]
 
 interface Part {
   readonly name: string

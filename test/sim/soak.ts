@@ -3,7 +3,7 @@
  * code: a run that was stopped goes on where it was, and several add up.
  *
  * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
- * [--compaction | --journal | --workflows | --offsets | --backups | --groups]`
+ * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
  * select the shapes that docs/internals/testing.md describes. Each has its own file, such as `<state>-journal.txt`.
@@ -32,6 +32,7 @@ const { values } = parseArgs({
     first: { type: 'string', default: '1' },
     backups: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
+    endless: { type: 'boolean', default: false },
     groups: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
     offsets: { type: 'boolean', default: false },
@@ -59,7 +60,7 @@ async function work (from: number, step: number): Promise<void> {
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
     const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
-    const faults = values.workflows || values.backups || values.groups ? outcome?.faults : undefined
+    const faults = values.workflows || values.backups || values.groups || values.endless ? outcome?.faults : undefined
     const named = [...outcome?.counts ?? [], ...faults ?? []].map(pair => pair.join('='))
     console.log([seed, what, outcome?.digest ?? '-', ...counts, ...outcome?.journal ?? [], ...named].join('  '))
     if (error !== undefined) console.error(failureLines(seed, error, flags.map(flag => ` ${flag}`).join('')).join('\n'))

@@ -8,6 +8,8 @@ import type { BackupsShape } from './backups/backup-shape.ts'
 import type { CompactionShape } from './compaction-shape.ts'
 import { dateFaults } from './faults/date-faults.ts'
 import type { GroupProtocolsShape } from './groups/group-shape.ts'
+import type { BurstShape } from './health/burst.ts'
+import type { EndlessShape } from './health/endless-shape.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
 import type { SparseShape } from './offsets-shape.ts'
 import type { Weather } from './peer-network.ts'
@@ -164,6 +166,10 @@ export interface Shape extends Schedule {
   readonly backups?: BackupsShape
   /** KIP-848 groups and share groups. Their clients replace all others. */
   readonly groupProtocols?: GroupProtocolsShape
+  /** Left out if all faults end. */
+  readonly endless?: EndlessShape
+  /** Left out if messages cost no time. Its client replaces all others. */
+  readonly burst?: BurstShape
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>

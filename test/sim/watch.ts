@@ -153,6 +153,19 @@ export class Watch {
     return count
   }
 
+  /** Whether all replicas of partitions on running brokers sleep. */
+  get isAsleep (): boolean {
+    return this.groups.every(({ isMetadata, replicas }) =>
+      isMetadata || replicas.values().every(view => !view.incarnation!.alive || this.#replicas.get(view)?.quiescent)
+    )
+  }
+
+  /** Whether a broker has started all its replicas, and none of them has amnesia. */
+  isWhole ({ number, incarnation }: SimBroker): boolean {
+    return this.groups.flatMap(({ replicas }) => replicas.get(number) ?? [])
+      .every(view => view.incarnation === incarnation && this.#replicas.get(view)?.amnesia === false)
+  }
+
   /** Whether a replica believes to lead, while another one leads in a newer term. */
   isDeposed ({ topicId, partition, broker }: Place): boolean {
     const group = this.#byKey.get(`${topicId}-${partition}`)
@@ -179,7 +192,7 @@ export class Watch {
     const watch = this
     const { open } = Log
     const { append, truncate, restart } = Log.prototype
-    const { receive, start, takeLead } = Replica.prototype
+    const { inSync, receive, start, takeLead } = Replica.prototype
     const { judge } = Editions.prototype
     let discards = false
     const { rename, removeFolder } = FaultyDisk.prototype
@@ -214,6 +227,8 @@ export class Watch {
     }
     Replica.prototype.receive = function (message, out) {
       if (message.kind === 'raft-in') watch.#raftIn(this, message.message)
+      if (message.kind === 'raft-in') watch.#memberSeen(this, message.message.from, true)
+      if (message.kind === 'peer-status') watch.#memberSeen(this, message.member, message.up)
       discards = false
       const { logStartOffset } = this.log
       const event = receive.call(this, message, out)
@@ -223,6 +238,14 @@ export class Watch {
       if (event === 'swapped') watch.#swapped(this.log)
       if (event === 'round-ended') watch.#roundEnded(this.log)
       return event
+    }
+    Replica.prototype.inSync = function () {
+      const members = inSync.call(this)
+      const view = watch.#byLog.get(this.log)
+      if (view?.role === 'leader' && view.term === this.term) {
+        for (const invariant of watch.#observed.inSyncTold ?? []) invariant.inSyncTold(view.group, view, members)
+      }
+      return members
     }
     Editions.prototype.judge = function (edition, out) {
       const verdict = judge.call(this, edition, out)
@@ -303,7 +326,7 @@ export class Watch {
       HardStateStore.open = openStore
       HardStateStore.prototype.save = save
       Object.assign(Log.prototype, { append, truncate, restart })
-      Object.assign(Replica.prototype, { receive, start, takeLead })
+      Object.assign(Replica.prototype, { inSync, receive, start, takeLead })
     }
   }
 
@@ -312,8 +335,8 @@ export class Watch {
   }
 
   /** When all is over, and nobody asks anything any more. */
-  finish (): void {
-    for (const { number, runtime } of this.#brokers) {
+  finish (healthy = this.#brokers): void {
+    for (const { number, runtime } of healthy) {
       if (runtime === undefined) continue
       for (const invariant of this.#observed.idle) invariant.idle(number, runtime.system.stats())
       for (const { replicas } of this.#groups.values()) {
@@ -490,6 +513,12 @@ export class Watch {
   #asksForElection ({ log }: Replica): void {
     const view = this.#byLog.get(log)
     if (view !== undefined) view.group.transferred = true
+  }
+
+  #memberSeen ({ log }: Replica, member: number, isUp: boolean): void {
+    const view = this.#byLog.get(log)
+    if (view?.role !== 'leader') return
+    for (const invariant of this.#observed.memberSeen ?? []) invariant.memberSeen(view, member, isUp)
   }
 
   #raftIn ({ log }: Replica, message: RaftMessage): void {

@@ -102,6 +102,14 @@ export class World {
     this.trace?.line(this.now, broker, `* ${name}`, detail())
   }
 
+  /**
+   * Lets the present broker compute for a while. Its clock advances, what it sends leaves later, and its other events
+   * wait. The world's time returns to that of the event afterwards, since the other brokers work in parallel.
+   */
+  spend (ms: number): void {
+    if (this.incarnation !== undefined) this.now += Math.ceil(ms * 1000)
+  }
+
   /** A run that was paused goes on: what it missed happens to it now, in the order of its times. */
   goOn (incarnation: Incarnation): void {
     incarnation.paused = false
@@ -162,6 +170,10 @@ export class World {
     if (incarnation !== undefined) {
       if (!incarnation.alive) return
       if (incarnation.paused) return this.#hold(incarnation, event)
+      if (incarnation.backlog !== undefined) {
+        incarnation.backlog.push(event)
+        return
+      }
     }
     this.now = event.at
     if (++this.events > eventsMax) throw new Error(`more than ${eventsMax} events`)
@@ -172,7 +184,25 @@ export class World {
     work()
     settlePromises()
     if (incarnation !== undefined && incarnation.hasTurns) incarnation.endTurns(settlePromises)
+    if (incarnation !== undefined && this.now > event.at) {
+      this.#keepBusy(incarnation)
+      this.now = event.at
+    }
     this.trace?.event(event)
+  }
+
+  /** As in Node.js, everything that arrives while the thread computes is handled in one turn afterwards. */
+  #keepBusy (incarnation: Incarnation): void {
+    const backlog: Planned[] = incarnation.backlog = []
+    this.plan(0, 'thread-free', undefined, () => {
+      incarnation.backlog = undefined
+    })
+    this.plan(0, 'backlog', incarnation, () => {
+      for (const event of backlog) {
+        if (incarnation.alive) event.work?.()
+        settlePromises()
+      }
+    })
   }
 
   #hold (incarnation: Incarnation, event: Planned): void {

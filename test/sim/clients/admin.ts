@@ -54,7 +54,7 @@ export class Admin {
       const errorCode = response?.topics[0]?.errorCode
       this.#ledger.count(errorCode === undefined ? 'unknown' : errorCode === ErrorCode.NONE ? 'ok' : 'failed')
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) done()
-      else client.later(retryMs, () => this.createTopic({ partitions, replicas, configs }, done))
+      else client.backOff(retryMs, () => this.createTopic({ partitions, replicas, configs }, done))
     })
   }
 }

@@ -108,7 +108,8 @@ export class Caller {
   /** Writes a message at least once, and returns its offset. */
   async write (index: number, value: string, headers: RecordInput['headers'] = []): Promise<number> {
     const records = buildBatch({ records: [{ value, headers }], timestamp: beginningMs + Math.floor(this.nowMs) })
-    const request = { acks: -1, timeoutMs: 2000, topics: [{ name: outputTopic, partitions: [{ index, records }] }] }
+    const topics = [{ name: this.client.topic, partitions: [{ index, records }] }]
+    const request = { acks: -1, timeoutMs: 2000, topics }
     return (await this.insist(index, produce, 9, request)).topics[0]!.partitions[0]!.baseOffset
   }
 

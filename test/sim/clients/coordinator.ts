@@ -73,7 +73,8 @@ export class Coordinator {
         0,
         () => `${client.name}: ${this.#key} belongs to ${this.#server?.number ?? 'nobody'}`
       )
-      client.later(this.#server === undefined ? retryMs : 0, done)
+      if (this.#server === undefined) client.backOff(retryMs, done)
+      else client.later(0, done)
     }, findMs)
   }
 }

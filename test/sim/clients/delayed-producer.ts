@@ -92,7 +92,7 @@ export class DelayedProducer {
       transactionalId: null,
       transactionTimeoutMs: 60_000
     }, response => {
-      if (response?.errorCode !== ErrorCode.NONE) return client.later(retryMs, () => this.#introduce())
+      if (response?.errorCode !== ErrorCode.NONE) return client.backOff(retryMs, () => this.#introduce())
       this.#id = response.producerId
       this.#epoch = response.producerEpoch
       this.#sequence = 0

@@ -103,7 +103,7 @@ export class Producer {
     }, response => {
       this.#options.ledger.count(response === undefined ? 'unknown' : response.errorCode === 0 ? 'ok' : 'failed')
       if (response?.errorCode === 0) this.#begin(response.producerId, response.producerEpoch)
-      else this.#client.later(retryMs, () => this.#introduce())
+      else this.#client.backOff(retryMs, () => this.#introduce())
     })
   }
 

@@ -11,8 +11,9 @@ import { Writer } from '../../../src/protocol/writer.ts'
 import type { ClientConnection, ClientNetwork, Server } from '../client-network.ts'
 import type { Planned } from '../event-queue.ts'
 import type { World } from '../world.ts'
+import { Contact } from './contact.ts'
 
-const requestMs = 3000
+export const requestMs = 3000
 /** A client asks for metadata at most so often. */
 const refreshPauseMs = 100
 const metadataVersion = 12
@@ -47,6 +48,8 @@ export class SimClient {
   topicId = ''
   /** Caps the timeout of each request, beyond the wait that it asks for. */
   patienceMs = Infinity
+  /** Undefined if the client draws a broker for each request. */
+  readonly contact: Contact | undefined
   readonly #net: ClientNetwork
   readonly #lines = new Map<Server, Line>()
   /** Who leads each partition, as far as this client knows; undefined: it does not. */
@@ -65,6 +68,7 @@ export class SimClient {
     this.topic = topic
     this.#net = net
     this.random = world.random(`client-${name}`)
+    this.contact = net.areClientsLoyal ? new Contact(servers, this.pick(...servers)) : undefined
   }
 
   below (end: number): number {
@@ -93,7 +97,7 @@ export class SimClient {
   }
 
   anyServer (): Server {
-    return this.servers[this.below(this.servers.length)]!
+    return this.contact?.server ?? this.servers[this.below(this.servers.length)]!
   }
 
   /** Asks one broker; `done` is called exactly once, never within this call. */
@@ -127,6 +131,11 @@ export class SimClient {
     line.send(api, version, request)
   }
 
+  /** Waits before a failed request to any broker is repeated. Kafka's clients renew their metadata meanwhile. */
+  backOff (delayMs: number, retry: () => void): void {
+    this.later(delayMs, this.contact === undefined ? retry : () => this.refresh(retry))
+  }
+
   /** Learns anew who leads; `done` is called after that was tried once. */
   refresh (done: () => void): void {
     this.#waiters.push(done)
@@ -139,6 +148,7 @@ export class SimClient {
       metadataVersion,
       { topics: [{ name: this.topic }], allowAutoTopicCreation: false },
       response => {
+        this.contact?.listed(response?.brokers.map(({ host }) => host) ?? [])
         const found = response?.topics[0]
         if (found !== undefined && found.errorCode === 0) {
           this.topicId = found.topicId
@@ -177,6 +187,7 @@ export class SimClient {
 class Line {
   readonly #client: SimClient
   readonly #net: ClientNetwork
+  readonly #server: Server
   readonly connection: ClientConnection
   readonly #pending: Pending[] = []
   #correlationNext = 1
@@ -186,6 +197,7 @@ class Line {
   constructor (client: SimClient, net: ClientNetwork, server: Server) {
     this.#client = client
     this.#net = net
+    this.#server = server
     this.connection = net.connect(server, { received: bytes => this.#received(bytes), closed: () => this.#end() })
   }
 
@@ -243,6 +255,7 @@ class Line {
   #end (): void {
     if (this.over) return
     this.over = true
+    this.#client.contact?.lost(this.#server)
     for (const { timeout, done } of this.#pending.splice(0)) {
       timeout.work = undefined
       done(undefined)

@@ -65,10 +65,10 @@ export const groupConfig = { raftHeartbeatRtt: 4, groupSessionMsMin: sessionMs }
 
 type Picker = <const T>(...items: readonly T[]) => T
 
-export function groupShapeOf (world: World): Shape {
+export function groupShapeOf (world: World, mayBeAlone = true): Shape {
   const random = world.random('group-shape')
   const pick: Picker = (...items) => items[Math.floor(random.next() * items.length)]!
-  const apart = pick(true, false, false)
+  const apart = pick(mayBeAlone, false, false)
   const kind = pick('share', 'share', 'share', 'share', 'share', 'members', 'members', 'both')
   const losesWrites = apart && kind === 'share' && pick(true, false, false, false)
   const feature = kind === 'members' || losesWrites

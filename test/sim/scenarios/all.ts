@@ -4,6 +4,7 @@ import { compaction } from './compaction.ts'
 import { diskFailures } from './disk-failures.ts'
 import { drills } from './drills.ts'
 import { groups } from './groups.ts'
+import { health } from './health.ts'
 import { normalOperation } from './normal-operation.ts'
 import { offsets } from './offsets.ts'
 import { regressions } from './regressions.ts'
@@ -16,6 +17,7 @@ export type ScenarioName =
   keyof typeof diskFailures |
   keyof typeof drills |
   keyof typeof groups |
+  keyof typeof health |
   keyof typeof normalOperation |
   keyof typeof offsets |
   keyof typeof regressions |
@@ -30,7 +32,8 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...offsets,
   ...workflows,
   ...backups,
-  ...groups
+  ...groups,
+  ...health
 }
 
 /** @throws Error  there is none of that name */

@@ -1,0 +1,66 @@
+/** The faults that a broker outside the healthy core may keep for ever. */
+import type { Battlefield } from '../faults/fault-kind.ts'
+import { faultKindOf } from '../nemesis.ts'
+import type { SimBroker } from '../sim-broker.ts'
+
+/** Begins a fault. `field.peer` is a broker of the core. */
+type Begin = (field: Battlefield, broker: SimBroker) => unknown
+type Passing = (field: Battlefield, broker: SimBroker) => () => void
+
+/** Longer than any run. */
+const foreverMs = 1e9
+
+const ordinary = (name: string): Passing => (field, broker) => faultKindOf(name).begin(field, broker, 1)
+
+const cutBothWays: Passing = ({ peers, peer }, { number }) => {
+  peers.cut(number, peer!)
+  peers.cut(peer!, number)
+  return () => {
+    peers.mend(number, peer!)
+    peers.mend(peer!, number)
+  }
+}
+
+/** Repeats a fault for 0.3 to 4 s at a time, with breaks of the same range. Each seed has its own rhythm. */
+const flapping = (begin: Passing): Begin => (field, broker) => {
+  const { world, random } = field
+  const drawMs = (): number => 400 + 2900 * random.next() ** 2
+  const [badMs, goodMs] = [drawMs(), drawMs()]
+  const after = (ms: number, work: () => void) => world.plan(ms * (0.8 + 0.4 * random.next()), 'flap', undefined, work)
+  const flap = (): void => {
+    world.note('flap', broker.number, () => `for about ${Math.round(badMs)} of ${Math.round(badMs + goodMs)} ms`)
+    const end = begin(field, broker)
+    after(badMs, () => {
+      end()
+      after(goodMs, flap)
+    })
+  }
+  flap()
+}
+
+export const endlessFaults = {
+  'hung-disk': (_, { faults }) => (faults.hangMs = foreverMs),
+  'hung-syncs': (_, { faults }) => (faults.stallMs = foreverMs),
+  'slow-syncs': (_, { faults }) => (faults.stallMs = 5000),
+  'write-errors': ordinary('write-errors'),
+  'full-disk': ordinary('full-disk'),
+  crash: ordinary('crash'),
+  pause: ordinary('pause'),
+  'repeated-kills': flapping(ordinary('kill')),
+  'repeated-pauses': flapping(ordinary('pause')),
+  isolated: ordinary('isolated'),
+  mute: ordinary('mute'),
+  deaf: ordinary('deaf'),
+  'cut-from-peer': cutBothWays,
+  'mute-to-peer': ordinary('link-cut'),
+  'deaf-to-peer': ({ peers, peer }, { number }) => peers.cut(peer!, number),
+  'flapping-link': flapping(cutBothWays),
+  'flapping-links': flapping(ordinary('isolated')),
+  // A firewall has forgotten one connection. A new one would work.
+  'dead-bulk-connection': ({ peers, peer, random }, { number }) =>
+    random.next() < 0.5 ? peers.silenceBulk(number, peer!) : peers.silenceBulk(peer!, number),
+  // To its peers, this looks like a frozen thread beside one that still answers beats.
+  'only-beats': ({ peers }, { number }) => peers.withoutBulk.add(number)
+} as const satisfies Record<string, Begin>
+
+export type EndlessFault = keyof typeof endlessFaults

@@ -1,0 +1,144 @@
+/**
+ * Chooses a healthy core that holds a majority of every Raft group, and gives the other brokers faults that never end.
+ *
+ * CoreServes: from then on, every errand ends within 15 s and one request timeout.
+ * LeadersRest: after that time, no group changes its leader twice. One change may bring back a preferred leader.
+ */
+import { hasQuorum } from '../../../src/raft/configuration.ts'
+import { requestMs } from '../clients/sim-client.ts'
+import type { GroupView } from '../group-view.ts'
+import type { SimBroker } from '../sim-broker.ts'
+import type { Cluster } from './cluster.ts'
+import { type EndlessFault, endlessFaults } from './endless-faults.ts'
+import type { EndlessShape } from './endless-shape.ts'
+import { type Errand, prepareErrands, useNewTopic } from './errands.ts'
+
+const resumeMsMax = 15_000 + requestMs
+const prepareMsMax = 60_000
+/** Groups fall asleep between errands, so that faults meet them in both states. */
+const pauseMsMax = 5000
+/** The general shape's checks begin this long after the faults, when these have had their effect. */
+const effectMs = 5000
+
+export class Endless {
+  /** The healthy brokers. */
+  core: readonly SimBroker[]
+  readonly #cluster: Cluster
+  readonly #shape: EndlessShape
+  /** When each errand that is in progress began. */
+  readonly #open = new Map<string, number>()
+  readonly #struck: string[] = []
+  /** The number of leaders that each group had had when work should have resumed. */
+  #leadersBefore = new Map<GroupView, number>()
+  #struckMs = Infinity
+  #isOver = false
+
+  constructor (cluster: Cluster) {
+    this.#cluster = cluster
+    this.#shape = cluster.shape.endless!
+    this.core = cluster.brokers
+  }
+
+  /** Runs every errand once, which creates the internal topics, and then keeps repeating them. */
+  prepare (): void {
+    const { world } = this.#cluster
+    world.complete('every errand has run without faults', prepareMsMax, async () => {
+      const errands = await prepareErrands(this.#cluster)
+      await Promise.all(errands.values().map(errand => errand(0)))
+      for (const [name, errand] of errands) this.#repeat(name, errand, 1)
+    })
+  }
+
+  /** Call it when the ordinary faults have ended. */
+  strike (): void {
+    const { world, watch, brokers } = this.#cluster
+    world.run(world.nowMs + this.#shape.afterMs)
+    // A replica that may have lost entries cannot vote, so its broker is not healthy yet.
+    world.await('all brokers are whole', prepareMsMax, () => brokers.every(broker => watch.isWhole(broker)))
+    this.#struckMs = world.nowMs
+    world.spawn(async () => {
+      const victims = this.#shape.faults.map(() => this.#leaveOut())
+      for (const [index, victim] of victims.entries()) if (victim) this.#afflict(victim, this.#shape.faults[index]!)
+      this.#checkErrands()
+    })
+    world.plan(resumeMsMax, 'resumed', undefined, () => {
+      this.#leadersBefore = new Map(watch.groups.map(group => [group, group.leaders.size]))
+      // With two faulty brokers, a new partition need not have its majority in the core.
+      if (this.#struck.length === 1) world.spawn(() => this.#time('topic', useNewTopic(this.#cluster)))
+    })
+    world.run(world.nowMs + effectMs)
+  }
+
+  /** @throws Violation */
+  finish (): void {
+    const { world } = this.#cluster
+    world.run(this.#struckMs + this.#shape.watchMs)
+    this.#isOver = true
+    world.await('the last errands have ended', 2 * resumeMsMax, () => this.#open.size === 0)
+    for (const [{ name, leaders }, before] of this.#leadersBefore) {
+      const later = [...leaders].slice(before).map(([term, broker]) => `${broker} in term ${term}`)
+      if (later.length > 1) this.#violate('LeadersRest', `${name} still changes its leader, to ${later.join(', ')}`)
+    }
+    world.run(world.nowMs)
+  }
+
+  /** Takes a broker out of the core, if that can spare one. It prefers the leader of a random group. */
+  #leaveOut (): SimBroker | undefined {
+    const { groups } = this.#cluster.watch
+    const spares = this.core.filter(spare => {
+      const stays = (member: number): boolean => this.core.some(one => one !== spare && one.number === member)
+      return groups.every(group => hasQuorum(group.newestConfiguration()!.configuration, stays))
+    })
+    const leader = [...this.#pick(groups)!.leaders.values()].at(-1)
+    const victim = spares.find(({ number }) => number === leader) ?? this.#pick(spares)
+    this.core = this.core.filter(broker => broker !== victim)
+    return victim
+  }
+
+  #afflict (victim: SimBroker, fault: EndlessFault): void {
+    const field = { ...this.#cluster, peer: this.#pick(this.core)!.number }
+    const begin = (): () => void => {
+      endlessFaults[fault](field, victim)
+      return () => {}
+    }
+    this.#struck.push(`${fault} of broker ${victim.number} (peer ${field.peer})`)
+    // The invariants know ordinary faults by their notes.
+    field.world.note(fault, victim.number, () => 'without end')
+    field.nemesis.strike(field, { name: `endless-${fault}`, lastsMs: Infinity, begin }, victim, 1)
+  }
+
+  #repeat (name: string, errand: Errand, number: number): void {
+    const { world, random } = this.#cluster
+    world.plan(pauseMsMax * random.next(), 'errand', undefined, () => {
+      if (this.#isOver) return
+      world.spawn(async () => {
+        await this.#time(name, errand(number))
+        this.#repeat(name, errand, number + 1)
+      })
+    })
+  }
+
+  async #time (name: string, work: Promise<unknown>): Promise<void> {
+    this.#open.set(name, this.#cluster.world.nowMs)
+    await work
+    this.#open.delete(name)
+  }
+
+  #checkErrands (): void {
+    const { world } = this.#cluster
+    for (const [name, beganMs] of this.#open) {
+      if (world.nowMs <= Math.max(beganMs, this.#struckMs) + resumeMsMax) continue
+      this.#violate('CoreServes', `errand-${name} from ${Math.round(beganMs)} ms has not ended`)
+    }
+    world.plan(250, 'errands-checked', undefined, () => this.#checkErrands())
+  }
+
+  #violate (invariant: string, what: string): void {
+    const faults = `${this.#struck.join(' and ')} since ${Math.round(this.#struckMs)} ms`
+    this.#cluster.world.violate(invariant, `${what}, with ${faults}`)
+  }
+
+  #pick<T> (items: readonly T[]): T | undefined {
+    return items[Math.floor(this.#cluster.random.next() * items.length)]
+  }
+}

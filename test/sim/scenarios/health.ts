@@ -1,0 +1,46 @@
+/** Brokers that half fail for ever, return with old data, or have more work than time. */
+import type { EndlessFault } from '../health/endless-faults.ts'
+import { shortWatchMs } from '../health/endless-shape.ts'
+import type { Shape } from '../swarm.ts'
+import { producers, quiet } from './clients.ts'
+import type { Scenario, Step } from './scenario.ts'
+
+const forEver = (fault: EndlessFault): Partial<Shape> => ({
+  ...quiet,
+  pingMs: 100,
+  insyncMin: 2,
+  config: { logSegmentBytes: 32_768 },
+  endless: { faults: [fault], afterMs: 0, watchMs: shortWatchMs }
+})
+
+const burst = (hasKill: boolean): Partial<Shape> => ({
+  partitions: 150,
+  pingMs: 100,
+  config: { logSegmentBytes: 32_768 },
+  burst: { messageMs: 1.5, hasKill }
+})
+
+export const health = {
+  'hung-leader': { story: "a leader's syncs never return", shape: forEver('hung-syncs'), script: [] },
+  'slow-leader': { story: "a leader's syncs take five seconds for ever", shape: forEver('slow-syncs'), script: [] },
+  'cut-off-leader': {
+    story: 'a leader never reaches its peers again, while clients reach it',
+    shape: forEver('isolated'),
+    script: []
+  },
+  'cut-between-two': { story: 'two brokers never reach each other again', shape: forEver('cut-from-peer'), script: [] },
+  'return-behind': {
+    story: 'a follower misses a few writes to a partition that mostly sleeps, and returns with a slow disk',
+    shape: { ...quiet, producers: producers(1, 500) },
+    script: [{
+      fault: 'stalled-disk',
+      on: 'second',
+      strength: 0,
+      meanwhile: ['kill', 'isolated'].flatMap((
+        fault
+      ): Step[] => [{ fault, on: 'second', forMs: 3000 }, { waitMs: 4000 }])
+    }]
+  },
+  burst: { story: 'all partitions wake at once, and messages cost time', shape: burst(false), script: [] },
+  'burst-and-kill': { story: 'a broker is killed while all partitions wake at once', shape: burst(true), script: [] }
+} as const satisfies Record<string, Scenario>
