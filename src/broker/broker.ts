@@ -159,6 +159,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const logEvent = logRuntimeEvents(log.logger, new MetricRow(words, 0))
   const onEvent: OnRuntimeEvent = event => {
     logEvent(event)
+    if (event.kind === 'thread-silent' && new MetricRow(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0) {
+      log.logger.error({ thread: event.thread, path: config.dataDir }, 'the disk is stalled: it blocks a thread')
+    }
     if (event.kind === 'actors-closed') hooks.onStopProgress?.()
     if (event.kind !== 'thread-stuck') return
     log.flush()

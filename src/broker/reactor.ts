@@ -55,6 +55,9 @@ import { SharedBuckets } from '../runtime/threads/shared-buckets.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
 import { ReplicaFactory } from './partitions/replica-factory.ts'
+import { CrashWatch } from './health/crash-watch.ts'
+import { DiskWatch } from './health/disk-watch.ts'
+import { StalledReads } from './health/stalled-reads.ts'
 import { BulkWatch } from './reactor/bulk-watch.ts'
 import { CleanerQueue } from './partitions/cleaner-queue.ts'
 import { SharedSlots } from '../runtime/threads/shared-slots.ts'
@@ -128,6 +131,8 @@ class Reactor {
   readonly #load: ThreadLoad
   readonly #balancer: Balancer
   readonly #bulk: BulkWatch
+  readonly #diskWatch: DiskWatch
+  readonly #stalledReads = new StalledReads()
   readonly #partitions: PartitionFactory
   /** Returns the sum of a metric over all threads. */
   readonly #total: (metric: Metric, index?: number) => number
@@ -164,6 +169,7 @@ class Reactor {
     const rows = metricRows(init.metrics)
     this.#total = (metric, index) => rows.reduce((sum, row) => sum + row.at(metric, index), 0)
     this.#logger = ports.log.logger
+    this.#diskWatch = new DiskWatch({ disk, dataDir: config.dataDir, row: this.#metrics, rows, logger: this.#logger })
     this.#security = security
     this.#tls = tls
     this.#leaders = new LostLeaders(this.#logger)
@@ -270,6 +276,8 @@ class Reactor {
   program (monitor: typeof openMonitor | undefined): RunningProgram {
     const { clock, disk } = this.#ports
     this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
+    const crashes = new CrashWatch()
+    const logEvent = logRuntimeEvents(this.#logger, this.#metrics)
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
       this.#load.measure(load, this.#kafka?.connections.moves?.guests ?? 0)
@@ -279,6 +287,9 @@ class Reactor {
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#journals?.tick()
       this.#bulk.tick()
+      this.#diskWatch.check()
+      this.#stalledReads.check(this.#gateway?.metadata.unfitCauses.get(this.#context.init.membership.member) === 'disk')
+      this.#metrics.set(metrics.crashingActors, crashes.check())
       this.#partitions.measure()
       this.#partitions.date.at(clock.monotonicMs())
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
@@ -306,7 +317,10 @@ class Reactor {
           return await this.#partitions.make(self, spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
         }
       },
-      onEvent: logRuntimeEvents(this.#logger, this.#metrics),
+      onEvent: event => {
+        logEvent(event)
+        crashes.observe(event)
+      },
       stats: () => ({ partitions: this.#partitions.count, connections: this.#metrics.at(metrics.connections) }),
       update: ({ securityFiles = {} }: ReactorInit) => this.#ports.securityFiles.update(securityFiles),
       acceptPort: port => {
@@ -318,6 +332,7 @@ class Reactor {
       drain: async () => await this.#drain(),
       close: async () => {
         endWatch()
+        await this.#diskWatch.close()
         await this.#monitor?.close()
         this.#ports.sockets.batch?.close()
         await this.#journals?.close()
@@ -356,7 +371,7 @@ class Reactor {
     const secured = this.#security?.secure(gateway, this.#metrics, memoryBytes)
     const jobCommands = async () => (await import('../net/beanstalk/commands.ts')).countedCommands
     const isAlone = init.raftAddress === undefined
-    this.#pages = new BrokerPages(gateway, { ...init, isAlone, total: this.#total, jobCommands })
+    this.#pages = new BrokerPages(gateway, { ...init, isAlone, total: this.#total, disk: this.#diskWatch, jobCommands })
     this.#kafka = new KafkaServer({
       broker: init.broker,
       limits: { requestBytesMax: config.maxRequestBytes, unsentBytesMax },
@@ -376,7 +391,7 @@ class Reactor {
     }, {
       gateway,
       ...secured,
-      reader: this.#fetchReader(),
+      reader: this.#stalledReads.watch(this.#fetchReader()),
       http: this.#ports.http(
         this.#pages,
         init.consoleSocket && (async () => {
@@ -528,9 +543,10 @@ class Reactor {
 
   async #makeController (): Promise<Actor> {
     const { openController } = await this.#ports.controlActors()
+    const disk = this.#diskWatch.watchBroker()
     const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
-      return await openController({ ...this.#parts, logs: this.#logs, replicas: this.#replicas, usedBytes })
+      return await openController({ ...this.#parts, logs: this.#logs, replicas: this.#replicas, disk, usedBytes })
     } catch (error) {
       if (error instanceof Unstartable) this.#unfit = error
       throw error

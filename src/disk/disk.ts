@@ -9,6 +9,7 @@
  */
 import fs from 'node:fs'
 import { dirname } from 'node:path'
+import { type Cohort, OpenOperations } from './open-operations.ts'
 import { assert } from '../base/assert.ts'
 import { realTimers } from '../base/host/real-timers.ts'
 import { KeptFiles, whenFree } from './busy-paths.ts'
@@ -69,6 +70,11 @@ export interface OpenOptions {
 }
 
 export interface Disk {
+  /**
+   * The operations in flight; absent if the disk cannot stall. Waiting for a quota does not count, because a long queue
+   * of quick operations means a busy broker, not a broken disk.
+   */
+  readonly operations?: OpenOperations | undefined
   /** Opens a file. Mode 'read' throws ENOENT if the file is missing. Mode 'write' creates it, and also allows reads. */
   open(path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile>
   /** Creates a folder and any missing parents. Only the creation of the parents is synced to disk. */
@@ -203,17 +209,19 @@ interface Quotas {
   readonly syncs: IoQuota
   readonly reads: IoQuota
   readonly rest: IoQuota
+  readonly operations: OpenOperations
 }
 
 type NodeDone<T> = (error: NodeJS.ErrnoException | null, value: T) => void
 
 /** Runs one callback-style operation of node:fs under the quota. */
-function underQuota<T> (quota: IoQuota, start: (done: NodeDone<T>) => void): Promise<T> {
+function underQuota<T> (quota: IoQuota, start: (done: NodeDone<T>) => void, isLong = false): Promise<T> {
   return new Promise((resolve, reject) => {
     quota.run({
-      start: () => {
+      isLong,
+      start: cohort => {
         start((error, value) => {
-          quota.release()
+          quota.release(cohort)
           if (error === null || error === undefined) resolve(value)
           else reject(error)
         })
@@ -228,6 +236,7 @@ class ReadJob implements IoJob {
   readonly #position: number
   readonly #done: DiskDone
   #bytes = 0
+  #cohort: Cohort | undefined
 
   constructor (file: RealFile, into: Uint8Array, position: number, done: DiskDone) {
     this.#file = file
@@ -236,7 +245,8 @@ class ReadJob implements IoJob {
     this.#done = done
   }
 
-  start (): void {
+  start (cohort = this.#cohort): void {
+    this.#cohort = cohort
     fs.read(
       this.#file.fd,
       this.#into,
@@ -252,7 +262,7 @@ class ReadJob implements IoJob {
       this.#bytes += bytes
       if (bytes > 0 && this.#bytes < this.#into.length) return this.start()
     }
-    this.#file.endOf(this.#file.quotas.reads)
+    this.#file.endOf(this.#file.quotas.reads, this.#cohort)
     this.#done(error ?? undefined, this.#bytes)
   }
 }
@@ -277,6 +287,7 @@ class RealFile implements DiskFile, IoJob {
   #written = 0
   #left = 0
   #sync = false
+  #cohort: Cohort | undefined
   #done: DiskDone | undefined
   #closed: Promise<void> | undefined
   onClose: (() => void) | undefined
@@ -290,15 +301,20 @@ class RealFile implements DiskFile, IoJob {
   }
 
   writeNow (parts: readonly Uint8Array[], position: number): void {
-    let rest = parts
-    for (let left = lengthOf(parts); left > 0;) {
-      const written = rest.length === 1
-        ? fs.writeSync(this.fd, rest[0]!, 0, rest[0]!.length, position)
-        : fs.writevSync(this.fd, rest, position)
-      if (written === 0) throw stuckWrite(this.path)
-      left -= written
-      position += written
-      if (left > 0) rest = restOf(rest, written)
+    this.quotas.operations.onBlocking(true)
+    try {
+      let rest = parts
+      for (let left = lengthOf(parts); left > 0;) {
+        const written = rest.length === 1
+          ? fs.writeSync(this.fd, rest[0]!, 0, rest[0]!.length, position)
+          : fs.writevSync(this.fd, rest, position)
+        if (written === 0) throw stuckWrite(this.path)
+        left -= written
+        position += written
+        if (left > 0) rest = restOf(rest, written)
+      }
+    } finally {
+      this.quotas.operations.onBlocking(false)
     }
   }
 
@@ -315,7 +331,8 @@ class RealFile implements DiskFile, IoJob {
   }
 
   /** Starts or continues the write. It is called once `quotas.syncs`, a concurrency limit, has admitted it. */
-  start (): void {
+  start (cohort = this.#cohort): void {
+    this.#cohort = cohort
     if (this.#sync && this.#syncFd < 0 && !this.#syncsSeparately) {
       const { O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants
       fs.open(this.path, O_WRONLY | O_DSYNC | (this.#isDirect ? O_DIRECT : 0), this.#onSyncFd)
@@ -366,7 +383,7 @@ class RealFile implements DiskFile, IoJob {
     const done = this.#done!
     this.#done = undefined
     this.#parts = []
-    this.endOf(this.quotas.syncs)
+    this.endOf(this.quotas.syncs, this.#cohort)
     done(error, this.#written)
   }
 
@@ -376,21 +393,26 @@ class RealFile implements DiskFile, IoJob {
   }
 
   readNow (into: Uint8Array, position: number): number {
-    let read = 0
-    while (read < into.length) {
-      const bytes = fs.readSync(this.fd, into, read, into.length - read, position + read)
-      if (bytes === 0) break
-      read += bytes
+    this.quotas.operations.onBlocking(true)
+    try {
+      let read = 0
+      while (read < into.length) {
+        const bytes = fs.readSync(this.fd, into, read, into.length - read, position + read)
+        if (bytes === 0) break
+        read += bytes
+      }
+      return read
+    } finally {
+      this.quotas.operations.onBlocking(false)
     }
-    return read
   }
 
   sync (done: DiskDone): void {
     this.#inFlight++
     this.quotas.syncs.run({
-      start: () => {
+      start: cohort => {
         fs.fdatasync(this.fd, error => {
-          this.endOf(this.quotas.syncs)
+          this.endOf(this.quotas.syncs, cohort)
           done(error ?? undefined, 0)
         })
       }
@@ -406,8 +428,8 @@ class RealFile implements DiskFile, IoJob {
   }
 
   /** Completes one operation: releases its slot, and resumes a waiting `close` if it was the last one in flight. */
-  endOf (quota: IoQuota): void {
-    quota.release()
+  endOf (quota: IoQuota, cohort: Cohort | undefined): void {
+    quota.release(cohort)
     if (--this.#inFlight === 0) this.#whenIdle?.()
   }
 
@@ -437,6 +459,7 @@ class RealFile implements DiskFile, IoJob {
 const keptFiles = new KeptFiles()
 
 export class RealDisk implements Disk {
+  readonly operations = new OpenOperations()
   readonly #quotas: Quotas
   readonly #descriptors: Descriptors
   readonly #modes: typeof privateModes
@@ -452,9 +475,10 @@ export class RealDisk implements Disk {
     this.#modes = isPrivate ? privateModes : usualModes
     this.#descriptors = descriptors
     this.#quotas = {
-      syncs: new IoQuota(quotas.syncsMax),
-      reads: new IoQuota(quotas.readsMax),
-      rest: new IoQuota(quotas.restMax)
+      syncs: new IoQuota(quotas.syncsMax, this.operations),
+      reads: new IoQuota(quotas.readsMax, this.operations),
+      rest: new IoQuota(quotas.restMax, this.operations),
+      operations: this.operations
     }
   }
 
@@ -542,7 +566,8 @@ export class RealDisk implements Disk {
 
   async removeFolder (path: string): Promise<void> {
     const options = { force: true, recursive: true }
-    await this.#whenFree<void>([path], done => fs.rm(path, options, error => done(error, undefined)))
+    const start = (done: NodeDone<void>): void => fs.rm(path, options, error => done(error, undefined))
+    await whenFree([path], () => underQuota(this.#quotas.rest, start, true))
   }
 
   async freeBytes (path: string): Promise<number> {

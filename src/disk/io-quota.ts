@@ -1,20 +1,25 @@
 /** Limits how many disk operations of one kind, such as syncs or reads, are in flight. The others wait in order. */
+import type { Cohort, OpenOperations } from './open-operations.ts'
 import { assert } from '../base/assert.ts'
 
 export interface IoJob {
-  /** Starts the operation. Its completion must call {@link IoQuota.release}. */
-  start(): void
+  /** Whether the operation may take long even on a healthy disk, so that its age means nothing. */
+  readonly isLong?: boolean
+  /** Starts the operation. Its completion must pass `cohort` to {@link IoQuota.release}. */
+  start(cohort: Cohort | undefined): void
 }
 
 export class IoQuota {
+  readonly #operations: OpenOperations | undefined
   #free: number
   /** A FIFO queue that starts at `#head`. The array is compacted when it is empty or half consumed. */
   #waiting: IoJob[] = []
   #head = 0
 
-  constructor (slots: number) {
+  constructor (slots: number, operations?: OpenOperations) {
     assert(slots >= 1, 'a quota needs a slot')
     this.#free = slots
+    this.#operations = operations
   }
 
   get waiting (): number {
@@ -25,11 +30,12 @@ export class IoQuota {
     if (this.#free === 0) this.#waiting.push(job)
     else {
       this.#free--
-      job.start()
+      this.#start(job)
     }
   }
 
-  release (): void {
+  release (cohort?: Cohort): void {
+    if (cohort !== undefined) cohort.count--
     const next = this.#waiting[this.#head]
     if (next === undefined) {
       this.#free++
@@ -43,6 +49,10 @@ export class IoQuota {
       this.#waiting = this.#waiting.slice(this.#head)
       this.#head = 0
     }
-    next.start()
+    this.#start(next)
+  }
+
+  #start (job: IoJob): void {
+    job.start(job.isLong === true ? undefined : this.#operations?.begin())
   }
 }

@@ -20,6 +20,7 @@ function reported<T> (logger: ErrorLogger, operation: string, path: string, work
 
 export function reportingDisk (disk: Disk, logger: ErrorLogger): Disk {
   return {
+    operations: disk.operations,
     open: (path, mode, options) => {
       const opened = disk.open(path, mode, options)
       if (mode === 'read') return opened

@@ -2,6 +2,9 @@
 
 export const ruleNames = [
   'BrokerDown',
+  'BrokerUnfit',
+  'DiskStalled',
+  'ActorsCrashing',
   'NoController',
   'OfflinePartitions',
   'UnderReplicated',

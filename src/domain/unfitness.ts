@@ -9,3 +9,6 @@ export const unfitReasons: Readonly<Record<UnfitCause, string>> = {
   cut: 'its link to another running broker is cut',
   flapping: 'its link to another broker keeps failing'
 }
+
+/** A disk operation of this age fails /health and raises an alert, however quick or slow other brokers' disks are. */
+export const diskStalledSeconds = 10

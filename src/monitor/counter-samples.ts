@@ -59,6 +59,8 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   const late = percentile(metrics.pendingLateSeconds, 0.99)
   if (!Number.isNaN(late)) sample.set('broker.lateP99', late)
 
+  sample.set('diskWait', gauge(metrics.diskWaitSeconds))
+  sample.set('crashingActors', gauge(metrics.crashingActors))
   sample.set('quarantined', gauge(metrics.quarantinedPartitions))
   sample.set('routingFailures', rate(metrics.orderedRoutingFailures))
   sample.set('scheduleOverdue', gauge(metrics.scheduleOverdueSeconds))

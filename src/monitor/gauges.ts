@@ -1,4 +1,5 @@
 /** The lines of /metrics that come from the monitor's newest sample, because no single thread can measure them. */
+import { unfitCauses } from '../domain/unfitness.ts'
 import type { Gauge } from '../base/metrics/series.ts'
 import type { Monitor } from './monitor.ts'
 import type { Signal } from './sample.ts'
@@ -39,7 +40,13 @@ export function gaugesOf (
   const sampled = [...own, ...isController ? ofCluster : []].map(([signal, name, label, help]) => {
     return { name, label, help, values: [...sample?.signals.get(signal) ?? []].filter(([, value]) => value >= 0) }
   })
+  const unfit = [...sample?.signals.get('unfit.broker') ?? []].filter(([, value]) => isController && value > 0)
   return [...sampled, {
+    name: 'broker_unfit',
+    help: '1 for a broker that is unfit to lead, with the cause; only the active controller reports it',
+    label: 'broker',
+    values: unfit.map(([broker, value]) => [broker, 1, { cause: unfitCauses[value - 1]! }])
+  }, {
     name: 'consumergroup_blocked_offset',
     help: 'Offset of the message for which a share group raises KeyBlocked, with its topic and partition',
     label: 'consumergroup',

@@ -2,6 +2,7 @@
  * The alert rules. Each states its condition twice, side by side: as a check of a sample for the built-in evaluator,
  * and as PromQL over /metrics for the Prometheus rules file. Both take their thresholds from the same settings.
  */
+import { diskStalledSeconds, unfitCauses, unfitReasons } from '../domain/unfitness.ts'
 import type { MonitorConfig } from '../config/monitor-settings.ts'
 import type { RuleName } from '../domain/alert.ts'
 import { exactDuration } from '../base/text/units.ts'
@@ -58,11 +59,42 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       resource: 'broker',
       reporter: 'controller',
       condition: 'A broker is down',
-      remedy: 'Start the broker, or replace it. Its log says why it stopped.',
+      remedy: 'Start the broker, or replace it. Its log says why it stopped. If its process still runs, it is ' +
+        'frozen or cut off from the other brokers.',
       forMs: alertsBrokerForMs,
       promql: 'max by (job, broker) (ringmq_broker_down) > 0',
       check: above('isDown.broker', 0),
       summary: broker => `Broker ${broker} is down`
+    },
+    BrokerUnfit: {
+      severity: 'critical',
+      resource: 'broker',
+      reporter: 'controller',
+      condition: 'A broker is unfit to lead, because of its disk or its links to other brokers',
+      remedy: 'Other brokers lead in its place. Repair the disk or the network. For a link, the log names both ends.',
+      forMs: 0,
+      promql: 'max by (job, broker, cause) (ringmq_broker_unfit) > 0',
+      check: above('unfit.broker', 0),
+      summary: (broker, value) => `Broker ${broker} is unfit to lead, because ${unfitReasons[unfitCauses[value - 1]!]}`
+    },
+    DiskStalled: {
+      ...own,
+      severity: 'critical',
+      condition: `A disk operation has not finished for ${span(diskStalledSeconds)}`,
+      remedy: "Check the volume of the data folder, and the kernel's log. A restart of the broker does not help.",
+      forMs: 0,
+      promql: `ringmq_disk_wait_seconds >= ${diskStalledSeconds}`,
+      check: above('diskWait', diskStalledSeconds - 1),
+      summary: (broker, seconds) => `The disk of broker ${broker} has been stalled for ${span(seconds)}`
+    },
+    ActorsCrashing: {
+      ...own,
+      severity: 'critical',
+      condition: 'A part of a broker crashes again after each restart',
+      remedy: `The line "actor crashed" in the broker's log has the error.`,
+      promql: 'ringmq_crashing_actors > 0',
+      check: above('crashingActors', 0),
+      summary: (broker, count) => `Broker ${broker} keeps restarting ${counted(count, 'crashed actor')}`
     },
     NoController: {
       ...own,

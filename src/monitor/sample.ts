@@ -5,6 +5,10 @@ import type { Blockage } from './blocked-keys.ts'
 /** Values that alert rules use but the history does not store. A suffix such as `.topic` means one per topic. */
 type RuleInput =
   'isDown.broker' |
+  // 0 for a fit broker, else 1 + the index in `unfitCauses`.
+  'unfit.broker' |
+  'diskWait' |
+  'crashingActors' |
   'behind.broker' |
   'busiestRate.topic' |
   'deadLetters.topic' |

@@ -381,10 +381,11 @@ export class Raft implements Member {
 
   /**
    * Whether the log allows this member to lead. It must be writable, unless all disks seem to be full: then a leader
-   * can at least serve reads.
+   * can at least serve reads. A member on an unfit broker likewise lets the others go first.
    */
   get #canLead (): boolean {
-    return this.log.writable || (this.log.full && this.#leaderlessTimeouts >= fullTimeouts)
+    if (this.#leaderlessTimeouts >= fullTimeouts) return this.log.writable || this.log.full
+    return this.log.writable && (this.isOnlyVoter || this.port.isUnfit?.(this.self) !== true)
   }
 
   /**

@@ -21,6 +21,8 @@ export interface ReplicaOptions {
   readonly state: ReplicaState
   readonly group: RaftGroupKey
   readonly self: MemberId
+  /** Whether a member's broker is unfit to lead. */
+  readonly isUnfit?: (member: MemberId) => boolean
   readonly votes: ActorId
   /** The actor that manages this thread's connections to other brokers. */
   readonly peers: ActorId

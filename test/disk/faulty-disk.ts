@@ -6,6 +6,7 @@
  * survives {@link FaultyDisk.crash}). Names too are durable only after their folder was synced.
  */
 import { dirname } from 'node:path'
+import { OpenOperations } from '../../src/disk/open-operations.ts'
 import { assert } from '../../src/base/assert.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { Disk, DiskDone, DiskFile, FileStat } from '../../src/disk/disk.ts'
@@ -61,6 +62,7 @@ function defaultSchedule (delayMs: number, work: () => void): void {
 }
 
 export class FaultyDisk implements Disk {
+  readonly operations = new OpenOperations()
   /** Set by tests: an error to fail the operation with, before it does anything. */
   fault: ((operation: DiskOperation, path: string) => string | undefined) | undefined
   /** Bytes that all files together may hold. */
@@ -302,7 +304,9 @@ export class FaultyDisk implements Disk {
    */
   later (operation: DiskOperation, path: string, complete: (error: Error | undefined) => void): void {
     this.count(operation)
+    const cohort = this.operations.begin()
     this.#schedule(this.delayMs(operation, path), () => {
+      cohort.count--
       if (this.dead) return
       const code = this.fault?.(operation, path)
       complete(code === undefined ? undefined : failure(code, path))

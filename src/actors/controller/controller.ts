@@ -37,6 +37,7 @@ import { ShutdownHandover } from './shutdown-handover.ts'
 import { MetadataLag } from './degraded/metadata-lag.ts'
 import { SpareProducerIds } from './degraded/spare-producer-ids.ts'
 import { OwnClaims } from './own-claims.ts'
+import { Fitness } from './fitness/fitness.ts'
 import { Forwards } from './forwards.ts'
 import { Gossip } from './gossip.ts'
 import { GroupHandover } from './group-handover.ts'
@@ -80,6 +81,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #shutdownHandover: ShutdownHandover
   readonly #peers: PeerList
   readonly #broker: SelfRegistration
+  readonly #fitness: Fitness
   readonly #rejoin: Rejoin
   readonly #cuts: MetadataCuts
   /** The members that are reachable and not shutting down. */
@@ -132,7 +134,10 @@ export class Controller implements Actor<ControllerMessage> {
       gateways,
       security: this.#security,
       sources: { state, leaders, self: nodeId, actorOf: ({ id }, partition) => replicas.actorOf(id, partition) },
-      cluster: () => clusterImage(state, { nodeId, member: self, registration, lag }, this.#leader, this.#threadPorts)
+      cluster: () =>
+        this.#fitness.mark(
+          clusterImage(state, { nodeId, member: self, registration, lag }, this.#leader, this.#threadPorts)
+        )
     })
     this.#gossip = new Gossip({
       self,
@@ -154,6 +159,14 @@ export class Controller implements Actor<ControllerMessage> {
     })
     this.#peers = new PeerList({ self, links: peers, state, known: knownPeers })
     this.#broker = new SelfRegistration(options, state)
+    this.#fitness = new Fitness({
+      options,
+      state,
+      isReady: () => this.#broker.isReady,
+      others: () => this.#others(),
+      send: (to, report) => this.#send(to, report),
+      changed: () => this.#publisher.cluster(this.#out)
+    })
     this.#rejoin = new Rejoin(options, state)
     this.#cuts = new MetadataCuts(options, this.#metadata, leaders)
     this.#host = new StateMachineHost({
@@ -384,6 +397,7 @@ export class Controller implements Actor<ControllerMessage> {
       options,
       leaders: this.#leaders,
       host: this.#host,
+      unfitCause: this.#fitness.causeOf,
       peers: () => this.#peers.all(),
       publish: () => this.#publish(),
       tell: (to, message) => to === options.member ? this.#onPeerMessage(to, message) : this.#send(to, message)
@@ -506,6 +520,9 @@ export class Controller implements Actor<ControllerMessage> {
       case 'broker-beat':
         this.#onBeat(from, body)
         break
+      case 'fitness-report':
+        this.#fitness.receive(from, body)
+        break
       case 'hand-over':
         this.#handOver(body)
         break
@@ -563,6 +580,7 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #linkChanged ({ member, up }: MemberStatus): void {
+    this.#fitness.link(member, up)
     if (up) this.#present.add(member)
     else this.#present.delete(member)
     const nodeId = this.#state.nodeOf(member)
@@ -580,7 +598,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   #mayLead (member: MemberId): boolean {
     const broker = this.#state.brokers.get(this.#state.nodeOf(member)!)
-    return broker?.member === member && !broker.fenced && this.#present.has(member)
+    return broker?.member === member && !broker.fenced && this.#present.has(member) && !this.#fitness.causeOf(member)
   }
 
   #subscribePeers ({ actor }: SubscribePeers): void {
@@ -641,11 +659,14 @@ export class Controller implements Actor<ControllerMessage> {
   #tick (): void {
     this.#out.timer(this.#options.timing.beatMs, controllerTick)
     this.#report()
+    this.#fitness.tick()
+    const cause = this.#fitness.causeOf(this.#options.member)
+    this.#shutdownHandover.resign(cause, this.#out, this.#now)
     this.#gossip.refresh(this.#out)
     if (this.#lag.check()) this.#publisher.cluster(this.#out)
     this.#spareIds.tick(this.#out, this.#now)
     this.#groupHandover.check(this.#out, this.#now)
-    this.#forwards.expire(this.#now, this.#out)
+    this.#forwards.expire(this.#now, this.#out, cause === 'disk')
     this.#peers.expire(this.#out, this.#now)
     this.#rejoin.tick(this.#leader !== 0 && this.#broker.isReady, () => this.#peers.all(), this.#out, this.#now)
     this.#active?.tick(this.#out, this.#now)

@@ -92,9 +92,10 @@ export class Forwards {
     }
   }
 
-  expire (now: number, out: Outbox): void {
+  /** @param isDiskStalled  whether this broker cannot replay the log, so that replies would wait for it in vain */
+  expire (now: number, out: Outbox, isDiskStalled = false): void {
     for (const [number, open] of this.#inFlight) {
-      if (open.deadline > now) continue
+      if (open.deadline > now && !(isDiskStalled && open.reply !== undefined)) continue
       // A reply may have arrived in time, and only be waiting for this broker's metadata to catch up. Send it instead
       // of a timeout error, except for `read-metadata`, whose reply promises that this broker has caught up.
       const reply = open.request.kind === 'read-metadata' ? undefined : open.reply?.reply

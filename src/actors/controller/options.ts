@@ -1,4 +1,5 @@
 /** The options of a controller. */
+import type { DiskHealth } from './fitness/messages.ts'
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, PartitionIndex, TopicId } from '../../base/ids.ts'
@@ -95,6 +96,8 @@ export interface ControllerOptions {
   readonly timing: ControllerTiming
   /** Returns the size of all partitions on this broker, which the active controller uses to place new ones. */
   readonly usedBytes: () => number
+  readonly disk: DiskHealth
+  readonly warn: ControllerOptions['note']
   /** Writes a log line. */
   readonly note: (fields: Readonly<Record<string, unknown>>, text: string) => void
 }

@@ -2,6 +2,7 @@
  * The messages between the controllers of different brokers, sent as the body of `controller-out` and `controller-in`.
  * Any of them may be lost, delayed or duplicated.
  */
+import type { FitnessReport } from './fitness/messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
 import type { LeaderReport } from './leaders-table.ts'
@@ -66,4 +67,11 @@ export interface TakeOverRequest extends Message {
   >
 }
 
-export type BetweenMessage = Forward | ForwardReply | LeadersAnnounced | BrokerBeat | HandOver | TakeOverRequest
+export type BetweenMessage =
+  Forward |
+  ForwardReply |
+  LeadersAnnounced |
+  BrokerBeat |
+  FitnessReport |
+  HandOver |
+  TakeOverRequest

@@ -1,8 +1,9 @@
 /**
  * Hands over a broker's leaderships before it shuts down, so that its clients wait milliseconds instead of an election
  * timeout. It transfers some partitions in each step, until none is left that another broker could lead. At the
- * deadline the broker stops regardless.
+ * deadline the broker stops regardless. A broker that is unfit to lead hands over in the same way, and keeps running.
  */
+import type { UnfitCause } from '../../domain/unfitness.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -15,6 +16,8 @@ import type { Replica } from '../../replica/replica.ts'
 const stepMs = 100
 /** The maximum number of transfers that one step starts. */
 const stepPartitionsMax = 200
+/** The same limit for an unfit broker, which takes one step for each beat. */
+const beatPartitionsMax = 500
 /**
  * The delay before a leadership transfer is requested again. A leader accepts no writes during a transfer, so immediate
  * retries would block writes continuously.
@@ -33,7 +36,7 @@ export interface ShutdownHandoverParts {
   readonly replica: Replica
   readonly leaders: LeadersTable
   readonly replicas: LocalReplicas
-  /** Whether another broker is reachable and not shutting down. */
+  /** Whether another broker is reachable, fit and not shutting down. */
   readonly mayLead: (member: MemberId) => boolean
 }
 
@@ -45,6 +48,7 @@ export class ShutdownHandover {
   #begun = false
   #over = false
   #ledAtFirst = 0
+  #isDiskUnfit = false
   /** When each partition was last asked to transfer its leadership, so that retries can be spaced out. */
   readonly #requestedAt = new Map<string, number>()
 
@@ -64,7 +68,7 @@ export class ShutdownHandover {
 
   step (out: Outbox, now: number): void {
     if (this.#over) return
-    const left = this.#handOver(out, now)
+    const left = this.#handOver(stepPartitionsMax, out, now)
     const leads = this.#handOverMetadata(out, now)
     if ((left === 0 && !leads) || now >= this.#deadline) {
       this.#over = true
@@ -77,13 +81,27 @@ export class ShutdownHandover {
     out.timer(stepMs, handoverStep)
   }
 
+  /** Hands over what this broker leads if it is unfit. Call it at every beat. */
+  resign (cause: UnfitCause | undefined, out: Outbox, now: number): void {
+    this.#isDiskUnfit = cause === 'disk'
+    if (this.#begun) return
+    if (cause === undefined) return this.#requestedAt.clear()
+    this.#handOver(beatPartitionsMax, out, now)
+    this.#handOverMetadata(out, now)
+  }
+
+  /** A stalled disk cannot save a vote. If a successor needed that vote, the group would be left without a leader. */
+  #canElect (voters: readonly MemberId[]): boolean {
+    return !this.#isDiskUnfit || 2 * voters.filter(this.#parts.mayLead).length > voters.length
+  }
+
   get #led (): number {
     const { self, leaders } = this.#parts
     return [...leaders.ledBy(self)].length
   }
 
   /** Starts some leadership transfers. Returns how many partitions led here could still move to another broker. */
-  #handOver (out: Outbox, now: number): number {
+  #handOver (partitionsMax: number, out: Outbox, now: number): number {
     const { self, leaders, replicas } = this.#parts
     const given = new Map<MemberId, number>()
     let left = 0
@@ -93,7 +111,7 @@ export class ShutdownHandover {
       const actor = replicas.actorOf(report.topicId, report.partition)
       if (to === undefined || actor === noActor) continue
       left++
-      if (requested >= stepPartitionsMax || !this.#mayRequest(`${report.topicId}-${report.partition}`, now)) continue
+      if (requested >= partitionsMax || !this.#mayRequest(`${report.topicId}-${report.partition}`, now)) continue
       requested++
       given.set(to, (given.get(to) ?? 0) + 1)
       out.tell<TransferLeader>(actor, { kind: 'transfer-leader', to })
@@ -103,6 +121,7 @@ export class ShutdownHandover {
 
   #successor ({ inSync, voters }: LeaderReport, given: ReadonlyMap<MemberId, number>): MemberId | undefined {
     const { self, mayLead } = this.#parts
+    if (!this.#canElect(voters)) return undefined
     let best: MemberId | undefined
     for (const member of inSync) {
       if (member === self || !voters.includes(member) || !mayLead(member)) continue
@@ -119,7 +138,7 @@ export class ShutdownHandover {
     const others = replica.progress().filter(({ member, inSync }) =>
       member !== self && inSync && voters.includes(member) && mayLead(member)
     )
-    if (others.length === 0) return false
+    if (others.length === 0 || !this.#canElect(voters)) return false
     const furthest = others.reduce((best, other) => other.endOffset > best.endOffset ? other : best)
     if (this.#mayRequest(metadataKey, now)) replica.transfer(furthest.member, out)
     return true

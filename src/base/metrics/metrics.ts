@@ -243,6 +243,10 @@ export const metrics = {
     'stalled_partitions',
     'Job queues and coordinators that this broker leads but that do not serve requests'
   ),
+  crashingActors: gauge('crashing_actors', 'Parts of the broker that crash again after each restart'),
+  diskWaitSeconds: gauge('disk_wait_seconds', 'Age of the oldest unfinished disk operation', { isMax: true }),
+  diskBlockingOperations: counter('disk_blocking_operations_total', 'Reads and writes for which a thread has waited'),
+  diskBlockedThreads: gauge('disk_blocked_threads', 'Threads that are waiting for a read or write'),
   elections: counter('elections_total', 'Raft elections started by replicas on this broker'),
   discoveryRegistered: gauge('discovery_registered', 'Whether other brokers can find this one in etcd'),
   discoveryFailures: counter('discovery_failures_total', 'Failed rounds of discovery requests to etcd'),

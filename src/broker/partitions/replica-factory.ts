@@ -52,6 +52,7 @@ export class ReplicaFactory {
   readonly #options: ReplicasOptions
   readonly #timing: ReplicaTiming
   readonly #limits: RaftLimits
+  readonly #isUnfit = (member: MemberId): boolean => this.#options.metadata()?.unfitCauses.has(member) === true
 
   constructor (options: ReplicasOptions) {
     const { config } = options.init
@@ -104,6 +105,7 @@ export class ReplicaFactory {
       // The metadata log is not throttled, because a returning broker can do nothing until it has the metadata.
       readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
       quotaOf,
+      isUnfit: this.#isUnfit,
       onElection: () => row.add(metrics.elections),
       onDamage: (offset, from) => {
         if (from !== init.membership.member) {

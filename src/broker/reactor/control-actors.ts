@@ -1,5 +1,6 @@
 /** Creates the actors that a broker has only once. Threads other than theirs never load this code. */
 import { join } from 'node:path'
+import type { DiskHealth } from '../../actors/controller/fitness/messages.ts'
 import { Controller } from '../../actors/controller/controller.ts'
 import type { BrokerRegistration } from '../../actors/controller/messages.ts'
 import { metadataGroupKey, metadataTopicId, timingFor } from '../../actors/controller/options.ts'
@@ -29,6 +30,7 @@ const partitionsMax = 50_000
 export interface ControllerParts extends ReactorParts {
   readonly logs: ReactorLogs
   readonly replicas: ReplicaFactory
+  readonly disk: DiskHealth
   /** Returns the size of all logs of the broker. */
   readonly usedBytes: () => number
 }
@@ -63,7 +65,7 @@ export function openGroups ({ context, ports, logger }: ReactorParts): GroupsInM
 
 /** @throws Unstartable  this version of the broker is too old for its cluster */
 export async function openController (
-  { context, ports, logger, logs, replicas, usedBytes }: ControllerParts
+  { context, ports, logger, logs, replicas, disk, usedBytes }: ControllerParts
 ): Promise<Actor> {
   const { init, thread, threads } = context
   const { config, membership, broker, raftAddress, directoryId } = init
@@ -148,6 +150,8 @@ export async function openController (
     shortageFor: partitions => ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
     timing: timingFor(config.brokerSessionMs),
     usedBytes,
+    disk,
+    warn: (fields, text) => logger.warn(fields, text),
     note: (fields, text) => logger.info(fields, text)
   })
 }

@@ -1,4 +1,5 @@
 /** Takes the samples for history and alerts on thread 0, from the shared counters, the metadata and the actors. */
+import { unfitCauses } from '../../domain/unfitness.ts'
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { TubeCounts } from '../../actors/jobs/messages.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -233,7 +234,8 @@ function sampleCluster (sample: Sample, { metadata }: Gateway, wallMs: number): 
   const { cluster } = metadata
   if (cluster.controller === noNode) return
   const behind = replicasBehindByBroker(metadata.topics())
-  for (const { nodeId, name, fenced } of cluster.brokers) {
+  for (const { nodeId, name, fenced, unfit } of cluster.brokers) {
+    sample.set('unfit.broker', unfit === undefined ? 0 : 1 + unfitCauses.indexOf(unfit), name)
     sample.set('isDown.broker', Number(fenced && nodeId !== cluster.self), name)
     sample.set('behind.broker', behind.get(nodeId) ?? 0, name)
   }

@@ -139,7 +139,7 @@ function brokerTable (brokers: readonly BrokerStatus[]): string {
       formatAddress({ host, port }),
       raftPort === 0 ? '' : formatAddress({ host: raftHost, port: raftPort }),
       rack ?? '',
-      stateOf(broker),
+      stateOf(broker) + (broker.unfit ? `, unfit (${broker.unfit})` : ''),
       replicas,
       leaders,
       behind,

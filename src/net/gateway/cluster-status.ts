@@ -1,4 +1,5 @@
 /** Builds /cluster/status: the cluster according to this broker's metadata, for monitoring systems and operators. */
+import type { UnfitCause } from '../../domain/unfitness.ts'
 import { noNode, type ClusterImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
 import type { NodeId, TopicId } from '../../base/ids.ts'
 import { slotCounts } from '../../domain/message-slots.ts'
@@ -26,6 +27,8 @@ export interface BrokerLine {
   readonly raftPort: number
   readonly rack: string | null
   readonly state: 'live' | 'fenced'
+  /** Why the broker is unfit to lead; omitted if it is fit. */
+  readonly unfit?: UnfitCause
   /** The number of replicas on this broker. */
   readonly replicas: number
   readonly leaders: number
@@ -75,7 +78,9 @@ export function clusterStatus (cluster: ClusterImage, topics: Iterable<TopicImag
       return line
     })
   })).sort((a, b) => a.name < b.name ? -1 : 1)
-  const brokers = cluster.brokers.map(({ nodeId, name, host, port, raftHost, raftPort, rack, fenced }): BrokerLine => ({
+  const brokers = cluster.brokers.map((
+    { nodeId, name, host, port, raftHost, raftPort, rack, fenced, unfit }
+  ): BrokerLine => ({
     nodeId,
     name,
     host,
@@ -84,6 +89,7 @@ export function clusterStatus (cluster: ClusterImage, topics: Iterable<TopicImag
     raftPort,
     rack,
     state: fenced ? 'fenced' : 'live',
+    ...unfit && { unfit },
     ...counts.get(nodeId)!
   })).sort((a, b) => a.nodeId - b.nodeId)
   const controller = cluster.controller === noNode ? null : cluster.controller

@@ -3,6 +3,7 @@
  * finds a partition's actor without leaving the thread. The copy may be stale, so a partition itself checks that it
  * leads.
  */
+import type { UnfitCause } from '../../domain/unfitness.ts'
 import { copySlots } from '../../domain/message-slots.ts'
 import {
   noNode,
@@ -13,12 +14,14 @@ import {
   type TopicImage
 } from '../../actors/controller/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
-import type { NodeId, TopicId } from '../../base/ids.ts'
+import type { MemberId, NodeId, TopicId } from '../../base/ids.ts'
 import { isInternal } from '../../domain/internal-topics.ts'
 
 const emptyCluster: ClusterImage = { brokers: [], controller: noNode, self: noNode, featureLevel: 0 }
 
 export class MetadataCache {
+  /** The brokers that are unfit to lead, by their ids in Raft groups. */
+  readonly unfitCauses = new Map<MemberId, UnfitCause>()
   readonly #byName = new Map<string, TopicImage>()
   readonly #byId = new Map<TopicId, TopicImage>()
   readonly #brokers = new Map<NodeId, BrokerImage>()
@@ -117,6 +120,8 @@ export class MetadataCache {
     this.hasSeenController ||= cluster.controller !== noNode
     this.#brokers.clear()
     for (const broker of cluster.brokers) this.#brokers.set(broker.nodeId, broker)
+    this.unfitCauses.clear()
+    for (const { member, unfit } of cluster.brokers) if (unfit !== undefined) this.unfitCauses.set(member, unfit)
     this.#live = cluster.brokers.filter(({ fenced }) => !fenced).sort((a, b) => a.nodeId - b.nodeId)
   }
 }

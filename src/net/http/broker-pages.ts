@@ -36,6 +36,7 @@ export interface PageOptions {
   readonly topicMetrics: SharedArrayBuffer
   /** Returns the sum of a metric over all threads. */
   readonly total: (metric: Metric) => number
+  readonly disk: { readonly waitSeconds: number }
   /** Loads the names of the beanstalkd commands, in the order of their counters. */
   readonly jobCommands: () => Promise<readonly string[]>
 }
@@ -61,6 +62,8 @@ export class BrokerPages implements HttpPages {
       leaderlessPartitions: this.ownPartitions().leaderless,
       quarantinedPartitions: total(metrics.quarantinedPartitions),
       refusingPartitions: total(metrics.refusingPartitions),
+      crashingActors: total(metrics.crashingActors),
+      diskWaitSeconds: this.#options.disk.waitSeconds,
       stalledPartitions: total(metrics.stalledPartitions)
     })
   }

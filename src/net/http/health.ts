@@ -1,4 +1,5 @@
 /** Computes the responses to GET /health and /ready. */
+import { diskStalledSeconds } from '../../domain/unfitness.ts'
 import { noNode } from '../../actors/controller/messages.ts'
 import { replicasBehind } from '../gateway/cluster-status.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
@@ -15,6 +16,9 @@ export interface HealthFacts {
   readonly leaderlessPartitions: number
   /** The number of job queue and coordinator partitions that lead on this broker but complete no requests. */
   readonly stalledPartitions: number
+  readonly crashingActors?: number
+  /** The age of the oldest unfinished disk operation. */
+  readonly diskWaitSeconds?: number
 }
 
 export interface Health {
@@ -24,16 +28,22 @@ export interface Health {
 
 export function healthOf (facts: HealthFacts): Health {
   const { node, metadata, isAlone, quarantinedPartitions, refusingPartitions, leaderlessPartitions } = facts
-  const { stalledPartitions, admitsUsers } = facts
+  const { stalledPartitions, admitsUsers, crashingActors = 0, diskWaitSeconds = 0 } = facts
+  const unfit = metadata.broker(metadata.cluster.self)?.unfit
+  // These are omitted while all is well, because some health checks compare the whole body to a fixed text.
+  const faults = {
+    ...stalledPartitions > 0 && { stalledPartitions },
+    ...crashingActors > 0 && { crashingActors },
+    ...diskWaitSeconds >= diskStalledSeconds && { diskWaitSeconds },
+    ...unfit !== undefined && { unfit }
+  }
   // In a cluster, an election may depend on other brokers, so a missing leader does not make this broker unhealthy.
   const isLed = !isAlone || (leaderlessPartitions === 0 && metadata.cluster.controller !== noNode)
   const healthy = metadata.ready && admitsUsers &&
-    quarantinedPartitions + refusingPartitions + stalledPartitions === 0 && isLed
+    quarantinedPartitions + refusingPartitions + Object.keys(faults).length === 0 && isLed
   const counts = { quarantinedPartitions, refusingPartitions, leaderlessPartitions }
-  // `stalledPartitions` is omitted when it is 0, because some health checks compare the whole body to a fixed text.
-  const stalled = stalledPartitions > 0 ? { stalledPartitions } : {}
   const waiting = admitsUsers ? {} : { waitsFor: 'controller' }
-  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...stalled, ...waiting } }
+  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...faults, ...waiting } }
 }
 
 /**

@@ -2,7 +2,8 @@
  * Describes the cluster as its active controller sees it. Kafka has parts of this in DescribeCluster and
  * DescribeQuorum. `silentMs` is the time since the last contact with a broker or member, or -1 if there was none.
  * `behind` counts a broker's replicas that are not in sync. If there is no controller, the response has an error
- * code, but still gives the brokers and the last backup as the responding broker knows them.
+ * code, but still gives the brokers and the last backup as the responding broker knows them. `unfit` says why a
+ * broker is unfit to lead: `disk`, `cut` or `flapping`.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string, struct, uuid } from '../schema.ts'
@@ -51,7 +52,8 @@ export const clusterStatus = defineApi({
       replicas: int32(),
       leaders: int32(),
       behind: int32(),
-      silentMs: int64()
+      silentMs: int64(),
+      unfit: string().nullable().tagged(0)
     }).or([]),
     lastBackup: struct({ id: string(), createdMs: int64(), bytes: int64() }).nullable().tagged(0)
   }

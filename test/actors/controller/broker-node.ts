@@ -137,6 +137,8 @@ export class BrokerNode {
       controllerVoters: 3,
       partitionsMax: 1000,
       timing,
+      disk: { slowestMs: 0, isQuick: true, probe: () => {} },
+      warn: () => {},
       usedBytes: () => this.usedBytes,
       note: (_fields, text) => {
         this.notes.push(text)

@@ -4,6 +4,7 @@
  * decision is committed. When it loses leadership, the whole object is discarded: each uncommitted decision is either
  * committed by the next leader or lost, and none of them was acknowledged.
  */
+import type { UnfitCause } from '../../../domain/unfitness.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
@@ -60,6 +61,8 @@ export interface ActiveParts {
   readonly options: ControllerOptions
   readonly leaders: LeadersTable
   readonly host: StateMachineHost<MetadataRecord, Metadata>
+  /** Returns why a broker is unfit to lead, if it is. */
+  readonly unfitCause: (member: MemberId) => UnfitCause | undefined
   /** Returns the addresses of all brokers, for the reply to a broker that joins. */
   readonly peers: () => Extract<PlainReply, { kind: 'joined' }>['peers']
   /** Sends metadata changes to this broker's network actors, which must know a change before it is acknowledged. */
@@ -393,7 +396,8 @@ export class Active {
     const candidates: Candidate[] = []
     for (const broker of this.state.brokers.values()) {
       const { nodeId, member, rack, fenced, draining } = broker
-      const there = !fenced && this.#isAlive(broker) && !this.sessions.isLeaving(nodeId)
+      const there = !fenced && this.#isAlive(broker) && !this.sessions.isLeaving(nodeId) &&
+        this.#parts.unfitCause(member) !== 'disk'
       if (draining || there !== live) continue
       candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: this.sessions.bytesOf(nodeId) })
     }
@@ -408,7 +412,7 @@ export class Active {
   readonly #mayLead = (member: MemberId): boolean => {
     const broker = this.state.brokers.get(this.state.nodeOf(member)!)
     return broker !== undefined && broker.member === member && !broker.fenced && !broker.draining &&
-      this.#isAlive(broker) && !this.sessions.isLeaving(broker.nodeId)
+      this.#isAlive(broker) && !this.sessions.isLeaving(broker.nodeId) && !this.#parts.unfitCause(member)
   }
 
   // ---- leaders

@@ -8,7 +8,7 @@ import { targetOf, type Assignment, type MetadataState, type TopicState } from '
 export interface LeaderContext {
   readonly state: MetadataState
   readonly leaders: LeadersTable
-  /** Whether a replica may become a leader: its broker is live, and is neither shutting down nor being drained. */
+  /** Whether a replica may become a leader: its broker is live and fit, and is neither stopping nor being drained. */
   readonly mayLead: (member: MemberId) => boolean
 }
 

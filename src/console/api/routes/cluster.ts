@@ -164,6 +164,7 @@ async function members (survey: Survey): Promise<Members> {
     port,
     rack,
     state: flags.fenced ? 'down' : flags.leaving ? 'stopping' : flags.draining ? 'draining' : 'up',
+    unfit: flags.unfit,
     isController: nodeId === status.controllerId,
     isVoter: status.voters.some(voter => voter.nodeId === nodeId),
     replicas,
@@ -183,7 +184,7 @@ async function probe (
 ): Promise<Member> {
   const ask = async () => await survey.context.request(describeBroker, 0, { withSettings: false }, id)
   const isUp = id === survey.context.nodeId || (!fenced && await survey.attempt('the details', ask, id) !== undefined)
-  const unknown = { isController: false, isVoter: false, replicas: null, leaders: null, behind: null }
+  const unknown = { unfit: null, isController: false, isVoter: false, replicas: null, leaders: null, behind: null }
   return { id, name, host, port, rack, state: isUp ? 'up' : fenced ? 'down' : 'unknown', ...unknown }
 }
 

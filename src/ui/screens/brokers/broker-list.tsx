@@ -72,9 +72,10 @@ export function BrokerList (): VNode {
   </Page>
 }
 
-export function BrokerBadges ({ broker: { state, isController } }: { broker: Broker }): VNode {
+export function BrokerBadges ({ broker: { state, unfit, isController } }: { broker: Broker }): VNode {
   return <>
     <Badge tone={state === 'up' ? 'good' : state === 'down' ? 'bad' : 'warning'}>{state}</Badge>
+    {unfit && <Badge tone='bad'>unfit: {unfit}</Badge>}
     {isController && <Badge tone='info'>controller</Badge>}
   </>
 }

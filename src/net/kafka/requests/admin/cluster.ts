@@ -231,6 +231,7 @@ export function handleClusterStatus (
       observers: quorum.observers.map(member),
       brokers: [...quorum.brokers, ...unlisted(quorum, context)].map(({ member, silentMs, ...broker }) => ({
         ...broker,
+        unfit: context.metadata.broker(broker.nodeId)?.unfit ?? null,
         memberId: member,
         silentMs: Math.round(silentMs)
       }))

@@ -23,7 +23,7 @@ export function preferredReplica (
   if (partition.leader !== self || metadata.broker(self)?.rack === rack) return noNode
   const near = partition.isr.filter(nodeId => {
     const broker = metadata.broker(nodeId)
-    return broker !== undefined && !broker.fenced && broker.rack === rack
+    return broker !== undefined && !broker.fenced && broker.unfit === undefined && broker.rack === rack
   })
   return near[spread % near.length] ?? noNode
 }

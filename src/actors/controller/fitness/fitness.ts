@@ -1,0 +1,169 @@
+/**
+ * Knows which brokers are unfit to lead. While any broker sees trouble, all report to each other at every beat. The
+ * leader of the metadata judges the reports, and its verdict travels with them. A healthy cluster sends nothing.
+ *
+ * Fitness only influences which replica leads, and Raft's safety does not depend on it. docs/internals/fitness.md says
+ * what late, duplicate and lost reports do.
+ */
+import type { MemberId } from '../../../base/ids.ts'
+import { healthLevel } from '../../../base/versions.ts'
+import { type UnfitCause, unfitReasons } from '../../../domain/unfitness.ts'
+import type { ClusterImage } from '../messages.ts'
+import type { MetadataState } from '../metadata/state.ts'
+import type { ControllerOptions } from '../options.ts'
+import { Judge } from './judge.ts'
+import { LinkHistory } from './link-history.ts'
+import type { FitnessReport, Observation, Verdict } from './messages.ts'
+
+/** How long a report counts. It is shorter than the age at which a cut is a fault, so a death is not taken for one. */
+const reportMs = 2000
+/** A broker counts as starting until it has been ready for this long. */
+const startingMs = 3000
+/** A verdict that no leader has renewed for this long is void. */
+const verdictMs = 30_000
+/** A broker calls itself unfit when most of its links have worked in one direction only for this long. */
+const oneWayMs = 5000
+
+export interface FitnessParts {
+  readonly options: Pick<ControllerOptions, 'member' | 'replica' | 'timing' | 'disk' | 'note' | 'warn'>
+  readonly state: MetadataState
+  readonly isReady: () => boolean
+  readonly others: () => MemberId[]
+  readonly send: (to: MemberId, report: FitnessReport) => void
+  /** Called when a broker has become fit or unfit. */
+  readonly changed: () => void
+}
+
+export class Fitness {
+  readonly #parts: FitnessParts
+  readonly #judge: Judge
+  readonly #links = new LinkHistory()
+  readonly #reports = new Map<MemberId, FitnessReport & { readonly heardAt: number }>()
+  #verdict: Verdict = { term: 0, number: 0, faults: [] }
+  #causes = new Map<MemberId, UnfitCause>()
+  /** All times count beats, so that a pause of this process does not make its peers look silent. */
+  #now = 0
+  #verdictAt = 0
+  #readyAt = Infinity
+  #oneWaySince = Infinity
+  #sentAt = -Infinity
+
+  constructor (parts: FitnessParts) {
+    this.#parts = parts
+    this.#judge = new Judge(parts.options.member, parts.options.timing.beatMs)
+  }
+
+  readonly causeOf = (member: MemberId): UnfitCause | undefined => this.#causes.get(member)
+
+  /** Marks the unfit brokers in the metadata for the network actors. */
+  mark (cluster: ClusterImage): ClusterImage {
+    const brokers = cluster.brokers.map(broker => {
+      const unfit = this.causeOf(broker.member)
+      return unfit === undefined ? broker : { ...broker, unfit }
+    })
+    return { ...cluster, brokers }
+  }
+
+  link (member: MemberId, isUp: boolean): void {
+    this.#links.set(member, isUp, this.#now)
+    if (!isUp) this.#report()
+  }
+
+  receive (from: MemberId, report: FitnessReport): void {
+    this.#reports.set(from, { ...report, heardAt: this.#now })
+    if (report.isStarting) this.#links.restarted(from)
+    if (report.slowestMs > 0) this.#parts.options.disk.probe()
+    this.#adopt(report.verdict)
+    this.#update()
+    this.#report()
+  }
+
+  tick (): void {
+    const { options: { member: self, replica, timing, disk }, state, isReady, others } = this.#parts
+    const now = this.#now += timing.beatMs
+    if (isReady()) this.#readyAt = Math.min(this.#readyAt, now)
+    if (state.featureLevel < healthLevel) return
+    const peers = others()
+    for (const [member, { heardAt }] of this.#reports) {
+      if (now - heardAt > reportMs || !peers.includes(member)) this.#reports.delete(member)
+    }
+    if (now - this.#verdictAt > verdictMs && this.#verdict.faults.length > 0) {
+      this.#verdict = { ...this.#verdict, faults: [] }
+    }
+    if (replica.role === 'leader') {
+      const observations = new Map<MemberId, Observation>([...this.#reports, [self, this.#observe(peers)]])
+      const faults = this.#judge.next(this.#verdict.faults, observations, [self, ...peers], now)
+      this.#adopt({ term: replica.term, number: now, faults })
+    }
+    this.#oneWaySince = this.#isOneWay(peers) ? Math.min(this.#oneWaySince, now) : Infinity
+    this.#update()
+    if (this.causeOf(self) === 'disk') disk.probe()
+    this.#report()
+  }
+
+  get #isStarting (): boolean {
+    return this.#now - this.#readyAt < startingMs
+  }
+
+  /**
+   * Whether most peers give one sign of life but not the other: their link is up, or their reports arrive. Such a
+   * broker may never get a verdict. One that has no sign at all may be the last survivor, and is not to blame.
+   */
+  #isOneWay (peers: readonly MemberId[]): boolean {
+    if (this.#isStarting || this.#parts.options.replica.leader !== 0) return false
+    return 2 * peers.filter(peer => this.#links.isUp(peer) !== this.#reports.has(peer)).length > peers.length + 1
+  }
+
+  #observe (peers: readonly MemberId[]): Observation {
+    const { slowestMs, isQuick } = this.#parts.options.disk
+    return {
+      slowestMs,
+      isQuick,
+      isStarting: this.#isStarting,
+      down: peers.filter(peer => !this.#links.isUp(peer)),
+      flapping: this.#links.flapping(peers, this.#now),
+      reached: peers.filter(peer => this.#links.isUp(peer) && this.#reports.get(peer)?.isStarting === false)
+    }
+  }
+
+  /** Reports to all brokers if any of them sees trouble, at most once for each beat. */
+  #report (): void {
+    const { options: { replica }, state, others, send } = this.#parts
+    if (this.#sentAt === this.#now || state.featureLevel < healthLevel) return
+    const peers = others()
+    const own = this.#observe(peers)
+    const isTroubled = own.isStarting || own.slowestMs > 0 || own.down.length + own.flapping.length > 0 ||
+      replica.leader === 0 || this.#causes.size > 0
+    if (!isTroubled && !this.#reports.values().some(report => report.isTroubled)) return
+    this.#sentAt = this.#now
+    for (const peer of peers) send(peer, { kind: 'fitness-report', ...own, isTroubled, verdict: this.#verdict })
+  }
+
+  #adopt (verdict: Verdict): void {
+    if ((verdict.term - this.#verdict.term || verdict.number - this.#verdict.number) <= 0) return
+    this.#verdict = verdict
+    this.#verdictAt = this.#now
+    this.#judge.remember(verdict.faults, this.#now)
+  }
+
+  /** Derives each broker's cause from the verdict, and logs and publishes the changes. */
+  #update (): void {
+    const { options: { member: self, note, warn }, state, changed } = this.#parts
+    const { faults } = this.#verdict
+    const before = this.#causes
+    const causes = this.#causes = new Map<MemberId, UnfitCause>()
+    for (const { unfit, cause } of faults) if (cause === 'disk' || !causes.has(unfit)) causes.set(unfit, cause)
+    if (this.#now - this.#oneWaySince >= oneWayMs && !causes.has(self)) causes.set(self, 'cut')
+    const nameOf = (member: MemberId): string | undefined => state.brokers.get(state.nodeOf(member)!)?.name
+    for (const member of new Set([...before.keys(), ...causes.keys()])) {
+      const cause = causes.get(member)
+      if (cause === before.get(member)) continue
+      const fields = { broker: state.nodeOf(member), name: nameOf(member) }
+      const peers = faults.flatMap(({ unfit, members }) => unfit === member ? members : [])
+        .filter(peer => peer !== member).map(nameOf)
+      if (cause === undefined) note(fields, 'broker is fit to lead again')
+      else warn({ ...fields, cause, peers }, `broker is unfit to lead: ${unfitReasons[cause]}`)
+      changed()
+    }
+  }
+}

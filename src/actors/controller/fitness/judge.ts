@@ -1,0 +1,94 @@
+/**
+ * Turns the brokers' observations into faults, on the leader of the metadata. It writes nothing, so it works when the
+ * stalled disk is its own. A verdict carries its timers, so the next leader continues where this one stopped.
+ */
+import type { MemberId } from '../../../base/ids.ts'
+import { blame } from './blame.ts'
+import type { Blamed, Fault, Observation } from './messages.ts'
+
+/** A disk operation or a cut of this age is a fault. */
+const faultMs = 3000
+/** How long a fault must be absent until it is over. For a disk, each relapse doubles the time. */
+const holdMs = 60_000
+const holdMsMax = 15 * 60_000
+
+export type Observations = ReadonlyMap<MemberId, Observation>
+
+const keyOf = ({ members }: Fault): string => members.toSorted((a, b) => a - b).join()
+
+export class Judge {
+  readonly #self: MemberId
+  readonly #beatMs: number
+  /** Since when each cut has been observed without interruption. */
+  #cutSince = new Map<string, number>()
+  #judgedAt = -Infinity
+  /** The latest disk fault of each broker. */
+  readonly #diskFaults = new Map<MemberId, { readonly holdMs: number, readonly seenAt: number }>()
+
+  constructor (self: MemberId, beatMs: number) {
+    this.#self = self
+    this.#beatMs = beatMs
+  }
+
+  /** Notes the current faults. Every broker does, so that it recognizes a relapse if it is the leader by then. */
+  remember (faults: readonly Blamed[], now: number): void {
+    for (const { cause, unfit, holdMs } of faults) {
+      if (cause === 'disk') this.#diskFaults.set(unfit, { holdMs, seenAt: now })
+    }
+  }
+
+  /**
+   * Returns the faults one beat after `before`.
+   * @param observations  the recent ones, including this broker's
+   */
+  next (before: readonly Blamed[], observations: Observations, brokers: readonly MemberId[], now: number): Blamed[] {
+    const running = runningBrokers(observations)
+    const cuts = linkFaults('cut', observations).filter(({ members }) => members.every(end => running.has(end)))
+    if (now - this.#judgedAt > this.#beatMs) this.#cutSince.clear()
+    this.#judgedAt = now
+    this.#cutSince = new Map(cuts.map(cut => [keyOf(cut), this.#cutSince.get(keyOf(cut)) ?? now]))
+
+    const faults = new Map<string, Fault>()
+    for (const fault of before) {
+      const observation = observations.get(fault.unfit)
+      const lasts = fault.cause === 'disk' ? (observation?.slowestMs ?? 0) > 0 : this.#cutSince.has(keyOf(fault))
+      const quietMs = lasts ? 0 : fault.quietMs + this.#beatMs
+      const isOver = quietMs >= fault.holdMs || (!lasts && observation?.isStarting === true)
+      if (!isOver) faults.set(keyOf(fault), { ...fault, quietMs })
+    }
+    const lasting = cuts.filter(cut => now - this.#cutSince.get(keyOf(cut))! >= faultMs)
+    for (const fault of [...this.#slowDisks(observations, now), ...lasting, ...linkFaults('flapping', observations)]) {
+      faults.set(keyOf(fault), { ...faults.get(keyOf(fault)) ?? fault, quietMs: 0 })
+    }
+    return blame({
+      faults: [...faults.values()].filter(({ members }) => members.every(member => brokers.includes(member))),
+      suspected: cuts.filter(cut => !faults.has(keyOf(cut))),
+      unfitBefore: before.map(({ unfit }) => unfit),
+      controller: this.#self,
+      brokers: brokers.length
+    })
+  }
+
+  /** Moving leaders away from a slow disk helps only if most disks are quick. */
+  #slowDisks (observations: Observations, now: number): Fault[] {
+    const all = [...observations]
+    if (2 * all.filter(([, { isQuick }]) => isQuick).length <= all.length) return []
+    return all.filter(([, { slowestMs }]) => slowestMs >= faultMs).map(([member]) => {
+      const last = this.#diskFaults.get(member)
+      const isRelapse = last !== undefined && now - last.seenAt < holdMsMax
+      const ms = isRelapse ? Math.min(2 * last.holdMs, holdMsMax) : holdMs
+      return { cause: 'disk', members: [member], quietMs: 0, holdMs: ms }
+    })
+  }
+}
+
+/** A link to a broker that is down or starting is no cut, so a cut needs a witness that both of its ends run. */
+function runningBrokers (observations: Observations): Set<MemberId> {
+  return new Set([...observations].flatMap(([member, one]) => one.isStarting ? one.reached : [member, ...one.reached]))
+}
+
+function linkFaults (cause: 'cut' | 'flapping', observations: Observations): Fault[] {
+  return [...observations].flatMap(([reporter, { down, flapping }]) =>
+    (cause === 'cut' ? down : flapping).map(peer => ({ cause, members: [peer, reporter], quietMs: 0, holdMs }))
+  )
+}

@@ -1,0 +1,53 @@
+/** What brokers measure and tell each other in order to agree on which of them are unfit to lead. */
+import type { Message } from '../../../base/effect.ts'
+import type { MemberId } from '../../../base/ids.ts'
+import type { UnfitCause } from '../../../domain/unfitness.ts'
+
+export interface DiskHealth {
+  /** The age that the oldest disk operation has reached in the last few seconds, rounded down to whole seconds. */
+  readonly slowestMs: number
+  /** Whether a probe has just succeeded, and no operation was slow lately. An idle disk proves nothing without one. */
+  readonly isQuick: boolean
+  /** Starts a small synced write, unless one is in flight. */
+  probe(): void
+}
+
+/** What one broker sees of its own disk and links. */
+export interface Observation extends Omit<DiskHealth, 'probe'> {
+  /** Whether the broker has just started, which explains the failures of its links so far. */
+  readonly isStarting: boolean
+  readonly down: readonly MemberId[]
+  readonly flapping: readonly MemberId[]
+  /** The peers that have finished their start, whose links are up and whose reports arrive. */
+  readonly reached: readonly MemberId[]
+}
+
+export interface Fault {
+  readonly cause: UnfitCause
+  /** The disk's broker, or the two ends of the link. The first end is the one that the other has reported. */
+  readonly members: readonly MemberId[]
+  /** The time since the fault was last observed. It is over when this reaches `holdMs`. */
+  readonly quietMs: number
+  readonly holdMs: number
+}
+
+export interface Blamed extends Fault {
+  /** The one of `members` that is unfit because of this fault. */
+  readonly unfit: MemberId
+}
+
+/** The decision of the metadata's leader in `term`. The higher term wins, and within a term the higher number. */
+export interface Verdict {
+  readonly term: number
+  readonly number: number
+  readonly faults: readonly Blamed[]
+}
+
+/** Goes to all brokers with every beat, but only while some broker sees trouble. Since feature level 15. */
+export interface FitnessReport extends Message, Observation {
+  readonly kind: 'fitness-report'
+  /** Whether the sender sees trouble, so that the others must report too. */
+  readonly isTroubled: boolean
+  /** The newest verdict that the sender knows. Every broker relays it, so it reaches the far side of a cut. */
+  readonly verdict: Verdict
+}
