@@ -2,6 +2,7 @@
  * The list of all broker settings, each with its key in a file, flag, environment variable, default, allowed values and
  * description. Precedence: flag, environment, file, default.
  */
+import { raftPortProblems } from './raft-port.ts'
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { coordinatorProblems, coordinatorSettings } from './coordinator-settings.ts'
 import { listenersOf } from './listeners.ts'
@@ -598,13 +599,16 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
   }
   if (problems.length > 0) throw new ConfigError(problems)
   const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')
-  return {
+  const effective = {
     ...config,
     ...!given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener) && { jobsPort: 0 },
     // By default, the session timeout is at least the election timeout. With a shorter one, an unresponsive broker
     // would lose its partitions before the election timeout had passed.
     ...!given.has('brokerSessionMs') && { brokerSessionMs: Math.max(config.brokerSessionMs, electionTimeoutMs(config)) }
   }
+  const collisions = raftPortProblems(effective)
+  if (collisions.length > 0) throw new ConfigError(collisions)
+  return effective
 }
 
 /** Returns how long followers wait for a silent leader. @internal */

@@ -230,6 +230,7 @@ export class Controller implements Actor<ControllerMessage> {
         this.#onPeerMessage(message.from, message.body as BetweenMessage)
         break
       case 'member-paused':
+        this.#fitness.paused(message.member)
         break
       case 'member-status':
         this.#linkChanged(message)

@@ -69,6 +69,10 @@ export class Fitness {
     if (!isUp) this.#report()
   }
 
+  paused (member: MemberId): void {
+    this.#links.paused(member, this.#now)
+  }
+
   receive (from: MemberId, report: FitnessReport): void {
     this.#reports.set(from, { ...report, heardAt: this.#now })
     if (report.isStarting) this.#links.restarted(from)

@@ -5,7 +5,8 @@
  */
 import type { MemberId } from '../../../base/ids.ts'
 
-const alarmsMin = 3
+/** A false alarm counts twice, and a pause once: it starts no elections, and a busy peer has one now and then. */
+const alarmsMin = 6
 const windowMs = 60_000
 /** The other links must have been steady for this long, and since the first of the false alarms. */
 const steadyMs = 20_000
@@ -29,8 +30,14 @@ export class LinkHistory {
       if (isUp) this.#links.set(member, { isUp, alarms: [] })
       return
     }
-    if (isUp && !link.isUp) link.alarms = [now, ...link.alarms.slice(0, alarmsMin - 1)]
+    if (isUp && !link.isUp) link.alarms = [now, now, ...link.alarms].slice(0, alarmsMin)
     link.isUp = isUp
+  }
+
+  /** Records a silence that would have been a false alarm, had earlier ones not extended the link's timeout. */
+  paused (member: MemberId, now: number): void {
+    const link = this.#links.get(member)
+    if (link !== undefined) link.alarms = [now, ...link.alarms].slice(0, alarmsMin)
   }
 
   restarted (member: MemberId): void {
