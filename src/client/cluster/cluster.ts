@@ -1,5 +1,6 @@
 /** Cluster metadata, topic requests, and the pool of connections to the brokers. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
@@ -8,10 +9,17 @@ import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
-import { metadata } from '../../protocol/apis/metadata.ts'
 import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
-import { Connection, defaultClientId, type ConnectionOptions, type SocketReads } from './connection.ts'
-import { AccessError } from '../errors/access-error.ts'
+import {
+  Connection,
+  defaultClientId,
+  type ConnectionOptions,
+  type SilenceWatch,
+  type SocketReads
+} from './connection.ts'
+import { BrokerList, isSameAddress } from './broker-list.ts'
+import type { Metadata } from './leader-epochs.ts'
+import { Lookups, metadataRequest } from './lookups.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
@@ -92,9 +100,9 @@ export class Cluster {
   readonly clientId: string
   readonly rack: string | undefined
   readonly topicAgeMsMax: number | undefined
-  readonly #bootstrap: readonly HostPort[]
+  readonly lookups: Lookups
+  readonly #list: BrokerList
   readonly #security: ClientSecurity
-  #nodes = new Map<number, HostPort>()
   /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
   /** A second connection per address, for partitions whose requests time out, so that they do not block others. */
@@ -102,18 +110,30 @@ export class Cluster {
   /** The dedicated connections, each of which has a single user. */
   #dedicated: Connection[] = []
   readonly #closed = new AbortController()
+  /** Stops waiting for a silent broker once the others consider it down, because they then lead in its place. */
+  readonly #watch: SilenceWatch = {
+    isDown: async address => {
+      if (!this.#list.hasChoice) return false
+      return await this.lookups.check().then(() => this.#list.hasDeparted(address), () => false)
+    },
+    timedOut: () => (this.#list.timedOutAtMs = systemClock.monotonicMs())
+  }
 
   /**
    * @param security used instead of the options `tls` and `sasl`, so that a client's connection pools share keys
    * @throws RingMQError  INVALID_ARGUMENT
    */
-  constructor (options: ClusterOptions, security?: ClientSecurity) {
+  constructor (options: ClusterOptions, security?: ClientSecurity, list = new BrokerList(options.brokers)) {
     this.timeoutMs = options.timeoutMs
     this.responseTimeoutMs = options.responseTimeoutMs ?? options.timeoutMs
     this.clientId = options.clientId ?? defaultClientId
     this.rack = options.rack
     this.topicAgeMsMax = options.topicAgeMsMax
-    this.#bootstrap = options.brokers
+    this.#list = list
+    this.lookups = new Lookups(list, {
+      connect: address => this.#connect(address),
+      isOpen: address => this.#connections.get(formatAddress(address))?.isOpen
+    })
     this.#security = security ?? new ClientSecurity(securityOf(options), this.responseTimeoutMs)
   }
 
@@ -129,7 +149,7 @@ export class Cluster {
 
   /** The number of brokers in the latest metadata; 0 until a broker has responded. */
   get brokerCount (): number {
-    return this.#nodes.size
+    return this.#list.nodes.size
   }
 
   /** Aborted, with a {@link ClosedError}, by {@link close}. */
@@ -139,7 +159,7 @@ export class Cluster {
 
   /** The first bootstrap broker. */
   get address (): HostPort {
-    return this.#bootstrap[0]!
+    return this.#list.bootstrap[0]!
   }
 
   /**
@@ -148,9 +168,9 @@ export class Cluster {
    */
   apart (responseTimeoutMsMax = Infinity): Cluster {
     const { timeoutMs, clientId, rack } = this
-    const brokers = [...this.#bootstrap, ...this.#nodes.values()]
+    const brokers = this.#list.bootstrap
     const responseTimeoutMs = Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
-    return new Cluster({ brokers, timeoutMs, clientId, rack, responseTimeoutMs }, this.#security)
+    return new Cluster({ brokers, timeoutMs, clientId, rack, responseTimeoutMs }, this.#security, this.#list)
   }
 
   /**
@@ -159,23 +179,17 @@ export class Cluster {
    * @throws AccessError  a broker rejected the login, or TLS failed with one broker and no other is reachable
    */
   async any (): Promise<Connection> {
-    const open = [...this.#connections.values()].filter(({ isOpen }) => isOpen).map(({ address }) => address)
-    // A frozen broker still accepts connections, so addresses whose last connection broke are tried last.
-    const [broken, others] = [true, false].map(wanted =>
-      [...this.#bootstrap, ...this.#nodes.values()].filter(address => this.#isBroken(address) === wanted)
-    ) as [HostPort[], HostPort[]]
-    let failure: unknown
-    for (const address of [...open, ...others, ...broken]) {
-      try {
-        return await this.#connect(address)
-      } catch (error) {
-        if (error instanceof ClosedError) throw error
-        // A rejected login would fail on every broker. After a TLS error, go on: each broker has its own certificate.
-        if (error instanceof AccessError && error.code === 'SASL_AUTHENTICATION_FAILED') throw error
-        if (failure === undefined || error instanceof AccessError) failure = error
-      }
-    }
-    throw failure
+    return await this.lookups.connection()
+  }
+
+  /** Makes the next lookup of a topic ask other brokers too, because a request to one of its leaders has failed. */
+  distrustLeaders (topic: string): void {
+    this.lookups.epochs.noteFailure(topic)
+  }
+
+  /** Whether a broker has fallen silent since this monotonic time, so that what was looked up then may have moved. */
+  hasTimedOutSince (atMs: number): boolean {
+    return this.#list.timedOutAtMs > atMs
   }
 
   /**
@@ -239,7 +253,13 @@ export class Cluster {
 
   /** Creates a connection. All of the client's connections are created here, so that none lacks TLS or a login. */
   #dial (address: HostPort, node: number | undefined, options: ConnectionOptions): Connection {
-    return new Connection(address, { ...options, node, clientId: this.clientId, security: this.#security })
+    return new Connection(address, {
+      ...options,
+      node,
+      clientId: this.clientId,
+      security: this.#security,
+      watch: this.#watch
+    })
   }
 
   /**
@@ -247,14 +267,10 @@ export class Cluster {
    * address is one of the bootstrap addresses.
    */
   #addressOf (node: number): { address: HostPort, namedAs: number | undefined } {
-    const address = this.#nodes.get(node)
+    const address = this.#list.nodes.get(node)
     if (address === undefined) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE)
-    const isFromUser = this.#bootstrap.some(({ host, port }) => host === address.host && port === address.port)
+    const isFromUser = this.#list.bootstrap.some(given => isSameAddress(given, address))
     return { address, namedAs: isFromUser ? undefined : node }
-  }
-
-  #isBroken (address: HostPort): boolean {
-    return this.#connections.get(formatAddress(address))?.isOpen === false
   }
 
   #connect (address: HostPort, node?: number, pool = this.#connections): Promise<Connection> {
@@ -264,9 +280,6 @@ export class Cluster {
     if (connection === undefined || !connection.isOpen) {
       const { responseTimeoutMs: silenceMs, timeoutMs } = this
       connection = this.#dial(address, node, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs) })
-      // Put the new connection at the end of the map, so that `any()` tries older ones first. A new connection looks
-      // healthy even if its broker is frozen.
-      pool.delete(name)
       pool.set(name, connection)
     }
     return connection.opened()
@@ -276,12 +289,10 @@ export class Cluster {
     names: readonly string[] | null,
     create = false,
     connection?: Connection
-  ): Promise<ResponseToRead<typeof metadata>> {
-    const response = await (connection ?? await this.any()).request(metadata, 12, {
-      topics: names?.map(name => ({ name })) ?? null,
-      allowAutoTopicCreation: create
-    })
-    this.#nodes = new Map(response.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
+  ): Promise<Metadata> {
+    if (connection === undefined) return await this.lookups.metadata(names, create)
+    const response = await metadataRequest(names, create)(connection)
+    if (!response.isInDoubt) this.#list.replace(response.brokers)
     return response
   }
 
@@ -430,10 +441,12 @@ export class Cluster {
     return await retrying(
       this.timeoutMs,
       async inTime => await inTime(ask((await inTime(this.topics([name])))[0]!)),
-      error =>
-        error instanceof BrokerError
+      error => {
+        this.distrustLeaders(name)
+        return error instanceof BrokerError
           ? error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION'
           : error instanceof ConnectionError && this.brokerCount > 0
+      }
     )
   }
 
@@ -485,9 +498,12 @@ export class Cluster {
 
   /** Requests a producer id and epoch. `topic` is used only in the error message if the request is denied. */
   async producerIdentity (topic: string): Promise<ProducerIdentity> {
+    const request = { transactionTimeoutMs: this.timeoutMs }
+    let attempts = 0
     return retrying(this.timeoutMs, async inTime => {
-      const connection = await inTime(this.any())
-      const response = await inTime(connection.request(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
+      const response = await inTime(
+        this.lookups.ask(connection => connection.request(initProducerId, 4, request), attempts++ > 0)
+      )
       // The broker's denial names the cluster, but Write on any topic would suffice, so report that right instead.
       if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
         throw topicError(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED, null, 'Write', this.username)
@@ -509,7 +525,7 @@ export class Cluster {
 /** The error codes for a topic that does not exist or whose name is invalid. */
 const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])
 
-function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number], user: string | undefined): TopicInfo {
+function topicInfo (topic: Metadata['topics'][number], user: string | undefined): TopicInfo {
   checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode, null, 'Read, Write or Describe', user)
   const partitions = topic.partitions.map((
     { index, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }

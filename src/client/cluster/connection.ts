@@ -3,6 +3,7 @@
  *
  * Two time limits apply, and one timer watches both. Writes by the client extend neither.
  * - A broker that sends nothing for `silenceMs` while a response is due may be frozen, so the connection is closed.
+ *   That happens sooner if its {@link SilenceWatch} finds that the broker is down.
  * - A request fails after its own `timeoutMs`, unless its response has begun to arrive. The connection stays open.
  *
  * New requests are held back, in order, during the TLS handshake, during a login, and for the throttle time that a
@@ -38,6 +39,8 @@ const throttleMsMax = 300_000
 /** The first two bytes of a TLS alert, with which a server that requires TLS responds to anything else. */
 const tlsAlert = 0x1503
 const probeMsMax = 5000
+/** After this much silence, and then at this interval, a connection asks whether its broker is down. */
+const watchMs = 2000
 export const defaultClientId = 'ringmq'
 
 export interface TimeLimits {
@@ -53,6 +56,13 @@ export interface TimeLimits {
  */
 export type SocketReads = (onRead: (bytes?: Buffer) => void) => { buffer(): Buffer, callback(bytes: number): boolean }
 
+export interface SilenceWatch {
+  /** Whether other brokers consider the one at this address down. It never rejects. */
+  isDown(address: HostPort): Promise<boolean>
+  /** Called when a connection ends because of silence, before its requests fail. */
+  timedOut(): void
+}
+
 export interface ConnectionOptions extends TimeLimits {
   /** The broker's node id, if the address came from cluster metadata. */
   readonly node?: number | undefined
@@ -60,6 +70,7 @@ export interface ConnectionOptions extends TimeLimits {
   /** The TLS and login settings. Without them, the connection is plaintext and does not log in. */
   readonly security?: ClientSecurity | undefined
   readonly reads?: SocketReads | undefined
+  readonly watch?: SilenceWatch | undefined
 }
 
 /** A request that has not been sent yet. */
@@ -88,6 +99,7 @@ export class Connection {
   readonly #silenceMs: number
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
+  readonly #watch: SilenceWatch | undefined
   readonly #session: LoginSession | undefined
   /** The socket. It is undefined while a custom `security.dial` is still connecting; nothing is sent until then. */
   #socket: Socket | undefined
@@ -108,6 +120,7 @@ export class Connection {
   #unwritten = 0
   /** When the client last heard from the broker, or began to wait for it. */
   #silentSinceMs = systemClock.monotonicMs()
+  #watchedAtMs = 0
   #checkAtMs = Infinity
   #cancelCheck: (() => void) | undefined
   /** A second connection that checks whether the broker closed this one because it requires a login. */
@@ -119,7 +132,7 @@ export class Connection {
   /** Starts to connect. The caller need not wait for the connection before sending requests. */
   constructor (
     address: HostPort,
-    { silenceMs, timeoutMs = Infinity, node, clientId, security, reads }: ConnectionOptions
+    { silenceMs, timeoutMs = Infinity, node, clientId, security, reads, watch }: ConnectionOptions
   ) {
     this.address = address
     this.#node = node
@@ -128,6 +141,7 @@ export class Connection {
     this.#timeoutMs = timeoutMs
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#security = security
+    this.#watch = watch
     this.#session = security?.session(
       address,
       async (api, version, request) =>
@@ -145,7 +159,7 @@ export class Connection {
         else socket.destroy()
       }, this.#onError)
     }
-    this.#checkAt(this.#silentSinceMs + this.#silenceMs)
+    this.#checkAt(Math.min(this.#silentSinceMs + this.#silenceMs, this.#watchAtMs))
   }
 
   #use (socket: Socket): Socket {
@@ -295,7 +309,7 @@ export class Connection {
   #beginToWait (): number {
     const nowMs = systemClock.monotonicMs()
     if (!this.#isWaiting) this.#silentSinceMs = nowMs
-    this.#checkAt(Math.min(this.#silentSinceMs + this.#silenceMs, nowMs + this.#timeoutMs))
+    this.#checkAt(Math.min(this.#silentSinceMs + this.#silenceMs, nowMs + this.#timeoutMs, this.#watchAtMs))
     return nowMs + this.#timeoutMs
   }
 
@@ -319,7 +333,8 @@ export class Connection {
     this.#release()
     if (!this.#isWaiting) return
     let nextMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs) + this.#silenceMs
-    if (nextMs <= atMs) return this.#break('TIMEOUT')
+    if (nextMs <= atMs) return this.#timeOut()
+    if (this.#watchAtMs <= atMs) this.#endIfDown()
     // Do not time out a request whose response has begun to arrive, because a large response may take a while.
     const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
     for (const waiting of this.#waiting) {
@@ -330,7 +345,23 @@ export class Connection {
       }
       nextMs = Math.min(nextMs, waiting.deadlineMs)
     }
-    this.#checkAt(nextMs)
+    this.#checkAt(Math.min(nextMs, this.#watchAtMs))
+  }
+
+  get #watchAtMs (): number {
+    if (this.#watch === undefined) return Infinity
+    return Math.max(this.#silentSinceMs, this.#throttledUntilMs, this.#watchedAtMs) + watchMs
+  }
+
+  async #endIfDown (): Promise<void> {
+    const sinceMs = this.#silentSinceMs
+    this.#watchedAtMs = systemClock.monotonicMs()
+    if (await this.#watch!.isDown(this.address) && this.#silentSinceMs === sinceMs) this.#timeOut()
+  }
+
+  #timeOut (): void {
+    this.#watch?.timedOut()
+    this.#break('TIMEOUT')
   }
 
   #send<A extends AnyApi> (

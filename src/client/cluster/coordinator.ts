@@ -1,4 +1,5 @@
 /** Sends requests to the coordinator of a group or a transactional id. The coordinator may change at any time. */
+import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { findCoordinator } from '../../protocol/apis/find-coordinator.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
@@ -17,16 +18,22 @@ const usualRights = { group: 'Read', transaction: 'Write' } as const
 /**
  * Looks up the coordinator once, without retries.
  * @param right the ACL operation that the caller needs, which the error message names if access is denied
+ * @param isAgain whether the result of an earlier lookup was of no use, so that another broker is asked
  */
 export async function coordinatorOf (
   cluster: Cluster,
   kind: keyof typeof keyTypes,
   key: string,
-  right: string = usualRights[kind]
+  right: string = usualRights[kind],
+  isAgain = false
 ): Promise<BrokerInfo> {
-  const [found] =
-    (await (await cluster.any()).request(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] }))
-      .coordinators
+  // This finds a broker that is up to date, and the address of a coordinator that has joined lately.
+  await cluster.brokers()
+  const request = { keyType: keyTypes[kind], coordinatorKeys: [key] }
+  const { coordinators: [found] } = await cluster.lookups.ask(
+    connection => connection.request(findCoordinator, 4, request),
+    isAgain
+  )
   if (found === undefined) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the response is empty')
   if (found.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) {
     const reason = found.errorMessage === null ? '' : `: ${found.errorMessage}`
@@ -47,6 +54,9 @@ export class Coordinator {
   readonly #right: string | undefined
   /** The cached result of the last lookup. */
   #known: Promise<BrokerInfo> | undefined
+  #knownSinceMs = 0
+  /** The number of lookups since the last request that succeeded. */
+  #lookups = 0
 
   /** @param right  the ACL operation that the caller needs, for error messages; see {@link coordinatorOf} */
   constructor (cluster: Cluster, kind: keyof typeof keyTypes, key: string, right?: string) {
@@ -66,12 +76,15 @@ export class Coordinator {
     timeoutMs = this.#cluster.timeoutMs
   ): Promise<T> {
     return await retrying(timeoutMs, async inTime => {
+      if (this.#cluster.hasTimedOutSince(this.#knownSinceMs)) this.#known = undefined
       const known = this.#known ??= this.#find()
       let coordinator: BrokerInfo | undefined
       try {
         coordinator = await inTime(known)
         const connection = await inTime(this.#cluster.to(coordinator.id))
-        return await inTime(request(connection, coordinator))
+        const result = await inTime(request(connection, coordinator))
+        this.#lookups = 0
+        return result
       } catch (error) {
         // Forget the coordinator if it has moved or is unreachable. Also forget a failed lookup, which may succeed
         // later.
@@ -82,9 +95,8 @@ export class Coordinator {
   }
 
   async #find (): Promise<BrokerInfo> {
-    const coordinator = await coordinatorOf(this.#cluster, this.#kind, this.#key, this.#right)
-    await this.#cluster.brokers() // the coordinator may be missing from the cached broker list
-    return coordinator
+    this.#knownSinceMs = systemClock.monotonicMs()
+    return await coordinatorOf(this.#cluster, this.#kind, this.#key, this.#right, this.#lookups++ > 0)
   }
 }
 

@@ -18,7 +18,10 @@ export interface Route {
 /** Cached metadata expires after this time, because partitions may have been added. */
 const ageMsMax = 300_000
 const topicsMax = 10_000
-/** How long the lookup of an unknown topic is retried, because a new topic takes a moment to reach all brokers. */
+/**
+ * How long the lookup of an unknown topic is retried, because another client may be creating it. It is retried until
+ * the timeout while only brokers that may be behind respond.
+ */
 export const unknownMsMax = 1000
 
 export class TopicRouter {
@@ -72,13 +75,15 @@ export class TopicRouter {
 
   async #request (name: string, create: boolean): Promise<KnownTopic> {
     const startedMs = systemClock.monotonicMs()
+    const mayAppear = (): boolean =>
+      this.cluster.lookups.isAbsenceInDoubt || systemClock.monotonicMs() - startedMs < unknownMsMax
     const topic = await retrying(this.cluster.timeoutMs, async inTime => {
       const [info] = await inTime(this.cluster.topics([name], create))
       if (info === undefined || info.partitions.length === 0) {
         throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       }
       return { ...info, ...await inTime(this.#sizeLimit(name)) }
-    }, error => isRetriable(error) && (!isUnknown(error) || systemClock.monotonicMs() - startedMs < unknownMsMax))
+    }, error => isRetriable(error) && (!isUnknown(error) || mayAppear()))
       .catch(error => {
         throw isUnknown(error)
           ? new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${name}`, false)
@@ -136,7 +141,9 @@ export class TopicRouter {
    * @param isStalled  whether an earlier attempt timed out at the broker; see {@link Cluster.to}
    */
   async leaderOf (name: string, partition: number, isAgain: boolean, isStalled: boolean): Promise<Route> {
-    const topic = (isAgain ? undefined : this.get(name)) ?? await this.find(name, false)
+    if (isAgain) this.cluster.distrustLeaders(name)
+    const mayHaveMoved = isAgain || this.cluster.hasTimedOutSince(this.#known.get(name)?.sinceMs ?? 0)
+    const topic = (mayHaveMoved ? undefined : this.get(name)) ?? await this.find(name, false)
     const leader = topic.partitions[partition]?.leader ?? -1
     if (leader < 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has no leader`)
     return { topic, connection: await this.cluster.to(leader, isStalled) }

@@ -137,9 +137,9 @@ export class GroupMember {
    */
   async #joinAtCoordinator (stop: AbortSignal): Promise<Joined> {
     const cluster = this.#cluster
+    let attempts = 0
     return await retrying(cluster.timeoutMs, async inTime => {
-      const { id } = await inTime(coordinatorOf(cluster, 'group', this.#options.group))
-      await inTime(cluster.brokers()) // the coordinator may be missing from the cached broker list
+      const { id } = await inTime(coordinatorOf(cluster, 'group', this.#options.group, 'Read', attempts++ > 0))
       return await this.#joinAt(id, stop)
     }, error => !stop.aborted && isRetriable(error))
   }

@@ -89,6 +89,7 @@ export class TransactionChecks {
           failures = 0
           continue
         }
+        for (const { name } of topics) this.#cluster.distrustLeaders(name)
       } catch (error) {
         if (error instanceof ClosedError || draining.aborted) return
         this.#report(error)

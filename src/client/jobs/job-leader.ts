@@ -54,6 +54,7 @@ export class JobLeader {
   /** Forgets the cached leader after a request to it failed, so that the next request looks it up again. */
   invalidate (node: number): void {
     if (node === this.#node) this.#node = noLeader
+    this.#cluster.distrustLeaders(jobsTopic.name)
   }
 
   /**
@@ -89,6 +90,7 @@ export class JobLeader {
       const { errorCode, errorMessage } = await requestExtension(await this.#cluster.any(), jobTubes, {}, jobsFeature)
       check(errorCode, errorMessage)
     }
+    this.#cluster.distrustLeaders(jobsTopic.name)
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker leads the job queue')
   }
 

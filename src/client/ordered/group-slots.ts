@@ -9,6 +9,7 @@
  * with the old number. All messages of the topic then wait until none is in flight, and the rejected ones are routed
  * again ahead of later ones. The same happens if a batch's topic id shows that the topic was recreated.
  */
+import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
@@ -63,7 +64,7 @@ export class GroupSlots {
   /** The cached slots by topic name, oldest first. */
   readonly #topics = new Map<string, TopicSlots>()
   /** Lookups have their own connection, because a lookup that waits for the controller would block later sends. */
-  #connection: Connection | undefined
+  readonly #connections = new Map<string, Connection>()
   #opening: Promise<Connection> | undefined
 
   constructor (router: TopicRouter) {
@@ -207,13 +208,15 @@ export class GroupSlots {
     }
   }
 
+  /** Follows the client's choice of broker, because one that is cut off from the controller can assign no slots. */
   async #connect (): Promise<Connection> {
-    if (this.#connection?.isOpen) return this.#connection
-    this.#opening ??= this.#router.cluster.openAny().finally(() => {
-      this.#opening = undefined
-    })
-    this.#connection = await this.#opening
-    return this.#connection
+    const { cluster } = this.#router
+    const known = this.#connections.get(formatAddress((await cluster.any()).address))
+    if (known?.isOpen === true) return known
+    const opened = await (this.#opening ??= cluster.openAny().finally(() => (this.#opening = undefined)))
+    for (const [name, { isOpen }] of this.#connections) if (!isOpen) this.#connections.delete(name)
+    this.#connections.set(formatAddress(opened.address), opened)
+    return opened
   }
 
   async #partitionsOf (

@@ -355,6 +355,7 @@ export class PartitionFetcher {
     source.failingSinceMs ??= nowMs
     if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#reportOutage(error)
     source.failures++
+    this.#cluster.distrustLeaders(source.topic)
     this.#release(source)
   }
 

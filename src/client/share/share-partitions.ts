@@ -126,6 +126,7 @@ export class SharePartitions {
 
   /** Reports an outage each time that it has lasted for the client's timeout. */
   #noteFailure (partition: SharePartition, error: unknown): void {
+    this.#cluster.distrustLeaders(partition.topic)
     const nowMs = systemClock.monotonicMs()
     partition.failingSinceMs = Math.min(partition.failingSinceMs, nowMs)
     if (nowMs - Math.max(partition.failingSinceMs, this.#reportedAtMs) < this.#cluster.timeoutMs) return

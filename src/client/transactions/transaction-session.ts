@@ -330,7 +330,7 @@ export class TransactionSession {
     throw new BrokerError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       counts.has(topic) ? `topic ${topic} has no partition ${partition}` : `there is no topic ${topic}`,
-      mayBeNew
+      mayBeNew || (!counts.has(topic) && this.#cluster.lookups.isAbsenceInDoubt)
     )
   }
 

@@ -86,7 +86,8 @@ export class MetadataCache {
   /** Whether other brokers may know of topics and leaders that this one will not hear of. */
   get isInDoubt (): boolean {
     const { self, isBehind } = this.#cluster
-    return isBehind === true || this.#brokers.get(self)?.fenced === true
+    const own = this.#brokers.get(self)
+    return isBehind === true || own?.fenced === true || own?.unfit !== undefined
   }
 
   /** The cluster's feature level in the first metadata that this cache received. */

@@ -1,5 +1,10 @@
 /** Metadata and DescribeTopicPartitions, served from this thread's copy of the metadata. */
-import type { PartitionImage, TopicImage, TopicsCreated } from '../../../../actors/controller/messages.ts'
+import {
+  noNode,
+  type PartitionImage,
+  type TopicImage,
+  type TopicsCreated
+} from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { internalTopic, isInternal } from '../../../../domain/internal-topics.ts'
 import { topicNameProblem } from '../../../../config/topic-config.ts'
@@ -102,7 +107,9 @@ function describe (exchange: Exchange, request: MetadataRequest, context: Reques
   const { threads } = context.options
   const { listener } = exchange.session
   const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? topicOperations : operationsNotRequested
-  const { ready, isInDoubt } = context.metadata
+  const { ready, cluster } = context.metadata
+  // Asking another broker costs little, so the response is in doubt even during a short election.
+  const isInDoubt = cluster.brokers.length > 1 && (context.metadata.isInDoubt || cluster.controller === noNode)
   // Clients give up on a topic that is called unknown, unless they know to ask another broker.
   const canDenyTopics = ready && (!isInDoubt || request.comparesBrokers)
   const described = topics === null

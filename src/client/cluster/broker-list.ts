@@ -1,0 +1,55 @@
+/** The brokers that a client knows, and which of them it asks. All of the client's connection pools share the list. */
+import { formatAddress, type HostPort } from '../../base/address.ts'
+import { brokerIdOf } from '../../domain/thread-node.ts'
+
+export interface ListedBroker extends HostPort {
+  readonly nodeId: number
+}
+
+const departedMax = 1000
+
+export const isSameAddress = (a: HostPort, b: HostPort | undefined): boolean => a.host === b?.host && a.port === b.port
+
+/** Leaves out the entries that stand for single threads of a listed broker. */
+export function wholeBrokers (listed: readonly ListedBroker[]): ListedBroker[] {
+  const ids = new Set(listed.map(({ nodeId }) => nodeId))
+  return listed.filter(({ nodeId }) => brokerIdOf(nodeId) === nodeId || !ids.has(brokerIdOf(nodeId)))
+}
+
+export class BrokerList {
+  readonly bootstrap: readonly HostPort[]
+  /** The brokers and their threads in the latest metadata. */
+  nodes: ReadonlyMap<number, HostPort> = new Map()
+  /** The brokers in the latest metadata. */
+  brokers: readonly HostPort[] = []
+  /**
+   * The broker that gets the requests that any broker can serve. It changes only for a reason, because another broker
+   * may not know yet what the client has just changed.
+   */
+  source: HostPort | undefined
+  /** When a connection last ended because its broker was silent. Leaders that were looked up before may have moved. */
+  timedOutAtMs = -Infinity
+  /** The addresses that earlier metadata listed, and the latest does not. */
+  readonly #departed = new Set<string>()
+
+  constructor (bootstrap: readonly HostPort[]) {
+    this.bootstrap = bootstrap
+  }
+
+  /** Whether there may be another broker to ask. */
+  get hasChoice (): boolean {
+    return this.brokers.length > 1 || this.bootstrap.length > 1 || this.#departed.size > 0
+  }
+
+  hasDeparted (address: HostPort): boolean {
+    return this.#departed.has(formatAddress(address))
+  }
+
+  replace (listed: readonly ListedBroker[]): void {
+    if (this.#departed.size >= departedMax) this.#departed.clear()
+    for (const address of this.nodes.values()) this.#departed.add(formatAddress(address))
+    for (const address of listed) this.#departed.delete(formatAddress(address))
+    this.nodes = new Map(listed.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
+    this.brokers = wholeBrokers(listed).map(({ nodeId }) => this.nodes.get(nodeId)!)
+  }
+}

@@ -1,0 +1,222 @@
+/**
+ * Asks for metadata so that no single broker can hold the client up or mislead it. A broker that is slow to respond is
+ * overtaken by the next one, and a response that may be outdated is compared with those of other brokers.
+ */
+import { formatAddress, type HostPort } from '../../base/address.ts'
+import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { metadata } from '../../protocol/apis/metadata.ts'
+import { startDeadline } from '../deadlines.ts'
+import { AccessError } from '../errors/access-error.ts'
+import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
+import { type BrokerList, isSameAddress, wholeBrokers } from './broker-list.ts'
+import type { Connection } from './connection.ts'
+import { hasHigherEpochs, LeaderEpochs, type Metadata } from './leader-epochs.ts'
+
+/** How long the client waits for one broker before it also asks the next, or does without that broker's view. */
+const overdueMs = 1000
+/** How long a broker that has responded well is used without another check. */
+const trustMs = 1000
+/** The most brokers that one comparison asks. Later comparisons ask others. */
+const comparedMax = 4
+
+export interface Pool {
+  connect(address: HostPort): Promise<Connection>
+  /** Whether the last connection to this address is open; undefined if there has been none. */
+  isOpen(address: HostPort): boolean | undefined
+}
+
+type Request<T> = (connection: Connection) => Promise<T>
+interface Answer<T = Metadata> {
+  readonly address: HostPort
+  readonly response: T
+}
+
+export const metadataRequest = (names: readonly string[] | null, create: boolean): Request<Metadata> => connection =>
+  connection.request(metadata, 12, {
+    topics: names?.map(name => ({ name })) ?? null,
+    allowAutoTopicCreation: create,
+    comparesBrokers: true
+  })
+
+const absentCount = ({ topics }: Metadata): number =>
+  topics.filter(({ errorCode }) => errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION).length
+const isBetter = (a: Metadata, b: Metadata): boolean =>
+  a.isInDoubt === b.isInDoubt ? hasHigherEpochs(a, b) : b.isInDoubt
+
+export class Lookups {
+  readonly epochs = new LeaderEpochs()
+  /** Whether the last topic that was not found may exist all the same, because no up-to-date broker responded. */
+  isAbsenceInDoubt = false
+  readonly #list: BrokerList
+  readonly #pool: Pool
+  /** The addresses at which a lookup is overdue. */
+  readonly #overdue = new Set<string>()
+  #turn = 0
+  #checkedAtMs = -Infinity
+  #check: Promise<unknown> | undefined
+
+  constructor (list: BrokerList, pool: Pool) {
+    this.#list = list
+    this.#pool = pool
+  }
+
+  /** Returns a connection to a broker that has lately proved to be usable, or to the only one. */
+  async connection (): Promise<Connection> {
+    if (this.#list.hasChoice) await this.check()
+    return await this.ask(async connection => connection)
+  }
+
+  /** Renews the list of brokers and the choice among them, unless that has just happened. */
+  async check (): Promise<void> {
+    if (systemClock.monotonicMs() - this.#checkedAtMs >= trustMs) {
+      this.#check ??= this.metadata([], false).finally(() => (this.#check = undefined))
+    }
+    await this.#check
+  }
+
+  /**
+   * Returns the first response to a request that may be sent to several brokers.
+   * @param isAgain  whether an earlier response was of no use, so that the brokers take turns in being asked first
+   */
+  async ask<T> (request: Request<T>, isAgain = false): Promise<T> {
+    const preferred = isAgain ? this.#inTurn(this.#list.brokers)[0] : undefined
+    const { address, response } = await this.#first(request, preferred)
+    if (!isAgain) this.#list.source = address
+    return response
+  }
+
+  async metadata (names: readonly string[] | null, create: boolean): Promise<Metadata> {
+    const request = metadataRequest(names, create)
+    let answer = await this.#first(request)
+    if (!this.#isSound(answer.response) || this.epochs.takeComparison(answer.response)) {
+      answer = await this.#compare(request, answer)
+    }
+    if (absentCount(answer.response) > 0) answer = await this.#confirmAbsence(request, answer)
+    const { address, response } = answer
+    this.epochs.accept(response)
+    this.#list.replace(response.brokers)
+    this.#list.source = address
+    this.#checkedAtMs = systemClock.monotonicMs()
+    return response
+  }
+
+  #isSound (response: Metadata): boolean {
+    return !response.isInDoubt && !this.epochs.isOutdated(response)
+  }
+
+  /** Returns the best of `first` and what other brokers respond in time. */
+  async #compare (request: Request<Metadata>, first: Answer): Promise<Answer> {
+    const listed = wholeBrokers(first.response.brokers)
+    // A broker that is behind may not know the brokers that have joined or returned.
+    const known = this.#isSound(first.response) ? listed : [...listed, ...this.#list.brokers, ...this.#list.bootstrap]
+    const others = this.#inTurn(distinct(known).filter(address => !isSameAddress(address, first.address)))
+    if (known.length <= 1) return first
+    let best = first
+    const { promise: convinced, resolve } = Promise.withResolvers<void>()
+    const views = others.slice(0, comparedMax).map(async address => {
+      const other = await this.#viewOf(address, request, first)
+      if (other === undefined || !isBetter(other.response, best.response)) return
+      best = other
+      if (this.#isSound(other.response)) resolve()
+    })
+    await Promise.race([convinced, Promise.all(views)])
+    return best
+  }
+
+  /** Asks the active controller about topics that a broker does not know. Any other broker may just be behind. */
+  async #confirmAbsence (request: Request<Metadata>, answer: Answer): Promise<Answer> {
+    const { brokers, controllerId } = answer.response
+    const controller = brokers.find(({ nodeId }) => nodeId === controllerId)
+    const isFinal = controller === undefined || wholeBrokers(brokers).length === 1 ||
+      isSameAddress(controller, answer.address)
+    const final = isFinal ? answer : await this.#viewOf(controller, request, answer)
+    this.isAbsenceInDoubt = final?.response.isInDoubt ?? true
+    return !this.isAbsenceInDoubt && absentCount(final!.response) < absentCount(answer.response) ? final! : answer
+  }
+
+  /** Returns undefined if the broker fails, is slow, or belongs to another cluster than `first`. */
+  async #viewOf ({ host, port }: HostPort, request: Request<Metadata>, first: Answer): Promise<Answer | undefined> {
+    const address = { host, port }
+    if (this.#overdue.has(formatAddress(address))) return undefined
+    const response = await new Promise<Metadata | undefined>(resolve => {
+      const giveUp = (): void => resolve(undefined)
+      this.#send(address, request, giveUp).then(resolve, giveUp)
+    })
+    return response?.clusterId === first.response.clusterId ? { address, response } : undefined
+  }
+
+  /**
+   * Asks one broker after another until one responds.
+   * @throws ConnectionError  the error of the first broker that failed
+   * @throws AccessError  a broker rejected the login, or TLS failed with one broker and no other is reachable
+   */
+  async #first<T> (request: Request<T>, preferred?: HostPort): Promise<Answer<T>> {
+    const addresses = this.#candidates(preferred)
+    const { promise, resolve, reject } = Promise.withResolvers<Answer<T>>()
+    let inFlight = 0
+    let failure: unknown
+    const askNext = (): void => {
+      const address = addresses.shift()
+      if (address === undefined) return inFlight === 0 ? reject(failure) : undefined
+      inFlight++
+      let isSent = false
+      const send: Request<T> = connection => {
+        isSent = true
+        return request(connection)
+      }
+      this.#send(address, send, askNext).then(response => resolve({ address, response }), (error: unknown) => {
+        inFlight--
+        if (endsSearch(error, isSent)) return reject(error)
+        if (failure === undefined || error instanceof AccessError) failure = error
+        askNext()
+      })
+    }
+    askNext()
+    return await promise.finally(() => (addresses.length = 0))
+  }
+
+  async #send<T> (address: HostPort, request: Request<T>, onOverdue: () => void): Promise<T> {
+    const name = formatAddress(address)
+    const cancel = startDeadline(systemClock.monotonicMs() + overdueMs, () => {
+      this.#overdue.add(name)
+      onOverdue()
+    })
+    try {
+      return await request(await this.#pool.connect(address))
+    } finally {
+      cancel()
+      this.#overdue.delete(name)
+    }
+  }
+
+  /** Returns all known addresses, those most likely to respond first. A frozen broker still accepts connections. */
+  #candidates (preferred = this.#list.source): HostPort[] {
+    const list = this.#list
+    const rank = (address: HostPort): number => {
+      const isOpen = this.#pool.isOpen(address)
+      if (this.#overdue.has(formatAddress(address)) || list.hasDeparted(address)) return 4
+      return isOpen === false ? 3 : isSameAddress(address, preferred) ? 0 : isOpen === true ? 1 : 2
+    }
+    const all = distinct([...preferred === undefined ? [] : [preferred], ...list.bootstrap, ...list.brokers])
+    return all.sort((a, b) => rank(a) - rank(b))
+  }
+
+  #inTurn (addresses: readonly HostPort[]): HostPort[] {
+    const start = this.#turn++ % Math.max(addresses.length, 1)
+    return [...addresses.slice(start), ...addresses.slice(0, start)]
+  }
+}
+
+const distinct = (addresses: readonly HostPort[]): HostPort[] => [
+  ...new Map(addresses.map(address => [formatAddress(address), address])).values()
+]
+
+/**
+ * A rejected login would fail on every broker, whereas each has its own certificate. A request that has timed out has
+ * used up the caller's time.
+ */
+function endsSearch (error: unknown, isSent: boolean): boolean {
+  if (error instanceof AccessError) return error.code === 'SASL_AUTHENTICATION_FAILED'
+  return error instanceof ClosedError || (isSent && (!(error instanceof ConnectionError) || error.code === 'TIMEOUT'))
+}
