@@ -4,7 +4,7 @@
  * would not. The slot is held by reading a pipe into which the byte is put after the time.
  *
  * SLOW_FS_CONTROL names a file that holds the folder's name once it is known; until then nothing is slow. A second line
- * may say another number of milliseconds.
+ * may say another number of milliseconds, and a third the bytes per second that each thread can write.
  */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
@@ -14,6 +14,9 @@ import { join } from 'node:path'
 import { threadId } from 'node:worker_threads'
 
 let delayMs = 50
+let bytesPerMs = Infinity
+/** When the disk will have finished the writes that it has been given. */
+let busyUntilMs = 0
 const control = process.env.SLOW_FS_CONTROL
 /** One pipe for each operation that may be held at once; more than the pool has slots are never needed. */
 const pipesMax = 64
@@ -57,14 +60,15 @@ if (control !== undefined) {
   for (const name of ['write', 'writev', 'fdatasync', 'fsync'] as const) {
     const plain = original[name] as (...all: unknown[]) => void
     patched[name] = (fd: number, ...rest: unknown[]) =>
-      isSlow(fd) ? holdSlot(() => plain(fd, ...rest)) : plain(fd, ...rest)
+      isSlow(fd) ? holdSlot(bytesOf(rest), () => plain(fd, ...rest)) : plain(fd, ...rest)
   }
   syncBuiltinESMExports()
   setInterval(() => {
     try {
-      const [folder = '', ms = ''] = fs.readFileSync(control, 'utf8').trim().split('\n')
+      const [folder = '', ms = '', bytesPerSecond = Infinity] = fs.readFileSync(control, 'utf8').trim().split('\n')
       slowFolder = folder || undefined
       if (Number(ms) > 0) delayMs = Number(ms)
+      bytesPerMs = Number(bytesPerSecond) / 1000
     } catch { /* not there yet */ }
   }, 100).unref()
 }
@@ -73,14 +77,22 @@ function isSlow (fd: number): boolean {
   return slowFolder !== undefined && (paths.get(fd)?.includes(slowFolder) ?? false)
 }
 
-function holdSlot (then: () => void): void {
+/** Returns the size of a write from its arguments after the descriptor; 0 for a sync. */
+function bytesOf ([data, , length]: unknown[]): number {
+  if (Array.isArray(data)) return data.reduce((sum: number, part: Uint8Array) => sum + part.byteLength, 0)
+  return typeof length === 'number' ? length : 0
+}
+
+function holdSlot (bytes: number, then: () => void): void {
+  const nowMs = performance.now()
+  busyUntilMs = Math.max(busyUntilMs, nowMs) + bytes / bytesPerMs
   const pipe = idle.pop() ?? newPipe()
   const byte = Buffer.alloc(1)
   original.read(pipe, byte, 0, 1, null, () => {
     idle.push(pipe)
     then()
   })
-  setTimeout(() => fs.writeSync(pipe, byte), delayMs)
+  setTimeout(() => fs.writeSync(pipe, byte), busyUntilMs - nowMs + delayMs)
 }
 
 /** A named pipe opened for reading and writing, so that neither end ever closes. */

@@ -73,6 +73,10 @@ const trial: Choices = {
     about: 'breaks a cluster of real processes while clients work on it',
     command: 'test/cluster/run.ts'
   },
+  'half-failures': {
+    about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
+    command: 'test/clients/half-failures/run.ts'
+  },
   disks: {
     about: "cuts a file system's power, fails its writes and fills it; needs root",
     command: 'test/disk/trial/run.ts'

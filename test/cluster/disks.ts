@@ -76,6 +76,11 @@ export class SlowDisk {
     writeFileSync(this.#control, `${this.#dataDir}\n${delayMs}`)
   }
 
+  /** Makes writes and syncs queue, as on a disk with this bandwidth. */
+  limit (bytesPerSecond: number): void {
+    writeFileSync(this.#control, `${this.#dataDir}\n1\n${bytesPerSecond}`)
+  }
+
   heal (): void {
     writeFileSync(this.#control, '')
   }

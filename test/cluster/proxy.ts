@@ -66,6 +66,12 @@ export class ProxyNetwork implements Network {
     for (const pipe of this.#pipes) this.#steer(pipe)
   }
 
+  /** Silences the connections that `from` opens to `to`. Those that `to` opens still work both ways. */
+  blockConnections (from: number, to: number): void {
+    this.#blocked.add(`${from} opens ${to}`)
+    for (const pipe of this.#pipes) this.#steer(pipe)
+  }
+
   async heal (): Promise<void> {
     this.#blocked.clear()
     for (const pipe of this.#pipes) this.#steer(pipe)
@@ -110,6 +116,11 @@ export class ProxyNetwork implements Network {
   /** Lets flow what may flow. */
   #steer (pipe: Pipe): void {
     const { from, to, near, far } = pipe
+    if (this.#blocked.has(`${from} opens ${to}`)) {
+      near.pause()
+      far?.pause()
+      return
+    }
     if (far === undefined) {
       // A connection is made only when packets pass both ways.
       if (!this.#isBlocked(from, to) && !this.#isBlocked(to, from)) this.#connect(pipe)

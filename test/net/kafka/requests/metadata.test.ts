@@ -259,3 +259,19 @@ t.test('DescribeTopicPartitions: a cursor before the first partition begins ther
   t.strictSame(topics[0]!.partitions.map(({ index }) => index), [0, 1])
   t.strictSame(nextCursor, { topicName: topic, partitionIndex: 2 })
 })
+
+t.test('Metadata: a slow automatic creation gives an error that clients retry', async t => {
+  const { REQUEST_TIMED_OUT, NOT_CONTROLLER, TOPIC_ALREADY_EXISTS, POLICY_VIOLATION, LEADER_NOT_AVAILABLE } = ErrorCode
+  const results = [REQUEST_TIMED_OUT, NOT_CONTROLLER, TOPIC_ALREADY_EXISTS, POLICY_VIOLATION]
+    .map(errorCode => ({ name: `new-${errorCode}`, errorCode, partitions: -1 }))
+  const replies = [{ kind: 'topics-created', results }, { kind: 'undeliverable', reason: 'expired' }]
+  const kit = await NetworkKit.open(t, {
+    network: { autoCreateTopics: true },
+    controller: ({ replyTo, correlation }, out) => out.tell(replyTo, { correlation, ...replies.shift()! })
+  })
+  const client = await kit.connect(t)
+  const codes = async (): Promise<number[]> =>
+    (await client.call(metadata, 6, { topics: results })).topics.map(({ errorCode }) => errorCode)
+  t.same(await codes(), [LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, POLICY_VIOLATION])
+  t.same(await codes(), results.map(() => LEADER_NOT_AVAILABLE))
+})

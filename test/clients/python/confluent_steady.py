@@ -1,0 +1,69 @@
+"""Steady work with default timeouts: PROGRAM BROKERS NAME PARTITIONS RATE. See ../half-failures/programs.ts."""
+import itertools
+import os
+import sys
+import threading
+import time
+
+from confluent_kafka import Consumer, KafkaException, Producer
+
+brokers, name = sys.argv[1:3]
+partitions, rate = map(int, sys.argv[3:5])
+common = {"bootstrap.servers": brokers}
+PAUSE = 0.3
+
+
+def say(kind, detail):
+    os.write(1, f"{kind} {detail}\n".encode())
+
+
+def send():
+    def report(error, message):
+        say(*(("error", error) if error else ("sends", int(message.key().split()[1]))))
+
+    producer = Producer({**common, "enable.idempotence": True})
+    start = time.monotonic()
+    for number in itertools.count():
+        if number % 10 == 0:
+            time.sleep(max(0, start + number / rate - time.monotonic()))
+            producer.poll(0)
+        producer.produce("load", b"x" * 1000, f"{name} {number}", number % partitions, on_delivery=report)
+
+
+def consume():
+    consumer = Consumer({**common, "group.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False})
+    consumer.subscribe(["load"])
+    while True:
+        messages = consumer.consume(100_000, PAUSE)
+        for message in messages:
+            if message.error():
+                say("error", message.error())
+            elif message.key().startswith(name.encode()):
+                say("deliveries", int(message.key().split()[1]))
+        try:
+            if messages:
+                consumer.commit(asynchronous=False)
+                say("commits", 0)
+        except KafkaException as error:
+            say("error", error)
+
+
+def transact():
+    numbers = itertools.count()
+    while True:
+        producer = Producer({**common, "transactional.id": name})
+        try:
+            producer.init_transactions()
+            for number in numbers:
+                producer.begin_transaction()
+                producer.produce("payments", b"", f"{name} {number}", number % 3)
+                producer.commit_transaction()
+                say("transactions", number)
+                time.sleep(PAUSE)
+        except KafkaException as error:
+            say("error", error)
+
+
+for work in (consume, transact):
+    threading.Thread(target=work, daemon=True).start()
+send()

@@ -1,0 +1,42 @@
+/** How a broker whose metadata is in doubt gets clients to ask another. */
+import t from 'tap'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
+import { metadata } from '../../../../src/protocol/apis/metadata.ts'
+import { until } from '../../../until.ts'
+import { brokerImage, clusterImage, NetworkKit } from '../../network-kit.ts'
+
+t.setTimeout(600_000)
+
+const lookup = { topics: [{ name: 'new' }], allowAutoTopicCreation: false }
+const doubtful = {
+  behind: clusterImage([brokerImage(1), brokerImage(2)], { isBehind: true }),
+  fenced: clusterImage([brokerImage(1, { fenced: true }), brokerImage(2)]),
+  unfit: clusterImage([brokerImage(1, { unfit: 'disk' }), brokerImage(2)])
+}
+const lastOne = clusterImage([brokerImage(1), brokerImage(2, { fenced: true })], { isBehind: true })
+
+for (const [state, cluster] of Object.entries(doubtful)) {
+  t.test(`a broker that is ${state} closes the connections of clients that keep asking`, async t => {
+    const kit = await NetworkKit.open(t, { cluster })
+    const [forLeaders, forCoordinator, sdk] = [await kit.connect(t), await kit.connect(t), await kit.connect(t)]
+    const withoutChoice = await (await NetworkKit.open(t, { cluster: lastOne })).connect(t)
+    const askKept = () =>
+      Promise.all([
+        sdk.call(metadata, 12, { ...lookup, comparesBrokers: true }),
+        withoutChoice.call(metadata, 12, lookup)
+      ])
+    await until(async () => {
+      await askKept()
+      await Promise.allSettled([
+        forLeaders.isClosed || forLeaders.call(metadata, 12, lookup),
+        forCoordinator.isClosed || forCoordinator.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })
+      ])
+      return forLeaders.isClosed && forCoordinator.isClosed
+    })
+    await askKept()
+    t.match(await askKept(), [{ isInDoubt: true }, { isInDoubt: false }], 'the other connections stay open')
+    const { topics } = await (await kit.connect(t)).call(metadata, 12, lookup)
+    t.equal(topics[0]!.errorCode, ErrorCode.LEADER_NOT_AVAILABLE, 'a client that returns is told to keep trying')
+  })
+}
