@@ -40,8 +40,8 @@ export class HeartbeatPace {
     this.#usableMark = usableMark
     if (isWaiting) this.#waitedTicks++
     else this.restartRetries()
-    if (++this.#ticks >= intervalsMax * heartbeatTicks || owesMark) return 'due'
-    return this.#waitedTicks > this.#retryIntervals * heartbeatTicks ? 'retry' : undefined
+    if (++this.#ticks >= intervalsMax * heartbeatTicks) return 'due'
+    return owesMark || this.#waitedTicks > this.#retryIntervals * heartbeatTicks ? 'retry' : undefined
   }
 
   sentAppend (highWatermark: Offset): void {

@@ -61,7 +61,8 @@ export class Membership {
   /** Whether the current configuration is committed and no further step is needed. */
   get settled (): boolean {
     const { configurations, highWatermark } = this.#raft
-    return configurations.isCommitted(highWatermark) && this.#next(configurations.current) === undefined
+    const { current } = configurations
+    return configurations.isCommitted(highWatermark) && (current === this.#reached || this.#next(current) === undefined)
   }
 
   setTarget (target: Target): void {

@@ -3,7 +3,7 @@ import type { ActorId, RaftGroupKey, MemberId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
 import type { RaftLimits, RaftTiming } from '../raft/options.ts'
-import type { RaftLinks } from '../raft/ports.ts'
+import type { ThreadLinks } from './pacing/thread-links.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
 import type { ReadEntries } from './entries.ts'
@@ -26,7 +26,7 @@ export interface ReplicaOptions {
   readonly votes: ActorId
   /** The actor that manages this thread's connections to other brokers. */
   readonly peers: ActorId
-  readonly links?: RaftLinks | undefined
+  readonly links?: ThreadLinks | undefined
   readonly random: RandomSource
   readonly timing: ReplicaTiming
   readonly limits: RaftLimits

@@ -7,7 +7,7 @@ import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import { type Configuration, noMember, votersOnly } from '../../src/raft/configuration.ts'
 import { type ConfigurationEntry, Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
-import type { LogSnapshot, RaftPort } from '../../src/raft/ports.ts'
+import type { LogSnapshot, RaftLinks, RaftPort } from '../../src/raft/ports.ts'
 import { Raft } from '../../src/raft/raft.ts'
 import type { RaftLimits, RaftTiming } from '../../src/raft/options.ts'
 import { type Batch, type BatchKind, batchOf, makeBatch, MemoryLog } from './memory-log.ts'
@@ -25,6 +25,14 @@ export interface MemberOptions {
   /** Without it each member always draws the same number, and no two the same. */
   readonly random?: () => number
   readonly machine: Machine
+  readonly links?: RaftLinks | undefined
+}
+
+export const unlimitedLinks: RaftLinks = {
+  down: new Set(),
+  allRely: true,
+  mayRetry: () => true,
+  queueCampaign: () => 0
 }
 
 export interface HardState {
@@ -103,6 +111,10 @@ export class Member implements RaftPort {
   }
 
   // ---- what the machine asks for
+
+  get links (): RaftLinks | undefined {
+    return this.options.links
+  }
 
   send (message: RaftMessage): void {
     this.sent.push(message)

@@ -10,7 +10,7 @@ import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { hasQuorum } from '../../src/raft/configuration.ts'
 import { testSeeds } from '../seeds.ts'
 import { check, type Memory, nothing, see } from './invariants.ts'
-import { Group, type Member } from './kit.ts'
+import { Group, type Member, unlimitedLinks } from './kit.ts'
 import { whatIsLeftUndone } from './recovery.ts'
 
 // A busy machine is no failure.
@@ -71,7 +71,10 @@ class Run {
         inflightMessagesMax: likely(0.5) ? 2 : 256,
         messageBytesMax: likely(0.5) ? 150 : 1_000
       },
-      random: () => this.random.next()
+      random: () => this.random.next(),
+      links: seed % 2 === 0
+        ? undefined
+        : { ...unlimitedLinks, mayRetry: () => likely(0.7), queueCampaign: () => this.pick([0, 0, 3]) }
     })
   }
 
@@ -111,7 +114,7 @@ class Run {
     } else if (roll < 0.84 && shape.changing) this.change(member)
     else if (roll < 0.87 && shape.retaining) this.retain(member)
     else if (roll < 0.9) member.raft.leading?.transfer(this.pick([...group.members.keys()]))
-    else if (roll < 0.92) member.raft.peerStatus(this.pick([...group.members.keys()]), random.next() < 0.5)
+    else if (roll < 0.92) member.raft.peerStatus(this.pick([...group.members.keys()]), random.next() < 0.5, roll < 0.91)
     else if (roll < 0.95) member.raft.leading?.readIndex()
     group.collect()
     for (let i = 0; i < 6; i++) this.message()

@@ -1,4 +1,5 @@
 /** Checks that a group converges from any state once all members run, disks work and messages arrive. */
+import { backstopTicks } from '../../src/raft/heartbeat-pace.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { Group } from './kit.ts'
 
@@ -29,7 +30,8 @@ export function whatIsLeftUndone (group: Group, seed = 1): string | undefined {
   }
   for (const { raft } of members) for (const { self } of members) if (raft.isDown(self)) raft.peerStatus(self, true)
   const { electionTicks } = group.options.timing
-  const patience = timeouts * electionTicks
+  const patience = timeouts * electionTicks +
+    (group.options.links === undefined ? 0 : backstopTicks(group.options.timing))
   const first = rest(group, patience)
   if (first !== undefined) return first
   const leader = group.leader!

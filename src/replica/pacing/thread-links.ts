@@ -1,7 +1,7 @@
 /**
  * What the partitions of one thread share about the links to other brokers: which peers are down, and the budgets for
- * retries and campaigns. With these budgets, the work that a delay causes does not grow with the number of partitions,
- * so it cannot prolong the delay.
+ * retries, campaigns and ticks. The budgets limit the extra work that a delay causes, which would otherwise prolong
+ * the delay.
  */
 import type { Clock } from '../../base/clock.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -9,7 +9,9 @@ import { healthLevel } from '../../base/versions.ts'
 import type { RaftLinks } from '../../raft/ports.ts'
 
 /** The retries to one peer in a tick. A retry that exceeds them waits, at most until the next regular message. */
-const retriesPerTick = 64
+const retriesPerTick = 16
+/** If more members than this need a tick, they take turns and get several ticks at a time. */
+const membersPerTick = 64
 const campaignsPerTick = 32
 /** A longer queue starts again at its front, because it may consist of campaigns that were cancelled. */
 const queueTicksMax = 100
@@ -23,6 +25,8 @@ export class ThreadLinks implements RaftLinks {
   #retriesTick = 0
   /** The first tick with room for a campaign. Its fraction is the part of that room that is taken. */
   #campaignTick = 0
+  /** The same for the members' ticks. */
+  #memberTick = 0
 
   constructor (clock: Clock, tickMs: number, featureLevel: () => number) {
     this.#clock = clock
@@ -48,6 +52,14 @@ export class ThreadLinks implements RaftLinks {
     const place = this.#campaignTick < tick + queueTicksMax ? Math.max(this.#campaignTick, tick) : tick
     this.#campaignTick = place + 1 / campaignsPerTick
     return Math.floor(place) - tick
+  }
+
+  /** Returns in how many ticks a member is next ticked, which is 1 unless many members are awake. */
+  queueTick (ticksMax: number): number {
+    const tick = this.#tick
+    const place = Math.max(tick, Math.min(this.#memberTick, tick + ticksMax - 1))
+    this.#memberTick = place + 1 / membersPerTick
+    return 1 + Math.floor(place) - tick
   }
 
   get #tick (): number {

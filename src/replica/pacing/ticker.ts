@@ -1,38 +1,51 @@
 /**
- * Drives the clock of one Raft member. A sleeping member gets no ticks. A follower that only waits for its backstop
- * gets them ten at a time, because thousands of followers can be awake on one thread.
+ * Drives the clock of one Raft member. A sleeping member gets no ticks. Thousands of members can be awake on one thread,
+ * so a follower that only waits for its backstop gets ten ticks at a time, and in a crowd the others get several too.
  */
 import type { Message } from '../../base/effect.ts'
+import { noMember } from '../../raft/configuration.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
+import type { ThreadLinks } from './thread-links.ts'
 
 export interface RaftTick extends Message {
   readonly kind: 'raft-tick'
-  readonly count: number
 }
-const oneTick: RaftTick = { kind: 'raft-tick', count: 1 }
-const tenTicks: RaftTick = { kind: 'raft-tick', count: 10 }
+const raftTick: RaftTick = { kind: 'raft-tick' }
+const backstopStep = 10
 
 export class Ticker {
-  #awaited: RaftTick | undefined
+  /** The number of ticks that the timer stands for; 0 if none is set. */
+  count = 0
   #timer: TimerId = 0
+  #term = 0
 
   /** Sets the timer that the member needs in its current state. */
-  schedule (raft: Raft, tickMs: number, out: Outbox): void {
-    if (this.#awaited === oneTick) return
-    const needsNone = raft.quiescent || raft.leading?.progress.size === 0
-    const needed = needsNone ? undefined : raft.reliesOnLinks ? tenTicks : oneTick
-    if (needed === this.#awaited) return
-    if (this.#awaited !== undefined) out.cancel(this.#timer)
-    this.#awaited = needed
-    if (needed !== undefined) this.#timer = out.tick(needed.count * tickMs, needed)
+  schedule (raft: Raft, tickMs: number, links: ThreadLinks | undefined, out: Outbox): void {
+    if (this.count === backstopStep && (raft.quiescent || !raft.reliesOnLinks)) {
+      out.cancel(this.#timer)
+      this.count = 0
+    }
+    if (this.count > 0 || raft.quiescent || raft.leading?.progress.size === 0) return
+    // Ticks that come together must not add up to an election timeout.
+    const countMax = Math.min(backstopStep, raft.timing.electionTicks) >> 1
+    this.count = raft.reliesOnLinks ? backstopStep : links?.allRely === true ? links.queueTick(countMax) : 1
+    this.#term = raft.term
+    const isAligned = this.count === 1 || this.count === backstopStep
+    this.#timer = isAligned ? out.tick(this.count * tickMs, raftTick) : out.timer(this.count * tickMs, raftTick)
   }
 
-  fire (message: RaftTick, raft: Raft): void {
-    // A timer that has fired cannot be cancelled, although its message may still be in the mailbox.
-    if (message !== this.#awaited) return
-    this.#awaited = undefined
-    raft.tick()
-    for (let left = message.count - 1; left > 0 && raft.reliesOnLinks; left--) raft.tick()
+  fire (raft: Raft, out: Outbox): void {
+    const { count } = this
+    const { role, reliesOnLinks } = raft
+    // The message may come from a timer that was replaced just after it had fired.
+    out.cancel(this.#timer)
+    this.count = 0
+    for (let done = 0; done < count; done++) {
+      raft.tick()
+      // The remaining ticks would count against an election or a transfer that has only just begun.
+      if (raft.term !== this.#term || raft.role !== role || raft.reliesOnLinks !== reliesOnLinks) return
+      if ((raft.leading?.transferee ?? noMember) !== noMember) return
+    }
   }
 }

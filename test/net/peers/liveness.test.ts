@@ -110,3 +110,36 @@ t.test('a peer may be silent for the election timeout, which stalls of this thre
   t.equal(liveness.isUp(one), false)
   t.end()
 })
+
+t.test('false alarms extend the timeout to 3 s at most, and it shrinks again', async t => {
+  const { liveness, told, ticks } = setUp()
+  for (let pause = 0; pause < 5; pause++) {
+    ticks(5, [one, two])
+    ticks(9, [two])
+  }
+  t.same(told, ['1 up', '2 up', '1 down', '1 up'])
+  for (let pause = 0; pause < 3; pause++) {
+    ticks(5, [one, two])
+    ticks(31, [two])
+    t.equal(liveness.isUp(one), false)
+  }
+  t.equal(liveness.silentMsMax(two), 500)
+  ticks(1000, [one, two])
+  ticks(6, [two])
+  t.equal(liveness.isUp(one), false)
+})
+
+t.test('a peer is down while one of its threads is silent, and may restart with fewer threads', async t => {
+  const { liveness, ticks } = setUp()
+  const isUpAfter = (seconds: number, threads: number[], incarnation = 7): boolean | undefined => {
+    for (; seconds > 0; seconds--) {
+      for (const thread of threads) liveness.heardThread(one, thread)
+      liveness.sweep()
+      liveness.heard(one, incarnation)
+      ticks(1)
+    }
+    return liveness.isUp(one)
+  }
+  t.same([isUpAfter(9, [0, 1]), isUpAfter(3, [0]), isUpAfter(9, [0]), isUpAfter(1, [0, 1])], [true, true, false, true])
+  t.ok(isUpAfter(9, [0], 8))
+})

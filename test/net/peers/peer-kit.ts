@@ -67,6 +67,7 @@ export class Broker {
   readonly transports: Transport[] = []
   /** All that groups and controller were told, in order; bytes are copies. */
   readonly received: Received[] = []
+  readonly shared = { down: new Set<MemberId>(), allRely: false }
   system!: ActorSystem
   port = 0
   peers: PeerAddress[] = []
@@ -139,6 +140,7 @@ export class Broker {
         {
           self,
           runtime: this.system,
+          shared: this.shared,
           transport,
           random: seededRandom(this.member + 100 * this.#incarnations++),
           metrics: this.metrics,

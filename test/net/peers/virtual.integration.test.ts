@@ -257,3 +257,42 @@ t.test('frames that are lost or come twice break nothing', async t => {
   t.ok(got.length > 500)
   t.same(got, got.toSorted((x, y) => x - y), 'in order all the same')
 })
+
+t.test('where partitions rely on the links, a dead connection for batches is replaced within seconds', async t => {
+  const { scheduler, network, a, b } = await setUp(t, { threads: 3 })
+  a.shared.allRely = b.shared.allRely = true
+  const before = network.connects
+  await scheduler.advance(20_000)
+  t.same([network.connects, statuses(a)], [before, ['2 up']])
+  network.lose(isBulk)
+  await scheduler.advance(5000)
+  for (const thread of [0, 1, 2]) a.raft({ ...timeoutNow, to: b.member }, undefined, thread)
+  await scheduler.advance(10)
+  t.equal(b.got('raft-in').length, 3)
+})
+
+t.test('a connection whose probes are stuck behind batches counts as working', async t => {
+  const { scheduler, network, a, b } = await setUp(t)
+  a.shared.allRely = b.shared.allRely = true
+  const before = network.connects
+  network.withheld = (side, key) => key === FrameKey.hello && side.remote === 'memory:2'
+  for (let second = 0; second < 10; second++) {
+    a.raft({ ...timeoutNow, to: b.member })
+    await scheduler.advance(1000)
+  }
+  t.same([network.connects, statuses(b)], [before, ['1 up']])
+  await scheduler.advance(6000)
+  t.same(statuses(b), ['1 up', '1 down'], 'a peer from which only beats arrive is down')
+})
+
+t.test('a thread that is too busy to read beats stays up by showing that it lives', async t => {
+  const { scheduler, network, a, b } = await setUp(t)
+  network.withheld = (side, key) => key === FrameKey.beat && side.keys.has(FrameKey.hello) && side.remote === 'memory:2'
+  for (let step = 0; step < 30; step++) {
+    b.links[0]!.showLife()
+    await scheduler.advance(80)
+  }
+  t.same(statuses(a), ['2 up'])
+  await scheduler.advance(1000)
+  t.same(statuses(a), ['2 up', '2 down'])
+})
