@@ -18,7 +18,7 @@ import { eventually, leaderIndex, topicWithThree, wholeTopic } from './topics.ts
 export const failures = ['kill', 'pause', 'drop', 'graceful'] as const
 export type Failure = typeof failures[number]
 
-const topicPartitions = 6
+const topicPartitions = 30
 const responseTimeoutMs = 200
 const longWaitMs = 5000
 const successesAfter = 50

@@ -1,12 +1,14 @@
 /**
  * `npm run bench cluster [-- --rows R,… --servers S,… --rounds N --threads N --again --smoke --root DIR]`: three
  * servers on one machine, RingMQ beside Kafka and, for throughput, NATS. Servers are measured one after the other, each
- * warmed first; figures of the others are kept for the machine (bench/cluster/figures.ts).
+ * warmed first; figures of the others are kept for the machine (bench/cluster/figures.ts). `--partitions N` and
+ * `--seconds N` size the rows `thousands` and `distant-…`.
  */
 import { fileURLToPath } from 'node:url'
 import { enterNamespaces, isInside } from '../../test/cluster/namespaces.ts'
 import { benchOptions, type Settings, takeCount, takeOption, wants } from '../harness.ts'
 import type { Flush } from '../subjects.ts'
+import { delayed, distant } from './distant.ts'
 import { electionStorm, type Failure, failOver } from './failover.ts'
 import { Figures, markdownTable, type ServerName, type Values } from './figures.ts'
 import { groupFailover, idleGroups, rebalance } from './groups.ts'
@@ -14,7 +16,8 @@ import { startKafkaCluster } from './kafka-cluster.ts'
 import { idle, steady } from './many-partitions.ts'
 import { startNatsCluster } from './nats-cluster.ts'
 import { produceOnce } from './produce.ts'
-import { type ClusterSubject, startRingmqCluster } from './subject.ts'
+import { type ClusterSubject, type RingmqClusterOptions, startRingmqCluster } from './subject.ts'
+import { thousands } from './thousands.ts'
 
 interface Contestant {
   readonly server: ServerName
@@ -28,6 +31,7 @@ interface Row {
   readonly rounds: number
   /** Needs packets that can be dropped. */
   readonly inNamespaces?: boolean
+  readonly shape?: RingmqClusterOptions['shape']
   /** Once for each cluster, before the first round. */
   warm?(subject: ClusterSubject): Promise<unknown>
   run(subject: ClusterSubject): Promise<Values>
@@ -37,6 +41,8 @@ const given = process.argv.slice(1)
 const root = takeOption('--root')
 /** Without the option, each broker has its default threads. */
 const threads = takeCount('--threads')
+const partitions = takeCount('--partitions')
+const seconds = takeCount('--seconds')
 const options = benchOptions()
 const { smoke } = options
 const size = (real: number, tiny: number): number => smoke ? tiny : real
@@ -57,6 +63,19 @@ function failoverRow (failure: Failure, contestants: readonly Contestant[]): Row
   }
 }
 
+function distantRow (roundTripMs: number): Row {
+  const settings = { roundTripMs, seconds: seconds ?? size(600, 1) }
+  return {
+    name: `distant-${roundTripMs}`,
+    contestants: [ours],
+    settings,
+    rounds: 1,
+    shape: async network => await delayed(network, roundTripMs),
+    run: async subject => await distant(subject, settings.seconds)
+  }
+}
+
+const thousandsSettings = { partitions: partitions ?? size(3000, 20), seconds: seconds ?? size(300, 1) }
 const warmMessages = { ringmq: 3_000_000, kafka: 10_000_000, nats: 300_000 }
 const produceSettings = { partitions: 6, valueBytes: 1024, messages: size(1_000_000, 2000) }
 const rows: readonly Row[] = [
@@ -94,6 +113,15 @@ const rows: readonly Row[] = [
     rounds: roundsOf(3),
     run: async subject => await electionStorm(subject, size(900, 9))
   },
+  {
+    name: 'thousands',
+    contestants: oursAndKafka,
+    settings: thousandsSettings,
+    rounds: 1,
+    run: async subject => await thousands(subject, thousandsSettings.partitions, thousandsSettings.seconds)
+  },
+  distantRow(2),
+  distantRow(60),
   {
     name: 'steady',
     contestants: [ours],
@@ -133,10 +161,10 @@ const figures = new Figures(options)
 
 const network = isInside() ? 'namespaces' : 'plain'
 
-async function start ({ server, flush }: Contestant): Promise<ClusterSubject> {
+async function start ({ server, flush }: Contestant, { shape }: Row): Promise<ClusterSubject> {
   switch (server) {
     case 'ringmq':
-      return await startRingmqCluster({ flush, network, root, threads })
+      return await startRingmqCluster({ flush, network, root, threads, shape })
     case 'kafka':
       return await startKafkaCluster(network)
     case 'nats':
@@ -156,7 +184,7 @@ async function measure (row: Row, contestant: Contestant): Promise<void> {
     for (let round = 0; round < row.rounds; round++) {
       const line = await figures.measure({ row: row.name, server: contestant.server, settings, round }, async () => {
         if (subject === undefined) {
-          subject = await start(contestant)
+          subject = await start(contestant, row)
           await row.warm?.(subject)
         }
         return await row.run(subject)

@@ -46,13 +46,15 @@ export interface RingmqClusterOptions {
   /** Undefined leaves each broker its default. */
   readonly threads: number | undefined
   readonly folder?: string
+  /** Changes the network before the brokers start. */
+  readonly shape?: ((network: Network) => Promise<Network>) | undefined
 }
 
 export async function startRingmqCluster (
-  { flush, network: kind, root, threads, folder = dataFolder(`cluster-${flush}`) }: RingmqClusterOptions
+  { flush, network: kind, root, threads, shape, folder = dataFolder(`cluster-${flush}`) }: RingmqClusterOptions
 ): Promise<ClusterSubject> {
   rmSync(folder, { recursive: true, force: true })
-  const network = await openNetwork(kind, nodes)
+  const network = await openNetwork(kind, nodes).then(shape)
   const cluster = await Cluster.start({
     network,
     folder,
