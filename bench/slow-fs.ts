@@ -61,6 +61,8 @@ if (control !== undefined) {
     const plain = original[name] as (...all: unknown[]) => void
     patched[name] = (fd: number, ...rest: unknown[]) =>
       isSlow(fd) ? holdSlot(bytesOf(rest), () => plain(fd, ...rest)) : plain(fd, ...rest)
+    // `promisify` finds the names of the results on the function. Without them, a broker repeats a log line for ever.
+    Object.setPrototypeOf(patched[name], plain)
   }
   syncBuiltinESMExports()
   setInterval(() => {

@@ -4,14 +4,15 @@
  * does; connections that are made meanwhile stay silent until then. Who connects is read from the kernel's tables: the
  * accepted socket's other end belongs to one of the brokers' processes.
  */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { readdirSync, readlinkSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { freePort } from '../ports.ts'
 import type { Network, Party, Place } from './network.ts'
 
 interface Pipe {
-  /** undefined: some client, never held back. */
-  readonly from: number | undefined
+  /** The broker that connected; -1 for a client, which is never held back; undefined until it is known. */
+  from: number | undefined
   readonly to: number
   readonly near: Socket
   far: Socket | undefined
@@ -25,6 +26,8 @@ export class ProxyNetwork implements Network {
   readonly #pids: Array<number | undefined>
   readonly #pipes = new Set<Pipe>()
   readonly #blocked = new Set<string>()
+  /** The read of the kernel's table that is in progress. It is slow, so connections share it. */
+  #table: Promise<string> | undefined
 
   private constructor (places: readonly Place[]) {
     this.places = places
@@ -86,7 +89,7 @@ export class ProxyNetwork implements Network {
   }
 
   #accept (near: Socket, to: number): void {
-    const pipe: Pipe = { from: this.#ownerOf(near), to, near, far: undefined }
+    const pipe: Pipe = { from: undefined, to, near, far: undefined }
     this.#pipes.add(pipe)
     near.setNoDelay(true)
     near.on('error', () => {})
@@ -98,13 +101,20 @@ export class ProxyNetwork implements Network {
       pipe.far?.destroy()
     })
     this.#steer(pipe)
+    this.#ownerOf(near).then(owner => {
+      pipe.from = owner
+      this.#steer(pipe)
+    })
   }
 
   /** The kernel's table is read piece by piece, and may leave a line out while other connections come and go. */
-  #ownerOf ({ remotePort = 0, localPort = 0 }: Socket): number {
+  async #ownerOf ({ remotePort = 0, localPort = 0 }: Socket): Promise<number> {
+    // A socket's own port is not enough, because connections to other ports may have the same.
+    const ends = ` ${inTable(remotePort)} ${inTable(localPort)} `
     for (let i = 0; i < 10; i++) {
-      const owner = this.#pids.findIndex(pid => pid !== undefined && ownsSocket(pid, remotePort, localPort))
-      if (owner >= 0) return owner
+      const table = await (this.#table ??= readFile('/proc/net/tcp', 'latin1').finally(() => (this.#table = undefined)))
+      const inode = table.split('\n').find(line => line.includes(ends))?.trim().split(/\s+/)[9]
+      if (inode !== undefined) return this.#pids.findIndex(pid => pid !== undefined && ownsSocket(pid, inode))
     }
     return -1
   }
@@ -116,7 +126,8 @@ export class ProxyNetwork implements Network {
   /** Lets flow what may flow. */
   #steer (pipe: Pipe): void {
     const { from, to, near, far } = pipe
-    if (this.#blocked.has(`${from} opens ${to}`)) {
+    if (near.destroyed) return
+    if (from === undefined ? this.#blocked.size > 0 : this.#blocked.has(`${from} opens ${to}`)) {
       near.pause()
       far?.pause()
       return
@@ -151,16 +162,8 @@ const portOf = (address: string): number => Number(address.slice(address.lastInd
 
 const inTable = (port: number): string => `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
 
-/**
- * Whether a process has the loopback socket with these ports. Its own port alone is not enough: connections to other
- * ports may have the same.
- */
-function ownsSocket (pid: number, ownPort: number, otherPort: number): boolean {
+function ownsSocket (pid: number, inode: string): boolean {
   try {
-    const ends = ` ${inTable(ownPort)} ${inTable(otherPort)} `
-    const line = readFileSync(`/proc/${pid}/net/tcp`, 'latin1').split('\n').find(text => text.includes(ends))
-    const inode = line?.trim().split(/\s+/)[9]
-    if (inode === undefined) return false
     return readdirSync(`/proc/${pid}/fd`).some(fd => {
       try {
         return readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`
