@@ -130,3 +130,9 @@ t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compar
   })
   t.match(sdk.stdout, /^(send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\n){3}run: /)
 })
+
+t.test('cluster', async t => {
+  const flags = ['--smoke', '--rows', 'thousands,distant-60', '--servers', 'ringmq', '--threads', '1']
+  const { stdout } = await runProgram(process.execPath, ['bench/cluster/run.ts', ...flags], { withinMs: 300_000 })
+  t.same(stdout.match(/(?<=failed sends \| )[\d.]+/g)?.map(Number), [0, 0, 0, 0])
+})

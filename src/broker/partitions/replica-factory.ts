@@ -1,10 +1,11 @@
 /** Creates a thread's Raft replicas, and wires each to the broker's vote storage, peer connections and disk reader. */
+import { responseMs } from '../../net/peers/liveness.ts'
 import { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import { ReplicaState, type DerivedState } from '../../replica/replica-state.ts'
 import { metadataGroupKey } from '../../actors/controller/options.ts'
 import { entriesReader } from '../../replica/entries.ts'
 import { Replica, type ReplicaTiming } from '../../replica/replica.ts'
-import type { BrokerConfig } from '../../config/config.ts'
+import { type BrokerConfig, electionTimeoutMs } from '../../config/config.ts'
 import type { RaftGroupKey, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
@@ -97,8 +98,9 @@ export class ReplicaFactory {
       self: init.membership.member,
       votes: votesId(init.threads),
       peers: peersId(init.threads, thread),
-      // The metadata keeps its own short timers, and its elections wait for no others.
-      links: group === metadataGroupKey ? undefined : this.links,
+      // The metadata keeps its own short timers, and its elections wait for no others. The links cannot keep an
+      // election timeout that is shorter than their own.
+      links: group === metadataGroupKey || electionTimeoutMs(init.config) < responseMs ? undefined : this.links,
       random,
       timing: this.#timing,
       limits: this.#limits,
