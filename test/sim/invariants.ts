@@ -78,7 +78,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new AcknowledgedIsCommitted(violate),
     new MonotonicHighWatermark(violate, promises),
     new MembersKeepTheirLogs(violate),
-    ...process.env.SIM_IN_SYNC ? [new InSyncIsTrue(violate)] : [],
+    new InSyncIsTrue(violate),
     new NoDuplicateSequence(violate),
     new ReadsBelowHighWatermarkStable(violate),
     new MailboxBounded(violate),

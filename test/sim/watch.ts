@@ -243,7 +243,7 @@ export class Watch {
       const members = inSync.call(this)
       const view = watch.#byLog.get(this.log)
       if (view?.role === 'leader' && view.term === this.term) {
-        for (const invariant of watch.#observed.inSyncTold ?? []) invariant.inSyncTold(view.group, view, members)
+        for (const invariant of watch.#observed.inSyncTold) invariant.inSyncTold(view.group, view, members)
       }
       return members
     }
@@ -518,7 +518,7 @@ export class Watch {
   #memberSeen ({ log }: Replica, member: number, isUp: boolean): void {
     const view = this.#byLog.get(log)
     if (view?.role !== 'leader') return
-    for (const invariant of this.#observed.memberSeen ?? []) invariant.memberSeen(view, member, isUp)
+    for (const invariant of this.#observed.memberSeen) invariant.memberSeen(view, member, isUp)
   }
 
   #raftIn ({ log }: Replica, message: RaftMessage): void {
