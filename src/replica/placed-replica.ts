@@ -20,6 +20,7 @@
  *   placed.handled(message, out, now)              // calls deposed and advanced
  * }
  * idle () { return placed.heldCount === 0 && … }
+ * crashed (out) { placed.crashed(out) }
  * async close () { placed.close(); await replica.close(…) }
  * ```
  * An actor with a {@link StateMachineHost} calls the host instead of the replica, and calls the host's `follow` in
@@ -169,6 +170,11 @@ export class PlacedReplica {
     if (leads && (checksInSync || this.#announcements.isDue)) this.#announcements.tell(false, out)
     if (checksInSync) this.#isStuck = leads && this.#replica.isStuck
     this.#options.owner.advanced(out, now)
+  }
+
+  crashed (out: Outbox): void {
+    if (this.#leads) this.#announcements.resign(out)
+    this.#replica.crashed(out)
   }
 
   close (): void {

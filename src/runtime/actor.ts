@@ -95,6 +95,8 @@ export interface Actor<M extends Message = Message> {
    * true. Requests that only wait for another party need not count as work, because they can wait on the new thread.
    */
   idle?(): boolean
+  /** Called when the actor has thrown, before `close`. It may send last messages; effects and timers are dropped. */
+  crashed?(out: Outbox): void
   /** Finishes the work in flight, and releases files and memory. Called once, after the last `receive`. */
   close?(): Promise<void>
 }

@@ -299,6 +299,10 @@ export class Controller implements Actor<ControllerMessage> {
     this.#follow()
   }
 
+  crashed (out: Outbox): void {
+    this.#options.replica.crashed(out)
+  }
+
   async close (): Promise<void> {
     await this.#host.close()
   }

@@ -167,6 +167,10 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     return this.#placed.heldCount === 0 && this.#options.replica.log.unflushedBytes === 0
   }
 
+  crashed (out: Outbox): void {
+    this.#placed.crashed(out)
+  }
+
   async close (): Promise<void> {
     if (this.#isRejecting) this.#options.metrics.accepting()
     this.#placed.close()

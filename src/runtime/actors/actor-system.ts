@@ -455,10 +455,19 @@ export class ActorSystem implements CellHost {
       cell.actor!.receive(message, cell, this.now)
       if (this.#effects.length > 0) this.#runEffects(cell)
     } catch (error) {
-      this.#effects.length = 0
-      this.#crashes++
-      this.#lifecycle.crash(cell, error)
+      this.#crash(cell, error)
     }
+  }
+
+  #crash (cell: Cell, error: unknown): void {
+    try {
+      cell.actor?.crashed?.(cell)
+    } catch {
+      // The actor's state may be broken. The first error is the one to report.
+    }
+    this.#effects.length = 0
+    this.#crashes++
+    this.#lifecycle.crash(cell, error)
   }
 
   #runEffects (cell: Cell): void {
@@ -536,9 +545,7 @@ export class ActorSystem implements CellHost {
       step(cell.actor!)
       this.#runEffects(cell)
     } catch (error) {
-      this.#effects.length = 0
-      this.#crashes++
-      this.#lifecycle.crash(cell, error)
+      this.#crash(cell, error)
     }
     this.#running = false
   }

@@ -23,6 +23,11 @@ const burst = (hasKill: boolean): Partial<Shape> => ({
 export const health = {
   'hung-leader': { story: "a leader's syncs never return", shape: forEver('hung-syncs'), script: [] },
   'slow-leader': { story: "a leader's syncs take five seconds for ever", shape: forEver('slow-syncs'), script: [] },
+  'broken-leader': {
+    story: "all writes of a leader fail for ever, so that its replicas crash and cannot restart",
+    shape: forEver('write-errors'),
+    script: []
+  },
   'cut-off-leader': {
     story: 'a leader never reaches its peers again, while clients reach it',
     shape: forEver('isolated'),
