@@ -77,6 +77,10 @@ const trial: Choices = {
     about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
     command: 'test/clients/half-failures/run.ts'
   },
+  racks: {
+    about: 'grows a cluster to nine brokers in three racks, rebalances it, and kills each rack',
+    command: 'test/cluster/racks/run.ts'
+  },
   disks: {
     about: "cuts a file system's power, fails its writes and fills it; needs root",
     command: 'test/disk/trial/run.ts'

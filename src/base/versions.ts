@@ -109,6 +109,12 @@ export const groupProtocolsLevel = 14
  */
 export const healthLevel = 15
 
+/**
+ * From this feature level on, the metadata stores the plan of a rebalance, and the metadata group may give up surplus
+ * voters. A cluster whose founders all support it has three replicas by default.
+ */
+export const rebalanceLevel = 15
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 

@@ -66,6 +66,8 @@ export interface ReactorInit {
   /** The main thread computes `defaults` and `listenerConfigs`, so that no other thread loads the settings parser. */
   readonly defaults: BrokerConfig
   readonly listenerConfigs: readonly ListenerConfig[]
+  /** Whether `default_replication_factor` is left unset, so that the cluster chooses. */
+  readonly choosesReplicas?: boolean
   /** The settings as operators see them, for DescribeBroker. */
   readonly shownSettings?: readonly ShownSetting[]
   readonly metrics: SharedArrayBuffer

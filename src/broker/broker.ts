@@ -148,7 +148,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   })
   const refusal = permissionProblem(wanted.dataDir)
   if (refusal !== undefined) throw new Error(refusal)
-  const sizing = sizeBroker(wanted, name => hooks.sources?.has(name) ?? settings[name] !== undefined, thisMachine())
+  const isGiven = (name: keyof typeof wanted): boolean => hooks.sources?.has(name) ?? settings[name] !== undefined
+  const sizing = sizeBroker(wanted, isGiven, thisMachine())
   const { config, threads, resourceLimits, memoryBytes } = sizing
   const clock = openClock(clockOption, config)
   const logging = { ...loggerOptions(config), sharedLevel: createSharedLevel(config.loggingLevel) }
@@ -212,6 +213,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const init = Promise.all([place, consoleListens]).then(async ([found]) => ({
     ...reactorInit(sizing, words, logging, found),
     consoleSocket,
+    choosesReplicas: !isGiven('defaultReplicationFactor'),
     shownSettings: shownSettings(config, hooks.sources, sizing.defaults),
     securityFiles: (await securityFiles).current
   }))

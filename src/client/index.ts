@@ -22,6 +22,14 @@ export type { AlertList, MissingPart, NewSilence, UnavailableSource } from './ad
 export type { ListedAlert } from './admin/monitor-merge.ts'
 export type { Alert, Silence } from '../domain/alert.ts'
 export type { Quota, QuotaChanges, QuotaEntity, QuotaName } from './admin/quotas.ts'
+export type {
+  PartitionMove,
+  PlacementStatus,
+  RebalanceOptions,
+  RebalancePlan,
+  RebalanceProgress
+} from './admin/rebalancer.ts'
+export type { ExposedPartition, PlacementRisks } from '../domain/placement/risks.ts'
 export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
 export type { WorkContext } from './consumer/consumer-loop.ts'

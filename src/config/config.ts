@@ -352,7 +352,8 @@ export const settings = {
     'default_replication_factor',
     1,
     integer(1, 7),
-    'Default number of replicas of a new topic'
+    'Default number of replicas of a new topic. If it is not set, a cluster uses 3, or as many as it has brokers; ' +
+      'one that was upgraded from an earlier version keeps 1'
   ),
   controllerVoters: setting(
     'controller_voters',

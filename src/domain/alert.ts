@@ -8,6 +8,8 @@ export const ruleNames = [
   'NoController',
   'OfflinePartitions',
   'UnderReplicated',
+  'PartitionsDependOnRack',
+  'VotersDependOnRack',
   'QuarantinedPartitions',
   'DiskFull',
   'BackupOld',

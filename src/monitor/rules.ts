@@ -127,6 +127,28 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('behind.broker', 0),
       summary: (broker, count) => `Broker ${broker} has ${counted(count, 'replica')} out of sync`
     },
+    PartitionsDependOnRack: {
+      severity: 'warning',
+      resource: 'topic',
+      reporter: 'controller',
+      condition: 'The loss of one rack would stop a partition, although the cluster has racks enough',
+      remedy: '"ringmq cluster status" names the partitions, and "ringmq cluster rebalance --execute" spreads them.',
+      forMs,
+      promql: 'max by (job, topic) (ringmq_topic_rack_exposed_partitions) > 0',
+      check: above('exposed.topic', 0),
+      summary: (topic, count) => `The loss of one rack would stop ${counted(count, 'partition')} of ${topic}`
+    },
+    VotersDependOnRack: {
+      severity: 'warning',
+      resource: 'broker',
+      reporter: 'controller',
+      condition: 'The loss of one rack would leave no controller, although the cluster has racks enough',
+      remedy: 'Start or drain the brokers that are down. The controller then spreads the voters by itself.',
+      forMs,
+      promql: 'max by (job, broker) (ringmq_voter_rack_exposed) > 0',
+      check: above('isExposedVoter.broker', 0),
+      summary: broker => `Too many voters share a rack with broker ${broker}`
+    },
     QuarantinedPartitions: {
       ...own,
       severity: 'critical',

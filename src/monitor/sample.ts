@@ -10,6 +10,8 @@ type RuleInput =
   'diskWait' |
   'crashingActors' |
   'behind.broker' |
+  'exposed.topic' |
+  'isExposedVoter.broker' |
   'busiestRate.topic' |
   'deadLetters.topic' |
   'lagGrowth.group' |

@@ -83,6 +83,7 @@ import { orderedRelease } from './apis/ordered-release.ts'
 import { orderedSlots } from './apis/ordered-slots.ts'
 import { ownAcls } from './apis/own-acls.ts'
 import { produce } from './apis/produce.ts'
+import { rebalance } from './apis/rebalance.ts'
 import { saslAuthenticate } from './apis/sasl-authenticate.ts'
 import { saslHandshake } from './apis/sasl-handshake.ts'
 import { scheduleControl } from './apis/schedule-control.ts'
@@ -202,6 +203,7 @@ export const apis = {
   securityStatus,
   explainAccess,
   describeShareKeys,
+  rebalance,
   ...jobApis
 } as const
 

@@ -121,6 +121,7 @@ export class Simulation {
   readonly #journalCounts: JournalCounts = [0, 0, 0, 0]
   readonly #endless: Endless | undefined
   #backups: Backups | undefined
+  #direct: ((client: SimClient) => void) | undefined
   #offsets = 0
 
   constructor (seed: number, { trace, mutation, scenario, ...flags }: SimulationOptions = {}) {
@@ -134,7 +135,7 @@ export class Simulation {
     const clients = this.#clients = new ClientNetwork(world, shape.clientLatencyMs)
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
-    const founders = shape.apart ? [] : numbers
+    const founders = shape.apart ? [] : numbers.slice(0, scenario?.founders)
     const hasDate = shape.ages ||
       (shape.sparse ?? shape.backups ?? shape.groupProtocols ?? shape.endless) !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
@@ -184,7 +185,8 @@ export class Simulation {
     )
     this.#watch.begin()
     try {
-      for (const broker of this.brokers) broker.start()
+      this.#direct = this.#scenario?.direct?.(this.#field('director'))
+      for (const broker of this.brokers.slice(0, this.#scenario?.founders)) broker.start()
       if (this.shape.burst !== undefined) return this.#runBurst()
       return this.shape.groupProtocols === undefined ? this.#run() : this.#runGroups()
     } finally {
@@ -334,6 +336,7 @@ export class Simulation {
     const client = new SimClient({ name: 'player', world, net, servers, topic: topicsOfSubjects[subject] })
     const folder = (): string => `${subject === 'metadata' ? metadataTopicId : client.topicId}-0`
     new Player({ field, nemesis: this.#nemesis, client, subject: () => this.#watch.groupIn(folder()) }).play(script)
+    this.#direct?.(client)
   }
 
   /** The clients of one cluster. */

@@ -90,6 +90,8 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #threadPorts = new Map<MemberId, readonly number[]>()
   #active: Active | undefined
   #leader = 0 as MemberId
+  /** The metadata group's last known configuration, whose voters are published. */
+  #configuration: unknown
   #startedAt = 0
   #now = 0
   #out!: Outbox
@@ -136,7 +138,7 @@ export class Controller implements Actor<ControllerMessage> {
       sources: { state, leaders, self: nodeId, actorOf: ({ id }, partition) => replicas.actorOf(id, partition) },
       cluster: () =>
         this.#fitness.mark(
-          clusterImage(state, { nodeId, member: self, registration, lag }, this.#leader, this.#threadPorts)
+          clusterImage(state, { nodeId, member: self, registration, lag, replica }, this.#leader, this.#threadPorts)
         )
     })
     this.#gossip = new Gossip({
@@ -381,11 +383,12 @@ export class Controller implements Actor<ControllerMessage> {
 
   /** Applies newly committed metadata, and reacts if the metadata log's leader or this broker's role has changed. */
   #follow (): void {
-    const { entries, replica: { leader } } = this.#options
+    const { entries, replica: { leader, configuration } } = this.#options
     this.#host.follow(this.#out, this.#now)
     this.#forwards.replayed(entries.appliedEnd, this.#out)
-    if (leader !== this.#leader) {
+    if (leader !== this.#leader || configuration !== this.#configuration) {
       this.#leader = leader
+      this.#configuration = configuration
       this.#publisher.cluster(this.#out)
       this.#report()
     } else if (this.#active !== this.#reportedTo || this.#broker.isReady !== this.#reportedReady) {

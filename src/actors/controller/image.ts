@@ -15,6 +15,7 @@ import {
 } from './messages.ts'
 import type { Members } from './metadata/record.ts'
 import type { Assignment, BrokerState, MetadataState, TopicState } from './metadata/state.ts'
+import type { PlacementImage } from './rebalance-messages.ts'
 
 export interface ImageSources {
   readonly state: MetadataState
@@ -124,6 +125,8 @@ export interface Self {
   readonly nodeId: NodeId
   readonly member: MemberId
   readonly registration: BrokerRegistration
+  /** This broker's replica of the metadata group. */
+  readonly replica: { readonly configuration: { readonly voters: Members } }
   readonly lag?: { readonly isBehind: boolean }
 }
 
@@ -151,10 +154,20 @@ export function clusterImage (
     controller: nodeOf(controller, state),
     self: self.nodeId,
     featureLevel: state.featureLevel,
+    placement: placementImage(state, self.replica.configuration.voters),
     ...self.lag?.isBehind === true && { isBehind: true },
     ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs },
     ...state.silences.length === 0 ? {} : { silences: state.silences },
     ...state.lastBackup && { lastBackup: state.lastBackup }
+  }
+}
+
+function placementImage (state: MetadataState, voters: Members): PlacementImage {
+  return {
+    voters: toNodes(voters, state),
+    draining: [...state.brokers.values()].filter(({ draining }) => draining).map(({ nodeId }) => nodeId),
+    defaultReplicas: state.defaultReplicas,
+    moveBytesPerSecond: state.movePlan.bytesPerSecond
   }
 }
 

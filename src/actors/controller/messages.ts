@@ -13,8 +13,9 @@ import type { SecurityRecord } from '../../security/records.ts'
 import type { PackedSecurity } from '../../security/tables.ts'
 import type { AlterSilence, NoteBackup, NoteDecided, SilenceAltered } from './monitor-messages.ts'
 import type { Outcome } from './outcome.ts'
+import type { PlacementImage, Rebalance, RebalanceDescribed } from './rebalance-messages.ts'
 
-export type { NoteDecided, Outcome, SilenceAltered }
+export type { NoteDecided, Outcome, RebalanceDescribed, SilenceAltered }
 
 export interface TopicRequest {
   readonly name: string
@@ -565,6 +566,7 @@ export interface ClusterImage {
   /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
   readonly silences?: readonly Silence[]
   readonly lastBackup?: BackupNote
+  readonly placement?: PlacementImage
 }
 
 export interface PartitionImage {
@@ -651,6 +653,7 @@ export type ControllerRequest =
   NoteBackup |
   AlterReassignments |
   ListReassignments |
+  Rebalance |
   ElectLeaders |
   TransferLeaders |
   DrainBroker |
@@ -676,6 +679,7 @@ export type ControllerReply =
   NoteDecided |
   ReassignmentsAltered |
   ReassignmentsListed |
+  RebalanceDescribed |
   ElectionsHeld |
   BrokerDrained |
   BrokerRemoved |

@@ -86,7 +86,8 @@ export interface ControllerOptions {
   readonly onRemoved: (reason: string, isServing: boolean) => Effect
   readonly random: RandomSource
   readonly defaultPartitions: number
-  readonly defaultReplicas: number
+  /** Undefined if `default_replication_factor` is not set. */
+  readonly defaultReplicas: number | undefined
   /** The desired number of voters in the metadata group. */
   readonly controllerVoters: number
   /** The maximum number of partitions over all topics. */

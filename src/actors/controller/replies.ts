@@ -80,6 +80,16 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
       return { kind: 'reassignments-altered', ...problem, results: [] }
     case 'list-reassignments':
       return { kind: 'reassignments-listed', ...problem, partitions: [] }
+    case 'rebalance':
+      return {
+        kind: 'rebalance-described',
+        ...problem,
+        total: 0,
+        left: 0,
+        bytesPerSecond: 0,
+        surplusVoters: 0,
+        moves: []
+      }
     case 'elect-leaders':
     case 'transfer-leaders':
       return { kind: 'elections-held', ...problem, results: [] }

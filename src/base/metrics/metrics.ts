@@ -74,14 +74,14 @@ const counters = (
 
 /** The lowest API key of RingMQ's own APIs, which extend the Kafka protocol. */
 export const ownApiKey = 10000
-/** The API keys that have a request counter: Kafka's 0–95 and RingMQ's own 10000–10064. See {@link apiIndex}. */
+/** The API keys that have a request counter: Kafka's 0–95 and RingMQ's own 10000–10065. See {@link apiIndex}. */
 const apiKeys = [
   ...Array.from({ length: 96 }, (_, key) => String(key)),
-  ...Array.from({ length: 65 }, (_, index) => String(ownApiKey + index))
+  ...Array.from({ length: 66 }, (_, index) => String(ownApiKey + index))
 ]
 /** Returns the index of an API key in `apiKeys`. A key that is not in that list is counted as key 95. */
 export const apiIndex = (key: number): number =>
-  key >= 0 && key < 96 ? key : key >= ownApiKey && key < ownApiKey + 65 ? 96 + key - ownApiKey : 95
+  key >= 0 && key < 96 ? key : key >= ownApiKey && key < ownApiKey + 66 ? 96 + key - ownApiKey : 95
 
 export const quotaNames = [
   'producer_byte_rate',

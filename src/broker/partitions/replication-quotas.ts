@@ -34,15 +34,19 @@ export class ReplicationQuotas {
     const metadata = this.#metadata()
     const configs = metadata?.cluster.brokerConfigs
     const topic = metadata?.byId(topicId)
-    if (metadata === undefined || configs === undefined || topic === undefined) return undefined
+    if (metadata === undefined || topic === undefined) return undefined
+    if (configs === undefined && !metadata.cluster.placement?.moveBytesPerSecond) return undefined
     const { self, brokers } = metadata.cluster
     const follower = brokers.find(broker => broker.member === member)?.nodeId ?? noNode
-    const rateFor = (side: Side, nodeId: NodeId): number | undefined =>
-      nodeId !== noNode && this.#isListed(topic, partition, side, nodeId) ? rateOf(configs, nodeId, side) : undefined
+    const rateFor = (side: Side, nodeId: NodeId): number => {
+      const isListed = configs !== undefined && nodeId !== noNode && this.#isListed(topic, partition, side, nodeId)
+      const listedRate = isListed ? rateOf(configs, nodeId, side) : undefined
+      return Math.min(listedRate ?? Infinity, moveRate(metadata, topic, partition, follower))
+    }
     const [sendRate, receiveRate] = [rateFor('leader', self), rateFor('follower', follower)]
     const quotas: Quota[] = []
-    if (sendRate !== undefined) quotas.push(this.#buckets.bucket(leaderBucket, sendRate))
-    if (receiveRate !== undefined) {
+    if (sendRate < Infinity) quotas.push(this.#buckets.bucket(leaderBucket, sendRate))
+    if (receiveRate < Infinity) {
       quotas.push(this.#buckets.bucket(follower, receiveRate / this.#sendersTo(follower, metadata)))
     }
     return quotas.length === 0 ? undefined : allOf(quotas)
@@ -65,15 +69,22 @@ export class ReplicationQuotas {
     if (known !== undefined) return known
     const senders = new Set([metadata.cluster.self])
     for (const topic of metadata.topics()) {
-      if (topic.config[throttledReplicasName('follower')] === undefined) continue
       for (const [partition, { leader, replicas, isr }] of topic.partitions.entries()) {
         const catchesUp = leader !== noNode && replicas.includes(follower) && !isr.includes(follower)
-        if (catchesUp && this.#isListed(topic, partition, 'follower', follower)) senders.add(leader)
+        if (!catchesUp) continue
+        const isMoved = moveRate(metadata, topic, partition, follower) < Infinity
+        if (isMoved || this.#isListed(topic, partition, 'follower', follower)) senders.add(leader)
       }
     }
     this.#senders.set(follower, senders.size)
     return senders.size
   }
+}
+
+/** Returns the throttle of a running rebalance, which applies to both ends of every move, or else Infinity. */
+function moveRate ({ cluster }: MetadataCache, topic: TopicImage, partition: number, follower: NodeId): number {
+  const rate = cluster.placement?.moveBytesPerSecond ?? 0
+  return rate > 0 && topic.partitions[partition]?.adding.includes(follower) === true ? rate : Infinity
 }
 
 function allOf (quotas: readonly Quota[]): Quota {

@@ -142,7 +142,7 @@ export async function openController (
     }),
     random: ports.random,
     defaultPartitions: config.numPartitions,
-    defaultReplicas: config.defaultReplicationFactor,
+    defaultReplicas: init.choosesReplicas === true ? undefined : config.defaultReplicationFactor,
     controllerVoters: config.controllerVoters,
     partitionsMax,
     // Checks that there are enough file descriptors for new partitions. In a cluster, enough for one partition will do,

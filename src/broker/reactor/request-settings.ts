@@ -12,7 +12,14 @@ import { batchCompressor, compressionDefaults } from './topic-compression.ts'
 
 type Settings = Pick<
   RequestOptions,
-  'autoCreateTopics' | 'enableFollowerRead' | 'brokerSettings' | 'topicDefaults' | 'compress' | 'threads' | 'logLevel'
+  'autoCreateTopics' |
+  'enableFollowerRead' |
+  'brokerSettings' |
+  'choosesReplicas' |
+  'topicDefaults' |
+  'compress' |
+  'threads' |
+  'logLevel'
 >
 
 /** Returns the ports and actor placement of this broker's threads, if the threads have their own addresses. */
@@ -29,6 +36,7 @@ export function requestSettings (context: ThreadContext<ReactorInit>, logger: Lo
   return {
     autoCreateTopics: config.autoCreateTopics,
     enableFollowerRead: config.enableFollowerRead,
+    choosesReplicas: init.choosesReplicas === true,
     brokerSettings: describedSettings(init),
     logLevel: sharedLevel === undefined ? undefined : announced(new SharedLevel(sharedLevel), logger),
     topicDefaults: {

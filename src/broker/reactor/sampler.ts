@@ -17,7 +17,7 @@ import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../../monit
 import { GroupWatch, type Offsets, sampleOffsets } from '../../monitor/offset-samples.ts'
 import { lagStepMs } from '../../monitor/rules.ts'
 import { Sample } from '../../monitor/sample.ts'
-import { offlinePartitions, replicasBehindByBroker } from '../../net/gateway/cluster-status.ts'
+import { offlinePartitions, replicasBehindByBroker, risksOf } from '../../net/gateway/cluster-status.ts'
 import { settingsInForce } from '../../net/gateway/claims.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { GroupLagReader } from '../../net/http/group-lag.ts'
@@ -239,8 +239,22 @@ function sampleCluster (sample: Sample, { metadata }: Gateway, wallMs: number): 
     sample.set('isDown.broker', Number(fenced && nodeId !== cluster.self), name)
     sample.set('behind.broker', behind.get(nodeId) ?? 0, name)
   }
+  sampleRacks(sample, metadata)
   sample.set('offline', offlinePartitions(cluster, metadata.topics()))
   sample.set('backupAge', (wallMs - (cluster.lastBackup?.createdMs ?? -Infinity)) / 1000)
+}
+
+function sampleRacks (sample: Sample, metadata: Gateway['metadata']): void {
+  const { cluster } = metadata
+  sample.measured('exposed.topic', 'isExposedVoter.broker')
+  if (cluster.brokers.every(({ rack }) => rack === null)) return
+  const { exposedPartitions, exposedVoters } = risksOf(cluster, metadata.topics())
+  for (const [topic, { length }] of Map.groupBy(exposedPartitions, ({ topic }) => topic)) {
+    sample.set('exposed.topic', length, topic)
+  }
+  for (const { nodeId, name } of cluster.brokers) {
+    if (exposedVoters?.brokers.includes(nodeId) === true) sample.set('isExposedVoter.broker', 1, name)
+  }
 }
 
 function sampleTubes (

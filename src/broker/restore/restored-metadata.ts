@@ -29,6 +29,7 @@ export function restoredMetadata (
     brokers,
     members,
     names,
+    ...saved.movePlan && { movePlan: undefined },
     brokerConfigs: defaults === undefined ? {} : { [allBrokers]: defaults },
     producerIdEnd: saved.producerIdEnd + skippedIds,
     // The saved metadata knows only the backup before this one.

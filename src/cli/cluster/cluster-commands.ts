@@ -5,13 +5,15 @@ import { admissionLevel, featureRange } from '../../base/versions.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
-import { labelOf, nameOf, planAsJson, planAsText, statusAsJson, statusAsText } from './cluster-view.ts'
+import { type Move, nameOf, placementLines, planAsText, statusAsJson, statusAsText } from './cluster-view.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printLine, printResult } from '../terminal/output.ts'
-import { type Move, planAdd, planDrain, PlanError, usable } from '../../client/admin/reassignment-plan.ts'
+import { Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { waitUntilNone } from './wait.ts'
+
+export { rebalance } from './rebalance-command.ts'
 
 export interface ClusterFlags extends ClientFlags {
   readonly to?: string
@@ -29,15 +31,16 @@ export interface ClusterFlags extends ClientFlags {
 /** How long `add` waits for a readmitted broker to join. Such a broker asks to join every few seconds. */
 const joinMsMax = 30_000
 
-export async function showStatus ({ cluster }: Session, flags: ClusterFlags): Promise<void> {
+export async function showStatus ({ cluster, config }: Session, flags: ClusterFlags): Promise<void> {
   const admin = new ClusterAdmin(cluster)
   const status = await admin.status()
   const moving = await admin.moving()
   const placed = await admin.placed(moving)
+  const placement = await new Rebalancer(cluster, status).placement(placed)
   console.log(
     flags.json === true
-      ? JSON.stringify(statusAsJson(status, placed, moving), undefined, 2)
-      : statusAsText(status, placed, moving, flags.internal)
+      ? JSON.stringify({ ...statusAsJson(status, placed, moving), ...placement }, undefined, 2)
+      : [statusAsText(status, placed, moving, flags.internal), ...placementLines(placement, config)].join('\n')
   )
 }
 
@@ -57,7 +60,8 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   const broker = findBroker(status, name, flags)
   const label = nameOf(broker.nodeId, status.brokers)
   if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.rejected)
-  const moves = planAdd(await currentPlacement(admin), usable(status, broker.nodeId), broker.nodeId)
+  const rebalancer = new Rebalancer(session.cluster, status)
+  const moves = await rebalancer.planAddition(broker.nodeId)
   announce(
     moves,
     flags,
@@ -67,7 +71,8 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   )
   if (flags.dryRun === true) return
   if (broker.draining) await admin.drain(broker.nodeId, false)
-  await execute(session, admin, moves, flags)
+  await rebalancer.start(moves)
+  await follow(session, rebalancer, moves, flags)
 }
 
 /**
@@ -84,12 +89,7 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
     printResult(flags, `broker ${label} takes partitions again`)
     return
   }
-  const moves = feasible(
-    planDrain,
-    await currentPlacement(admin),
-    usable(status).filter(({ id }) => id !== nodeId),
-    nodeId
-  )
+  const moves = await new Rebalancer(cluster, status).planDrain(nodeId)
   announce(
     moves,
     flags,
@@ -140,13 +140,15 @@ export async function movePartition (
   const status = await admin.status()
   const replicas = parseBrokers(flags.to!, status, flags)
   const { replicas: from } = findPlace(await currentPlacement(admin), topic, partition)
-  const moves = from.join() === replicas.join() ? [] : [{ topic, partition, from, replicas }]
+  const moves = from.join() === replicas.join() ? [] : [{ topic, partition, from, to: replicas }]
   announce(
     moves,
     flags,
     moves.length === 0 ? `${topic}/${partition} is on ${replicas.join(' ')} already` : `${topic}/${partition} moves`
   )
-  if (flags.dryRun !== true) await execute(session, admin, moves, flags, true)
+  if (flags.dryRun === true || moves.length === 0) return
+  await admin.reassign([{ topic, partition, replicas }], true)
+  await follow(session, new Rebalancer(session.cluster, status), moves, flags)
 }
 
 /** Elects a replica as leader. It is first made the preferred leader, or automatic balancing would undo the change. */
@@ -256,35 +258,24 @@ async function currentPlacement (admin: ClusterAdmin): Promise<Placed[]> {
   return await admin.placed(await admin.moving())
 }
 
-function feasible<Input extends unknown[]> (plan: (...input: Input) => Move[], ...input: Input): Move[] {
-  try {
-    return plan(...input)
-  } catch (error) {
-    throw error instanceof PlanError ? new CliError(error.message, exitCode.rejected) : error
-  }
-}
-
 /** Prints the planned replica moves. With --json, they are the command's only output on stdout. */
 function announce (moves: readonly Move[], flags: ClusterFlags, headline: string): void {
-  if (flags.json === true) return console.log(JSON.stringify({ moves: planAsJson(moves) }))
+  if (flags.json === true) return console.log(JSON.stringify({ moves }))
   printLine(headline)
   if (moves.length > 0) console.log(planAsText(moves))
 }
 
-async function execute (
+async function follow (
   { cluster, config }: Session,
-  admin: ClusterAdmin,
+  rebalancer: Rebalancer,
   moves: readonly Move[],
-  flags: ClusterFlags,
-  resizes = false
+  flags: ClusterFlags
 ): Promise<void> {
   if (moves.length === 0) return
-  await admin.reassign(moves, resizes)
   if (flags.wait !== true) {
     return printResult(flags, `the reassignment has started; see ${commandLine('cluster status', config)}`)
   }
-  const wanted = new Set(moves.map(labelOf))
-  await waitUntilNone(async () => (await admin.moving()).filter(moving => wanted.has(labelOf(moving))).length, {
+  await waitUntilNone(async () => await rebalancer.countOpen(moves), {
     ...flags,
     timeoutMs: cluster.timeoutMs,
     targetFlags: config.targetFlags

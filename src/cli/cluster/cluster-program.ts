@@ -36,6 +36,18 @@ export function addClusterCommands (program: Command): void {
   )
     .option('--undo', 'allow replicas on the broker again')
   waits(
+    add(
+      'rebalance',
+      'plan the moves that spread all partitions evenly over racks and brokers',
+      ['rebalance', 'rebalance --execute --throttle 50MB --wait'],
+      commands => commands.rebalance
+    )
+      .option('--execute', 'run the plan instead of only showing it')
+      .option('--replicas <n>', 'give this many replicas to the partitions that have fewer')
+      .option('--throttle <size>', 'bytes per second that a broker may send or receive for moves; 0 for no limit')
+      .option('--cancel', 'end a running rebalance, and take back its unfinished moves')
+  )
+  waits(
     namesBroker(add(
       'move <topic> <partition>',
       'reassign a partition to other brokers',

@@ -5,7 +5,8 @@ import { printable } from '../../base/text/printable.ts'
 import { spanAsText } from '../../base/text/span.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerStatus, ClusterStatus, Moving, Placed } from '../../client/admin/cluster-admin.ts'
-import type { Assignment, Move } from '../../client/admin/reassignment-plan.ts'
+import type { PartitionMove, PlacementStatus, RebalanceProgress } from '../../client/admin/rebalancer.ts'
+import { commandLine, type TargetFlags } from '../command-line.ts'
 import { plural, Table } from '../terminal/table.ts'
 
 /** The maximum number of partitions in a table. Further ones are only counted. */
@@ -149,24 +150,55 @@ function brokerTable (brokers: readonly BrokerStatus[]): string {
   return table.toString()
 }
 
+/** Lists what one failure would stop, each with its remedy, and the progress of a rebalance. */
+export function placementLines (placement: PlacementStatus, target: TargetFlags): string[] {
+  const { exposedPartitions: exposed, exposedVoters: voters, unreplicatedTopics: topics } = placement
+  const lines = progressLines(placement.rebalance)
+  const command = (flags = ''): string => commandLine(`cluster rebalance${flags}`, target)
+  if (voters !== null) {
+    lines.push(printable(
+      `the loss of rack ${voters.rack} would leave no controller, because it has the voters ` +
+        `${voters.brokers.join(' ')}; they are spread once all brokers are up`
+    ))
+  }
+  if (exposed.length > 0) {
+    const table = new Table(['topic', 'partition', 'replicas', 'depends on rack'])
+    for (const { topic, partition, replicas, rack } of exposed.slice(0, rowsMax)) {
+      table.push([topic, partition, replicas.join(' '), rack])
+    }
+    const headline = `the loss of one rack would stop ${plural(exposed.length, 'partition')}; see ${command()}`
+    lines.push(headline, table.toString(), ...more(exposed.length))
+  }
+  if (topics.length > 0) {
+    lines.push(
+      `${plural(topics.length, 'topic')} with only one replica: ${topics.slice(0, rowsMax).join(', ')}`,
+      ...more(topics.length),
+      `to add replicas, see ${command(' --replicas 3')}`
+    )
+  }
+  return lines
+}
+
+export function progressLines ({ total, left, bytesPerSecond }: RebalanceProgress): string[] {
+  const throttle = bytesPerSecond === 0 ? '' : `, throttled to ${formatBytes(bytesPerSecond)} per second`
+  return left === 0 ? [] : [`a rebalance is running: ${left} of ${plural(total, 'move')} left${throttle}`]
+}
+
+/** A move that an operator has named has no size. */
+export type Move = Omit<PartitionMove, 'bytes'> & { readonly bytes?: number }
+
 export function planAsText (moves: readonly Move[]): string {
-  const table = new Table(['topic', 'partition', 'from', 'to'])
-  for (const { topic, partition, from, replicas } of moves.slice(0, rowsMax)) {
-    table.push([topic, partition, from.join(' '), replicas.join(' ')])
+  const table = new Table(['topic', 'partition', 'from', 'to', ...moves[0]?.bytes === undefined ? [] : ['copies']])
+  for (const { topic, partition, from, to, bytes } of moves.slice(0, rowsMax)) {
+    table.push([topic, partition, from.join(' '), to.join(' '), ...bytes === undefined ? [] : [formatBytes(bytes)]])
   }
   return [table.toString(), ...more(moves.length)].join('\n')
 }
-
-export const planAsJson = (moves: readonly Move[]): object =>
-  moves.map(({ topic, partition, from, replicas }) => ({ topic, partition, from, to: replicas }))
 
 export const nameOf = (id: number, brokers: readonly BrokerStatus[]): string => {
   const name = brokers.find(({ nodeId }) => nodeId === id)?.name
   return id < 0 ? 'none' : name === undefined ? String(id) : `${id} (${name})`
 }
-
-export const labelOf = ({ topic, partition }: Pick<Assignment, 'topic' | 'partition'>): string =>
-  `${topic}/${partition}`
 
 function stateOf ({ fenced, draining, leaving }: BrokerStatus): string {
   const states = [...fenced ? ['down'] : [], ...draining ? ['draining'] : [], ...leaving && !fenced ? ['stopping'] : []]

@@ -16,6 +16,7 @@ import type { AlertList, MonitorAdmin, NewSilence } from './monitor-admin.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { ReleasedSlots, ReleaseSlotsOptions } from '../ordered/slot-release.ts'
 import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
+import type { PlacementStatus, RebalanceOptions, RebalancePlan, Rebalancer } from './rebalancer.ts'
 import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
 import { warnOnce } from '../warnings.ts'
 
@@ -397,6 +398,31 @@ export class Admin {
     await this.#run(async client => await (await monitorOf(client)).unsilence(id))
   }
 
+  /**
+   * Plans the moves that spread all partitions evenly over racks and brokers. With `execute`, the cluster also starts
+   * them, and the call returns without waiting. Calling it again during a rebalance can change the throttle.
+   * @example const { moves, bytes } = await admin.rebalance({ execute: true, throttle: '50MB' })
+   */
+  async rebalance (options: RebalanceOptions = {}): Promise<RebalancePlan> {
+    options = copyArgument(options)
+    return await this.#run(async ({ router }) =>
+      await (await import('./rebalancer.ts')).rebalance(router.cluster, options)
+    )
+  }
+
+  /** Ends a rebalance and takes back its running moves. Returns the number of moves that were left. */
+  async cancelRebalance (): Promise<number> {
+    return await this.#run(async client => await (await rebalancerOf(client)).cancel())
+  }
+
+  /**
+   * Returns what the loss of one rack or broker would stop, and the progress of a rebalance.
+   * @example const { exposedPartitions, rebalance } = await admin.getPlacement()
+   */
+  async getPlacement (): Promise<PlacementStatus> {
+    return await this.#read(async client => await (await rebalancerOf(client)).placement())
+  }
+
   async #security<T> (work: (admin: SecurityAdmin) => Promise<T>): Promise<T> {
     return await this.#admit(async ({ router }) =>
       await work(new (await import('./security-admin.ts')).SecurityAdmin(router.cluster))
@@ -488,3 +514,7 @@ function setting (name: string, value: string): { name: string, value: string } 
 }
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) > 0
+
+async function rebalancerOf ({ router }: OpenClient): Promise<Rebalancer> {
+  return await (await import('./rebalancer.ts')).Rebalancer.open(router.cluster)
+}

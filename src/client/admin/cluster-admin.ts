@@ -11,6 +11,7 @@ import { drainBroker } from '../../protocol/apis/drain-broker.ts'
 import { electLeaders } from '../../protocol/apis/elect-leaders.ts'
 import { listPartitionReassignments } from '../../protocol/apis/list-partition-reassignments.ts'
 import { noteBackup } from '../../protocol/apis/note-backup.ts'
+import { rebalance } from '../../protocol/apis/rebalance.ts'
 import { unregisterBroker } from '../../protocol/apis/unregister-broker.ts'
 import { updateFeatures } from '../../protocol/apis/update-features.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
@@ -49,9 +50,7 @@ interface InTopic {
 }
 
 /** The maximum number of reassignments in one request. The controller commits those of one request together. */
-const movesAtOnce = 1000
-
-const reading: ReadonlySet<AnyApi> = new Set([clusterStatus, listPartitionReassignments])
+export const movesAtOnce = 1000
 
 export class ClusterAdmin {
   readonly #cluster: Cluster
@@ -61,7 +60,7 @@ export class ClusterAdmin {
   }
 
   async status (): Promise<ClusterStatus> {
-    return await this.#request(clusterStatus, 0, {})
+    return await this.#request(clusterStatus, 0, {}, 'Describe')
   }
 
   /** Returns all partitions with a reassignment in progress. */
@@ -69,7 +68,7 @@ export class ClusterAdmin {
     const { topics } = await this.#request(listPartitionReassignments, 0, {
       timeoutMs: this.#cluster.timeoutMs,
       topics: null
-    })
+    }, 'Describe')
     return topics.flatMap(({ name, partitions }) =>
       partitions.map(({ index, replicas, addingReplicas, removingReplicas }) => ({
         topic: name,
@@ -143,6 +142,12 @@ export class ClusterAdmin {
     return (await this.#request(drainBroker, 0, { brokerId, drain })).replicasLeft
   }
 
+  /** Changes or describes the controller's plan of moves. It requires the feature level `rebalanceLevel`. */
+  async rebalance (request: RequestToWrite<typeof rebalance>): Promise<ResponseToRead<typeof rebalance>> {
+    const onlyReads = Object.keys(request).every(field => field === 'listsMoves')
+    return await this.#request(rebalance, 0, request, onlyReads ? 'Describe' : 'Alter')
+  }
+
   async unregister (brokerId: number): Promise<void> {
     await this.#request(unregisterBroker, 0, { brokerId })
   }
@@ -184,14 +189,19 @@ export class ClusterAdmin {
    * Sends a request to any broker, and retries while there is no controller.
    * @throws BrokerError  if the response has a top-level error code
    */
-  async #request<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
+  async #request<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    right: 'Describe' | 'Alter' = 'Alter'
+  ): Promise<ResponseToRead<A>> {
     return await retrying(this.#cluster.timeoutMs, async () => {
       const response = await (await this.#cluster.any()).request(api, version, request) as ResponseToRead<A> & {
         errorCode: number
         errorMessage?: string | null
       }
       check(response.errorCode, response.errorMessage ?? null, {
-        cluster: reading.has(api) ? 'Describe' : 'Alter',
+        cluster: right,
         user: this.#cluster.username
       })
       return response

@@ -1,5 +1,6 @@
 /** Builds /cluster/status: the cluster according to this broker's metadata, for monitoring systems and operators. */
 import type { UnfitCause } from '../../domain/unfitness.ts'
+import { placementRisks, type PlacementRisks } from '../../domain/placement/risks.ts'
 import { noNode, type ClusterImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
 import type { NodeId, TopicId } from '../../base/ids.ts'
 import { slotCounts } from '../../domain/message-slots.ts'
@@ -159,6 +160,19 @@ export function replicasBehindByBroker (topics: Iterable<TopicImage>): Map<NodeI
     }
   }
   return counts
+}
+
+/** Finds what one failure would stop. A moving partition is judged by the replicas that it will have. */
+export function risksOf ({ brokers, placement }: ClusterImage, topics: Iterable<TopicImage>): PlacementRisks {
+  return placementRisks(
+    brokers.map(({ nodeId: id, rack }) => ({ id, rack, isDraining: placement?.draining.includes(id) === true })),
+    placement?.voters ?? [],
+    Iterator.from(topics).flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ replicas, removing }, partition) => {
+        return { topic, partition, replicas: replicas.filter(id => !removing.includes(id)) }
+      })
+    )
+  )
 }
 
 function liveBrokers ({ brokers }: ClusterImage): Set<NodeId> {

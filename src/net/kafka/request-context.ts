@@ -44,6 +44,8 @@ export interface RequestOptions {
   readonly compress?: (batch: Uint8Array, type: string) => Uint8Array
   /** The broker's settings by name, for DescribeConfigs. They are also the defaults of topics. */
   readonly brokerSettings: ReadonlyMap<string, DescribedSetting>
+  /** Whether `default_replication_factor` is left unset, so that the cluster chooses. */
+  readonly choosesReplicas?: boolean
   /** Returns the response to DescribeBroker, with the settings. If absent, that response is empty. */
   readonly describeBroker?: () => Promise<ResponseOf<typeof describeBroker>>
   /** The log level of all threads. If absent, clients see no loggers. */

@@ -14,6 +14,7 @@ import {
   handleDescribeQuorum,
   handleAdmitBroker,
   handleDrainBroker,
+  handleRebalance,
   handleUnregisterBroker
 } from './requests/admin/cluster.ts'
 import { handleDescribeConfigs, handleListConfigResources } from './requests/admin/configs.ts'
@@ -142,6 +143,7 @@ export const routes: Routes = {
   alterShareGroupOffsets: loadedLate('alterShareGroupOffsets'),
   deleteShareGroupOffsets: loadedLate('deleteShareGroupOffsets'),
   describeBroker: handleDescribeBroker,
+  rebalance: handleRebalance,
   admitBroker: handleAdmitBroker,
   drainBroker: handleDrainBroker,
   unregisterBroker: handleUnregisterBroker,

@@ -23,7 +23,8 @@ t.test('three brokers, then two, then one', needsChromium, async t => {
   const api = apiOf(broker.address)
   const run = async (line: string): Promise<string> =>
     (await runHere(t, [...line.split(' '), '--broker', broker.address])).stdout
-  const { page } = await Tab.open(t, await openBrowser(t), `http://${broker.address}`)
+  const tab = await Tab.open(t, await openBrowser(t), `http://${broker.address}`)
+  const { page } = tab
   const shows = async (pattern: RegExp): Promise<void> => {
     await page.goto('/ui')
     await page.locator('.stats', { hasText: pattern }).waitFor()
@@ -32,7 +33,16 @@ t.test('three brokers, then two, then one', needsChromium, async t => {
   await shows(/Last backupNone/)
 
   const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
-  await sdk.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
+  await sdk.admin().createTopic({ name: 'orders', partitions: 3, replicas: 1 })
+  await page.goto('/ui/brokers')
+  const warning = page.locator('.notice', { hasText: /1 topic with only one replica.*orders/ })
+  await tab.control('Add replicas', warning).click()
+  await tab.fill({ Throttle: '50' })
+  await page.getByRole('region', { name: 'Preview' }).getByText('The plan copies').waitFor()
+  await tab.submit('Rebalance')
+  await warning.waitFor({ state: 'hidden' })
+  await until(async () => (await api('GET /cluster/placement')).json.rebalance?.left === 0)
+  t.match(await sdk.admin().listTopics(), [{ replicas: 3 }], 'the console has raised the replicas')
   await sdk.admin().createTopic({ name: 'single', partitions: 3, replicas: 1 })
   for (const partition of [0, 1]) await sdk.producer().send({ topic: 'orders', partition, value: 'x' })
   await sdk.close()

@@ -704,6 +704,22 @@ export const requests: readonly GoldenRequest[] = [
       ffffffff 02 62 00 00`)
   },
   {
+    api: apis.rebalance,
+    version: 0,
+    correlationId: 22,
+    clientId: null,
+    message: {
+      moves: [{ topic: 'b', partition: 1, replicas: [4] }],
+      bytesPerSecond: 256,
+      limitsVoters: true,
+      cancels: false,
+      listsMoves: false
+    },
+    frame: frame(`
+      2751 0000 00000016 ffff 00
+      02 02 62 00000001 02 00000004 00 0000000000000100 01 00 00 00`)
+  },
+  {
     api: apis.describeLogDirs,
     version: 4,
     correlationId: 22,
@@ -1876,6 +1892,23 @@ export const responses: readonly GoldenResponse[] = [
     },
     frame: frame(`
       00000016 00 00000000 0000 00 ff 02 0006 ff 00 00`)
+  },
+  {
+    api: apis.rebalance,
+    version: 0,
+    correlationId: 22,
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      errorMessage: null,
+      total: 3,
+      left: 2,
+      bytesPerSecond: 256,
+      surplusVoters: 1,
+      moves: []
+    },
+    frame: frame(`
+      00000016 00 00000000 0000 00 00000003 00000002 0000000000000100 00000001 01 00`)
   },
   {
     api: apis.admitBroker,

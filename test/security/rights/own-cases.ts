@@ -240,6 +240,13 @@ const clusterCases = [
   ...casesOf('admitBroker', {
     'an unknown one': { needs: ['Cluster Alter'], request: () => ({ brokerId: 99, name: null }) }
   }),
+  ...casesOf('rebalance', {
+    progress: { needs: ['Cluster Describe'], request: () => ({ listsMoves: true }) },
+    moves: { needs: ['Cluster Alter'], request: () => ({ moves: [{ topic: 'none', partition: 0, replicas: [99] }] }) },
+    throttle: { needs: ['Cluster Alter'], request: () => ({ bytesPerSecond: 0 }) },
+    voters: { needs: ['Cluster Alter'], request: () => ({ limitsVoters: true }) },
+    cancel: { needs: ['Cluster Alter'], request: () => ({ cancels: true }) }
+  }),
   ...casesOf('drainBroker', {
     'an unknown one': { needs: ['Cluster Alter'], request: () => ({ brokerId: 99, drain: true }) }
   }),

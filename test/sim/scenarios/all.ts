@@ -7,6 +7,7 @@ import { groups } from './groups.ts'
 import { health } from './health.ts'
 import { normalOperation } from './normal-operation.ts'
 import { offsets } from './offsets.ts'
+import { racks } from './racks.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
 import { workflows } from './workflows.ts'
@@ -20,6 +21,7 @@ export type ScenarioName =
   keyof typeof health |
   keyof typeof normalOperation |
   keyof typeof offsets |
+  keyof typeof racks |
   keyof typeof regressions |
   keyof typeof workflows
 
@@ -30,6 +32,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...diskFailures,
   ...compaction,
   ...offsets,
+  ...racks,
   ...workflows,
   ...backups,
   ...groups,

@@ -2,6 +2,8 @@
  * A scenario is a run whose cluster and faults are stored as data. Its seed decides only the timing, so a change of
  * the product or of the swarm cannot turn it into a different story.
  */
+import type { SimClient } from '../clients/sim-client.ts'
+import type { Battlefield } from '../faults/fault-kind.ts'
 import { newestLevel, type Shape, shortSchedule } from '../swarm.ts'
 import { producers } from './clients.ts'
 
@@ -64,6 +66,10 @@ export interface Scenario {
   /** `main` by default. */
   readonly subject?: Subject
   readonly script: readonly Step[]
+  /** The number of brokers that start and found the cluster; all by default. */
+  readonly founders?: number
+  /** For a story that the seed draws. It is called before the brokers start, and its result after the script. */
+  readonly direct?: (field: Battlefield) => (client: SimClient) => void
 }
 
 export function times (count: number, ...steps: readonly Step[]): Step[] {

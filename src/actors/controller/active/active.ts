@@ -10,7 +10,7 @@ import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/id
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'
-import type { Candidate } from './assignment.ts'
+import type { Candidate } from './candidates.ts'
 import { decideBrokerConfigs } from './broker-config-decisions.ts'
 import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {
@@ -42,6 +42,7 @@ import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
 import { decideSlotRelease, decideSlots } from './slot-decisions.ts'
 import { arrive, hasArrived, type Place } from './reassignment.ts'
+import { decideRebalance, describePlan, plannedMoves } from './rebalance.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
 import { decideSecurity } from './security-decisions.ts'
 import { Sessions } from './sessions.ts'
@@ -178,6 +179,7 @@ export class Active {
       default: {
         const [records, reply] = this.#decide(request)
         this.#conclude('validateOnly' in request && request.validateOnly ? [] : records, request, reply, respond, out)
+        if (request.kind === 'rebalance' && records.length > 0) this.#move(out)
       }
     }
   }
@@ -234,6 +236,17 @@ export class Active {
       case 'alter-reassignments': {
         const { records, results } = decideReassignments(request, state)
         return [records, { kind: 'reassignments-altered', errorCode: ErrorCode.NONE, errorMessage: null, results }]
+      }
+      case 'rebalance': {
+        const [records, verdict] = splitVerdict(decideRebalance(request, state))
+        const { replica, controllerVoters } = this.#options
+        const surplusVoters = Math.max(0, replica.configuration.voters.length - controllerVoters)
+        return [records, {
+          kind: 'rebalance-described',
+          ...verdict,
+          ...describePlan(state, request.listsMoves),
+          surplusVoters
+        }]
       }
       case 'assign-slots': {
         const { records, ...decided } = decideSlots(request, state)
@@ -340,7 +353,7 @@ export class Active {
       for (const { fields, text } of notes) this.#options.note(fields, text)
       // An outdated reply about replica moves or a broker's removal could get a broker shut down by mistake. A commit
       // proves that this controller is still the active one. With nothing to commit, ask a majority to confirm it.
-      const isProgress = request.kind === 'list-reassignments' || request.kind === 'drain-broker'
+      const isProgress = ['list-reassignments', 'drain-broker', 'rebalance'].includes(request.kind)
       const isDismissal = reply.kind === 'joined' && reply.errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED
       if ((isProgress || isDismissal) && records.length === 0) this.#confirm(request, reply, respond, out)
       else respond(reply, out)
@@ -399,12 +412,16 @@ export class Active {
       const there = !fenced && this.#isAlive(broker) && !this.sessions.isLeaving(nodeId) &&
         this.#parts.unfitCause(member) !== 'disk'
       if (draining || there !== live) continue
-      candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: this.sessions.bytesOf(nodeId) })
+      candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId) })
     }
     const { nodeId, member, registration: { rack } } = this.#options
     // A standalone broker is a candidate even if its own registration could not be written to the metadata yet.
     if (live && !this.state.brokers.has(nodeId)) {
-      candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: 0 })
+      candidates.push({ nodeId, member, rack, bytes: 0 })
+    }
+    // A topic that is created in a cluster's first moments must not end up with fewer replicas for that.
+    for (const founder of !live && this.state.replicatesByDefault ? this.state.awaitedFounders() : []) {
+      if (founder.nodeId !== nodeId) candidates.push({ ...founder, rack: null, bytes: 0 })
     }
     return candidates
   }
@@ -545,7 +562,9 @@ export class Active {
       state: this.state,
       configuration: replica.configuration,
       count: controllerVoters,
-      isAlive: this.#isAlive
+      self: this.#options.member,
+      // A new active controller presumes that all brokers are alive, so only a beat proves it.
+      isAlive: ({ nodeId, member }) => this.#mayLead(member) && this.sessions.isReady(nodeId)
     })
     const wanted = JSON.stringify(target)
     if (target === undefined || wanted === this.#wanted) return
@@ -555,7 +574,7 @@ export class Active {
 
   #move (out: Outbox): void {
     if (!this.#canDecide) return
-    for (const movesOf of [neededMoves, missingReplicas]) {
+    for (const movesOf of [neededMoves, missingReplicas, plannedMoves]) {
       this.#commitQuietly(
         movesOf({ state: this.state, candidates: this.#candidates(true) }, movesMax - advancingMoves(this.state)),
         out

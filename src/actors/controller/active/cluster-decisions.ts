@@ -13,7 +13,7 @@ import type {
   PartitionResult,
   Reassignment
 } from '../messages.ts'
-import type { MetadataRecord, PartitionReassigned } from '../metadata/record.ts'
+import type { MetadataRecord } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState } from '../metadata/state.ts'
 import type { NoteBackup } from '../monitor-messages.ts'
 import { brokersNeeded, replicasLeft } from './mover.ts'
@@ -28,8 +28,12 @@ export interface Verdict {
   readonly errorMessage: string | null
 }
 
-const allowed = (...records: MetadataRecord[]): Verdict => ({ records, errorCode: ErrorCode.NONE, errorMessage: null })
-const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
+export const allowed = (...records: MetadataRecord[]): Verdict => ({
+  records,
+  errorCode: ErrorCode.NONE,
+  errorMessage: null
+})
+export const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
 
 /** @param others  the number of other brokers that can be assigned partitions */
 export function decideDrain (
@@ -96,7 +100,7 @@ export function decideFeature ({ level }: Pick<FinalizeFeature, 'level'>, state:
   if (weakest !== undefined) {
     return denied(ErrorCode.FEATURE_UPDATE_FAILED, `broker ${weakest.name} works up to level ${weakest.features.max}`)
   }
-  const unknown = unknownFounder(state)
+  const unknown = state.awaitedFounders()[0]?.nodeId
   if (unknown !== undefined) {
     return denied(
       ErrorCode.FEATURE_UPDATE_FAILED,
@@ -106,12 +110,6 @@ export function decideFeature ({ level }: Pick<FinalizeFeature, 'level'>, state:
   return allowed({ kind: 'feature-finalized', level })
 }
 
-/** Returns an initial voter of the metadata Raft group that has not registered yet, if there is one. */
-function unknownFounder ({ members, brokers }: MetadataState): NodeId | undefined {
-  for (const { nodeId, registered } of members.values()) if (!registered && !brokers.has(nodeId)) return nodeId
-  return undefined
-}
-
 /**
  * Returns the highest feature level that all brokers support, including those that are down. Returns the current level
  * while an initial voter of the metadata Raft group has not registered, because the levels that it supports are
@@ -119,7 +117,7 @@ function unknownFounder ({ members, brokers }: MetadataState): NodeId | undefine
  */
 export function commonLevel (state: MetadataState): number {
   let level = Infinity
-  if (unknownFounder(state) !== undefined) return state.featureLevel
+  if (state.awaitedFounders().length > 0) return state.featureLevel
   for (const { features } of state.brokers.values()) level = Math.min(level, features.max)
   return level === Infinity ? state.featureLevel : Math.max(level, state.featureLevel)
 }
@@ -127,15 +125,20 @@ export function commonLevel (state: MetadataState): number {
 export function decideReassignments (
   request: Pick<AlterReassignments, 'partitions' | 'allowReplicationFactorChange'>,
   state: MetadataState
-): { records: PartitionReassigned[], results: PartitionResult[] } {
-  const records: PartitionReassigned[] = []
+): { records: MetadataRecord[], results: PartitionResult[] } {
+  const records: MetadataRecord[] = []
   const seen = new Set<string>()
   const results: PartitionResult[] = []
   let position = 0
   for (const { topic: name, partition, found } of electionsOf(request.partitions, state)) {
     const { replicas } = request.partitions[position++]!
+    const isPlanned = found !== undefined && state.movePlan.has(found.topic.id, partition)
     const respond = (errorCode: number, errorMessage: string | null): void => {
       results.push({ topic: name, partition, errorCode, errorMessage })
+      // An operator's choice for one partition overrides the plan of a rebalance.
+      if (errorCode === ErrorCode.NONE && isPlanned) {
+        records.push({ kind: 'move-plan-changed', ended: [[found.topic.id, partition]] })
+      }
     }
     const key = `${name}/${partition}`
     if (seen.has(key)) {
@@ -154,11 +157,9 @@ export function decideReassignments (
     }
     if (replicas === null) {
       const record = moveBack({ id, partition }, assignment)
-      if (record === undefined) respond(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition is not being reassigned')
-      else {
-        records.push(record)
-        respond(ErrorCode.NONE, null)
-      }
+      if (record !== undefined) records.push(record)
+      if (record !== undefined || isPlanned) respond(ErrorCode.NONE, null)
+      else respond(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition is not being reassigned')
       continue
     }
     const members = membersOfNodes(replicas, state)

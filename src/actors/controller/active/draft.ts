@@ -5,7 +5,10 @@
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../domain/internal-topics.ts'
 import type { RandomSource } from '../../../base/prng.ts'
-import { assignPartitions, type Candidate } from './assignment.ts'
+import { firstFeatureLevel } from '../../../base/versions.ts'
+import type { Loads } from '../../../domain/placement/loads.ts'
+import { placeMissing } from '../../../domain/placement/planner.ts'
+import { type Candidate, currentFolders, planBrokers } from './candidates.ts'
 import type { Members } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
@@ -17,7 +20,8 @@ export interface TopicContext {
   readonly spare: () => Candidate[]
   readonly random: RandomSource
   readonly defaultPartitions: number
-  readonly defaultReplicas: number
+  /** Undefined if `default_replication_factor` is not set. */
+  readonly defaultReplicas: number | undefined
   /** The maximum number of partitions over all topics. */
   readonly partitionsMax: number
   /** Returns why this broker cannot open this many more partitions, or undefined if it can. */
@@ -32,12 +36,14 @@ export const problem = (errorCode: number, errorMessage: string): Problem => ({ 
 
 export class Draft {
   readonly #context: TopicContext
+  readonly #loads: Loads
   #live: Candidate[] | undefined
   #spare: Candidate[] | undefined
   #partitions = 0
 
   constructor (context: TopicContext) {
     this.#context = context
+    this.#loads = context.state.loads.clone()
   }
 
   /** The number of brokers that may be assigned partitions, whether they are live or not. */
@@ -81,23 +87,29 @@ export class Draft {
         `${replicas} replicas need as many brokers; ${count === 1 ? 'there is 1' : `there are ${count}`}`
       )
     }
-    if (replicas <= live.length) return assignPartitions(live, { partitions, replicas, existing })
-    // Topics can still be created while a broker restarts, as long as a majority of their replicas is live.
-    if (live.length * 2 <= replicas) {
+    const { state } = this.#context
+    // Topics can still be created while a broker restarts, as long as a majority of their replicas is live. The first
+    // founder serves clients a moment before the others count as live, although a majority of them has elected it.
+    const isFounding = state.replicatesByDefault && state.featureLevel === firstFeatureLevel
+    if (live.length * 2 <= replicas && !isFounding) {
       return problem(
         ErrorCode.INVALID_REPLICATION_FACTOR,
         `${replicas} replicas need a majority of their brokers to be live; ${live.length} of ${count} brokers are live`
       )
     }
-    const there = assignPartitions(live, { partitions, replicas: live.length, existing })
-    const absent = assignPartitions(spare, { partitions, replicas: replicas - live.length, existing })
-    return there.map((members, partition) => [...members, ...absent[partition]!])
+    return placeMissing({
+      brokers: [...planBrokers(live, 'live'), ...planBrokers(spare, 'absent')],
+      loads: this.#loads,
+      topics: [{
+        partitions: Array.from({ length: partitions }, () => ({ replicas: [], wanted: replicas })),
+        fixed: existing.map(members => currentFolders(members, state))
+      }]
+    })[0] as Members[]
   }
 
   take (assignments: readonly Members[]): void {
     this.#partitions += assignments.length
-    this.#live = this.#live?.map(candidate => loaded(candidate, assignments))
-    this.#spare = this.#spare?.map(candidate => loaded(candidate, assignments))
+    for (const members of assignments) this.#loads.count(members, 1)
   }
 }
 
@@ -107,10 +119,4 @@ function partitionsToCome (state: MetadataState): number {
     return state.featureLevel >= level && (topic === undefined || !isInternal(topic))
   })
   return missing.reduce((sum, { partitions }) => sum + partitions, 0)
-}
-
-function loaded (candidate: Candidate, assignments: readonly Members[]): Candidate {
-  const held = assignments.filter(members => members.includes(candidate.member))
-  const leaders = held.filter(members => members[0] === candidate.member).length
-  return { ...candidate, replicas: candidate.replicas + held.length, leaders: candidate.leaders + leaders }
 }

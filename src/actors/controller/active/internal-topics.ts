@@ -1,6 +1,6 @@
 /** Creates the internal topics, and brings them to their full replication factor once there are enough brokers. */
 import { ErrorCode } from '../../../domain/error-code.ts'
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import type { TopicId } from '../../../base/ids.ts'
 import {
   closedConfig,
   groupsTopic,
@@ -15,13 +15,11 @@ import {
 import { uuidHex } from '../../../base/prng.ts'
 import { rejectedTopic } from '../replies.ts'
 import { closedGroups, type OpenGroups } from '../group-handover.ts'
-import { chooseReplacement } from './assignment.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'
 import type { CreateInternalTopic, TopicResult } from '../messages.ts'
-import type { MoverContext } from './mover.ts'
-import type { Members, MetadataRecord, PartitionReassigned, TopicCreated } from '../metadata/record.ts'
+import { type Chosen, completions, type MoverContext } from './mover.ts'
+import type { MetadataRecord, PartitionReassigned, TopicCreated } from '../metadata/record.ts'
 import { targetOf, type MetadataState, type TopicState } from '../metadata/state.ts'
-import { moveTo } from './reassignment.ts'
 import type { Decision } from './topic-decisions.ts'
 
 /**
@@ -181,51 +179,16 @@ export class LostGroups {
 // ---- replicas
 
 /** Returns up to `count` reassignments that add replicas to internal topics created with too few brokers. */
-export function missingReplicas ({ state, candidates }: MoverContext, count: number): PartitionReassigned[] {
-  const records: PartitionReassigned[] = []
-  if (candidates.length < internalReplicas) return records
-  const loads = candidates.map(candidate => ({ ...candidate }))
+export function missingReplicas (context: MoverContext, count: number): PartitionReassigned[] {
+  if (context.candidates.length < internalReplicas) return []
+  const chosen: Chosen[] = []
   for (const { name } of internalTopics) {
-    const topic = state.topicByName(name)
+    const topic = context.state.topicByName(name)
     if (topic === undefined || !isInternal(topic) || isClosed(topic)) continue
-    const targets = topic.partitions.map(targetOf)
-    for (const [partition, assignment] of topic.partitions.entries()) {
-      if (records.length >= count) return records
-      if (targets[partition]!.length >= internalReplicas || assignment.origin !== null) continue
-      const target = targets[partition] = leastLeaderFirst(
-        completed(targets[partition]!, state, loads),
-        targets.toSpliced(partition, 1)
-      )
-      const record = moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, target)
-      if (record !== undefined) records.push(record)
+    for (const [partition, { replicas, origin }] of topic.partitions.entries()) {
+      const isShort = origin === null && replicas.length < internalReplicas
+      if (isShort && chosen.length < count) chosen.push({ topic, partition })
     }
   }
-  return records
-}
-
-function completed (
-  present: Members,
-  state: MetadataState,
-  loads: Array<MoverContext['candidates'][number] & { replicas: number }>
-): Members {
-  let members = present
-  while (members.length < internalReplicas) {
-    const brokers = members.map(member => state.nodeOf(member))
-    const racks = brokers.map(nodeId => state.brokers.get(nodeId!)?.rack ?? null)
-    const chosen = chooseReplacement(loads.filter(({ nodeId }) => !brokers.includes(nodeId)), members, racks)
-    if (chosen === undefined) break
-    loads.find(({ member }) => member === chosen)!.replicas++
-    members = [...members, chosen]
-  }
-  return members
-}
-
-/**
- * Reorders a partition's replicas, so that the first one is the broker that is the preferred leader of the fewest other
- * partitions. This spreads the leaderships of a topic that was created while the cluster had only one broker.
- */
-function leastLeaderFirst (members: Members, others: readonly Members[]): Members {
-  const leads = (member: MemberId): number => others.filter(([leader]) => leader === member).length
-  const leader = members.reduce((least, member) => leads(member) < leads(least) ? member : least)
-  return [leader, ...members.filter(member => member !== leader)]
+  return completions(chosen, context, internalReplicas)
 }

@@ -2,71 +2,76 @@
  * Chooses the voters of the metadata group. All other brokers are learners. A voter that is merely unreachable stays a
  * voter for however long that lasts, because replacing it after a timeout could produce two groups that each consider
  * the other dead. A voter is replaced when its node returns with a new data folder, is drained, or is unregistered.
+ * While all voters are alive, one is also replaced if that spreads them over more racks.
  */
 import type { MemberId } from '../../../base/ids.ts'
+import { lowest } from '../../../domain/placement/layout.ts'
+import { Racks } from '../../../domain/placement/racks.ts'
 import { isJoint, type Configuration } from '../../../raft/configuration.ts'
 import type { Target } from '../../../raft/membership.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
+import { currentFolders } from './candidates.ts'
+import { hasMajority } from './mover.ts'
+import { replaced } from './reassignment.ts'
 
 export interface VotersWanted {
   readonly state: MetadataState
   readonly configuration: Configuration
   /** The desired number of voters, if there are enough brokers. */
   readonly count: number
-  /** Whether the broker's session has not expired and its link is up. */
+  /** Whether the broker is known to work. */
   readonly isAlive: (broker: BrokerState) => boolean
+  /** The active controller, which keeps its vote if there is a choice. */
+  readonly self: MemberId
 }
 
 /**
  * Returns the voters and non-voting members (learners) that the metadata Raft group should have. Returns undefined
  * while an earlier membership change is in progress, because only one may run at a time.
  */
-export function metadataGroup ({ state, configuration, count, isAlive }: VotersWanted): Target | undefined {
+export function metadataGroup ({ state, configuration, count, isAlive, self }: VotersWanted): Target | undefined {
   if (isJoint(configuration)) return undefined
-  const voters: MemberId[] = []
-  const spares = sparesOf(state, configuration, isAlive)
-  for (const voter of configuration.voters) {
-    const successor = successorOf(voter, state, spares)
-    if (successor === undefined) continue
-    voters.push(successor)
-    const index = spares.findIndex(({ member }) => member === successor)
-    if (index >= 0) spares.splice(index, 1)
+  const brokers = [...state.brokers.values()].sort((a, b) => a.nodeId - b.nodeId)
+  const brokerOf = (member: MemberId): BrokerState | undefined => state.brokers.get(state.nodeOf(member)!)
+  const racks = new Racks(Array.from(state.members.keys(), id => ({ id, rack: brokerOf(id)?.rack ?? null })))
+  const able = brokers.filter(one => !one.fenced && !one.draining && isAlive(one)).map(({ member }) => member)
+
+  // A broker that returns with a new data folder is a new Raft member. Its old member votes until the new one is alive.
+  let voters: readonly MemberId[] = currentFolders(configuration.voters, state)
+    .map((current, index) => able.includes(current) ? current : configuration.voters[index]!)
+  voters = [...new Set(voters)]
+  const isLeaving = (voter: MemberId): boolean => brokerOf(voter)?.draining ?? state.isRetired(voter)
+  const bestSpare = (without?: MemberId): MemberId | undefined => {
+    const staying = voters.filter(voter => !isLeaving(voter))
+    return lowest(able.filter(one => !voters.includes(one)), one => racks.neighbours(one, staying, without))
   }
-  while (voters.length < count && spares.length > 0) {
-    const racks = voters.map(voter => rackOf(voter, state))
-    const fresh = spares.findIndex(({ rack }) => rack !== null && !racks.includes(rack))
-    voters.push(...spares.splice(Math.max(fresh, 0), 1).map(({ member }) => member))
+  const leastNeeded = (among: readonly MemberId[]): MemberId =>
+    lowest(
+      among,
+      one => Number(able.includes(one)),
+      one => -racks.neighbours(one, among),
+      one => Number(one === self),
+      one => -one
+    )!
+
+  for (const voter of voters.filter(isLeaving)) {
+    const spare = bestSpare()
+    if (spare !== undefined) voters = replaced(voters, voter, spare)
+    else if (brokerOf(voter) === undefined) voters = voters.filter(other => other !== voter)
   }
-  if (voters.length === 0) voters.push(...configuration.voters)
-  const learners = [...state.brokers.values()].map(({ member }) => member).filter(member => !voters.includes(member))
+  for (let spare = bestSpare(); voters.length < count && spare !== undefined; spare = bestSpare()) {
+    voters = [...voters, spare]
+  }
+  if (state.limitsVoters && hasMajority(voters, new Set(able))) {
+    while (voters.length > count) voters = voters.toSpliced(voters.indexOf(leastNeeded(voters)), 1)
+  }
+  if (voters.length === 0) voters = configuration.voters
+  while (voters.every(voter => able.includes(voter))) {
+    const crowded = leastNeeded(voters)
+    const spare = bestSpare(crowded)
+    if (spare === undefined || racks.gain(voters, crowded, spare) <= 0) break
+    voters = replaced(voters, crowded, spare)
+  }
+  const learners = brokers.map(({ member }) => member).filter(member => !voters.includes(member))
   return { voters, learners: learners.toSorted((a, b) => a - b) }
-}
-
-/** Returns the brokers that could become voters. */
-function sparesOf (
-  state: MetadataState,
-  { voters }: Configuration,
-  isAlive: (broker: BrokerState) => boolean
-): BrokerState[] {
-  return [...state.brokers.values()]
-    .filter(broker => !broker.fenced && !broker.draining && isAlive(broker) && !voters.includes(broker.member))
-    .toSorted((a, b) => a.nodeId - b.nodeId)
-}
-
-/**
- * Returns the member that should vote in place of `voter`, which is `voter` itself unless it is leaving for good.
- * Returns undefined if it is to be removed without a replacement.
- */
-function successorOf (voter: MemberId, state: MetadataState, spares: readonly BrokerState[]): MemberId | undefined {
-  const broker = state.brokers.get(state.nodeOf(voter)!)
-  const retired = state.isRetired(voter)
-  if (broker === undefined) return retired ? spares[0]?.member : voter
-  if (broker.draining) return spares[0]?.member ?? voter
-  // A broker that returns with a new data folder is a new Raft member. Its old member stays a voter until the new one
-  // is alive.
-  return retired && spares.some(({ member }) => member === broker.member) ? broker.member : voter
-}
-
-function rackOf (voter: MemberId, state: MetadataState): string | null {
-  return state.brokers.get(state.nodeOf(voter)!)?.rack ?? null
 }

@@ -5,13 +5,14 @@
  */
 import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
-import { chooseReplacement, type Candidate } from './assignment.ts'
+import { placeMissing } from '../../../domain/placement/planner.ts'
+import { allPlanBrokers, type Candidate, currentFolders } from './candidates.ts'
 import type { Members, PartitionReassigned } from '../metadata/record.ts'
-import { targetOf, type MetadataState } from '../metadata/state.ts'
-import { moveTo, replaced } from './reassignment.ts'
+import { targetOf, type MetadataState, type TopicState } from '../metadata/state.ts'
+import { moveTo } from './reassignment.ts'
 
 /**
- * The controller starts reassignments of its own (to empty a broker, or to replace or add replicas) only while fewer
+ * The controller starts reassignments of its own (for drains, lost folders and rebalances) only while fewer
  * than this many reassignments are making progress.
  */
 export const movesMax = 100
@@ -23,30 +24,65 @@ export interface MoverContext {
 }
 
 /** Returns up to `count` reassignments that move replicas off drained brokers and lost data folders, if possible. */
-export function neededMoves ({ state, candidates }: MoverContext, count: number): PartitionReassigned[] {
+export function neededMoves (context: MoverContext, count: number): PartitionReassigned[] {
+  const { state } = context
   const leaving = new Set([...state.loadedMembers()].filter(member => mustLeave(member, state)))
-  const records: PartitionReassigned[] = []
-  if (leaving.size === 0 || count <= 0) return records
-  const loads = candidates.map(candidate => ({ ...candidate }))
+  if (leaving.size === 0) return []
   const live = liveMembers(state)
+  const { movingCount } = state
+  const chosen: Chosen[] = []
   for (const topic of state.topics.values()) {
     // While consumer groups migrate from memory into `__consumer_offsets`, that topic must stay on the broker that
     // holds them.
     if (isClosed(topic)) continue
     for (const [partition, assignment] of topic.partitions.entries()) {
+      if (chosen.length >= count) return completions(chosen, context)
       const before = targetOf(assignment)
-      if (!before.some(member => leaving.has(member))) continue
+      if (!before.some(member => leaving.has(member) && canLeave(member, before, topic, context))) continue
       // If most of a partition's replicas are down, its move must wait until a broker returns. Limit the number of such
       // waiting moves too, because they would then all start to copy at once.
       const wouldWait = assignment.origin === null && !hasMajority(before, live)
-      if (wouldWait && state.movingCount + records.length >= movesMax) continue
-      const after = withoutLeaving(before, leaving, state, loads, isInternal(topic))
-      const record = moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, after)
-      if (record !== undefined) records.push(record)
-      if (records.length >= count) return records
+      if (!wouldWait || movingCount + chosen.length < movesMax) chosen.push({ topic, partition })
     }
   }
-  return records
+  return completions(chosen, context)
+}
+
+export interface Chosen {
+  readonly topic: TopicState
+  readonly partition: number
+}
+
+/** Returns the moves that replace these partitions' leaving replicas, and give each at least `wanted` replicas. */
+export function completions (chosen: readonly Chosen[], context: MoverContext, wanted = 0): PartitionReassigned[] {
+  if (chosen.length === 0) return []
+  const { state, candidates } = context
+  const byTopic = Map.groupBy(chosen, ({ topic }) => topic)
+  const topics = Array.from(byTopic, ([topic, some]) => {
+    const all = topic.partitions.map(assignment => currentFolders(targetOf(assignment), state))
+    const indexes = new Set(some.map(({ partition }) => partition))
+    return {
+      partitions: some.map(({ partition }) => ({ replicas: all[partition]!, wanted })),
+      fixed: all.filter((_, partition) => !indexes.has(partition))
+    }
+  })
+  const planned = placeMissing({ brokers: allPlanBrokers(candidates, state), loads: state.loads, topics }).flat()
+  return [...byTopic.values()].flat().flatMap(({ topic, partition }, index) => {
+    const assignment = topic.partitions[partition]!
+    // A replica moves from a lost data folder to its broker's new one only once that is live.
+    let target = Array.from(
+      new Set(planned[index] as Members),
+      member =>
+        candidates.some(candidate => candidate.member === member)
+          ? member
+          : targetOf(assignment).find(old => state.nodeOf(old) === state.nodeOf(member))!
+    )
+    // No user chose the replication factor of an internal topic, so it shrinks rather than block a drain.
+    for (const member of isInternal(topic) ? target : []) {
+      if (target.length > 1 && isDraining(member, state)) target = target.filter(other => other !== member)
+    }
+    return moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, target) ?? []
+  })
 }
 
 /**
@@ -64,11 +100,11 @@ export function advancingMoves (state: MetadataState): number {
   return count
 }
 
-function liveMembers ({ brokers }: MetadataState): ReadonlySet<MemberId> {
+export function liveMembers ({ brokers }: MetadataState): ReadonlySet<MemberId> {
   return new Set(brokers.values().filter(({ fenced }) => !fenced).map(({ member }) => member))
 }
 
-function hasMajority (members: Members, live: ReadonlySet<MemberId>): boolean {
+export function hasMajority (members: Members, live: ReadonlySet<MemberId>): boolean {
   return 2 * members.filter(one => live.has(one)).length > members.length
 }
 
@@ -111,53 +147,11 @@ function isDraining (member: MemberId, state: MetadataState): boolean {
   return state.brokers.get(state.nodeOf(member)!)?.draining === true
 }
 
-/**
- * Returns the replica list in the same order, with a substitute for each leaving replica. A replica without a
- * substitute stays.
- * @param shrinks  whether a replica on a drained broker is dropped even without a substitute, provided that others
- *   remain. This suits internal topics, whose replication factor no user chose.
- */
-function withoutLeaving (
-  before: Members,
-  leaving: ReadonlySet<MemberId>,
-  state: MetadataState,
-  loads: Array<Candidate & { replicas: number }>,
-  shrinks: boolean
-): Members {
-  let after = before
-  for (const member of before) {
-    if (!leaving.has(member)) continue
-    const substitute = substituteFor(member, after, leaving, state, loads)
-    if (substitute === undefined) {
-      if (shrinks && after.length > 1 && isDraining(member, state)) after = after.filter(other => other !== member)
-      continue
-    }
-    after = replaced(after, member, substitute)
-    const taken = loads.find(candidate => candidate.member === substitute)
-    if (taken !== undefined) taken.replicas++
-  }
-  return after
-}
-
-function substituteFor (
-  member: MemberId,
-  present: Members,
-  leaving: ReadonlySet<MemberId>,
-  state: MetadataState,
-  loads: readonly Candidate[]
-): MemberId | undefined {
-  const successor = state.memberOf(state.nodeOf(member)!)
-  // The broker came back with a new data folder. Move the replica to that folder, but only once the broker is live.
-  if (successor !== undefined && successor !== member && state.brokers.get(state.nodeOf(member)!)!.draining === false) {
-    return present.includes(successor) || !loads.some(candidate => candidate.member === successor)
-      ? undefined
-      : successor
-  }
-  const stay = present.filter(other => other !== member)
-  const racks = stay.filter(other => !leaving.has(other)).map(other =>
-    state.brokers.get(state.nodeOf(other)!)?.rack ?? null
-  )
-  // Exclude the brokers that already have a replica of this partition, even in another data folder.
-  const nodes = new Set(stay.map(other => state.nodeOf(other)))
-  return chooseReplacement(loads.filter(({ nodeId }) => !nodes.has(nodeId)), present, racks)
+/** Whether a leaving replica can be replaced or dropped now. The others must not use up the quota of moves. */
+function canLeave (member: MemberId, all: Members, topic: TopicState, { state, candidates }: MoverContext): boolean {
+  if (isInternal(topic) && all.length > 1 && isDraining(member, state)) return true
+  const node = state.nodeOf(member)!
+  return state.brokers.get(node)?.draining === false
+    ? candidates.some(({ nodeId }) => nodeId === node)
+    : candidates.some(({ nodeId }) => all.every(other => state.nodeOf(other) !== nodeId))
 }

@@ -62,7 +62,7 @@ export function decideCreateTopics (
 }
 
 function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft): TopicCreated | Problem {
-  const { state, random, defaultPartitions, defaultReplicas } = context
+  const { state, random, defaultPartitions, defaultReplicas = state.defaultReplicas } = context
   const { name } = topic
   const manual = topic.assignments ?? []
   const partitions = manual.length > 0 ? manual.length : topic.partitions === -1 ? defaultPartitions : topic.partitions

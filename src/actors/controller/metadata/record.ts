@@ -70,6 +70,27 @@ export interface PartitionReassigned {
   readonly origin?: Members
 }
 
+/** A partition, and the brokers that a rebalance wants it on, preferred leader first. */
+export type PlannedMove = readonly [id: TopicId, partition: PartitionIndex, nodes: readonly NodeId[]]
+
+/** Adds moves to the plan of a rebalance, removes some, or sets its throttle. Since feature level 15. */
+export interface MovePlanChanged {
+  readonly kind: 'move-plan-changed'
+  readonly added?: readonly PlannedMove[]
+  readonly ended?: ReadonlyArray<readonly [TopicId, number]>
+  readonly bytesPerSecond?: number
+}
+
+/** Empties the plan of a rebalance. Since feature level 15. */
+export interface MovePlanCancelled {
+  readonly kind: 'move-plan-cancelled'
+}
+
+/** Makes an upgraded cluster keep no more voters than `controller_voters`. Since feature level 15. */
+export interface VotersLimited {
+  readonly kind: 'voters-limited'
+}
+
 /** A broker's first registration, or a change to it. */
 export interface BrokerRegistered extends BrokerRegistration {
   readonly kind: 'broker-registered'
@@ -168,6 +189,9 @@ export type MetadataRecord =
   PartitionsAdded |
   TopicConfigChanged |
   PartitionReassigned |
+  MovePlanChanged |
+  MovePlanCancelled |
+  VotersLimited |
   BrokerRegistered |
   BrokerFenced |
   BrokerUnfenced |

@@ -3,6 +3,8 @@
  * and has no side effects, so the same records give the same state on every broker. The active controller has a second
  * instance, which also includes its uncommitted decisions.
  */
+import { safeReplicas } from '../../../domain/placement/risks.ts'
+import { Loads } from '../../../domain/placement/loads.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
 import type { BrokerConfigs } from '../../../config/replication-rates.ts'
@@ -10,10 +12,11 @@ import type { Silence } from '../../../domain/alert.ts'
 import type { BackupNote } from '../../../domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../domain/message-slots.ts'
-import { admissionLevel, firstFeatureLevel } from '../../../base/versions.ts'
+import { admissionLevel, firstFeatureLevel, rebalanceLevel } from '../../../base/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
+import { MovePlan, type PackedMovePlan } from './move-plan.ts'
 import type {
   BrokerRegistered,
   Members,
@@ -93,6 +96,11 @@ export interface MetadataTables {
   readonly silences?: readonly Silence[]
   /** Omitted until the first backup has finished. */
   readonly lastBackup?: BackupNote
+  /** Omitted unless a rebalance is running. */
+  readonly movePlan?: PackedMovePlan | undefined
+  /** These two are omitted if false, as in the snapshots of earlier versions. */
+  readonly replicatesByDefault?: true
+  readonly wereVotersLimited?: true
 }
 
 /** How many replicas and preferred leaderships a member will have once all reassignments are complete. */
@@ -114,7 +122,6 @@ export interface Change {
 }
 
 const none: Members = []
-const noLoad: Load = { replicas: 0, leaders: 0 }
 /** The replicas of a topic that was created by a version without clustering. */
 const alone: Members = [1 as MemberId]
 
@@ -137,9 +144,14 @@ export class MetadataState {
   silences: readonly Silence[] = []
   lastBackup: BackupNote | undefined
   security = new SecurityTables()
+  movePlan = new MovePlan()
+  /** What each member will hold once all reassignments are complete. */
+  loads = new Loads()
+  /** Whether no broker below {@link rebalanceLevel} has ever been in this cluster. Otherwise its defaults stay. */
+  replicatesByDefault = false
+  #wereVotersLimited = false
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
-  readonly #loads = new Map<MemberId, Load>()
   readonly #moving = new Map<TopicId, Set<number>>()
 
   /** @param founders  the first voters of the metadata group, whose ids are fixed before the log exists */
@@ -163,6 +175,9 @@ export class MetadataState {
       ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs },
       ...this.silences.length === 0 ? {} : { silences: this.silences },
       ...this.lastBackup && { lastBackup: this.lastBackup },
+      ...this.movePlan.size > 0 && { movePlan: this.movePlan.pack() },
+      ...this.replicatesByDefault && { replicatesByDefault: true },
+      ...this.#wereVotersLimited && { wereVotersLimited: true },
       ...this.security.version === 0 ? {} : { security: this.security.pack() }
     }
   }
@@ -176,10 +191,10 @@ export class MetadataState {
       this.members,
       this.#idByName,
       this.#nodeByName,
-      this.#loads,
       this.#moving
     ]) map.clear()
     this.partitionCount = 0
+    this.loads = new Loads()
     for (const topic of topics) {
       this.topics.set(topic.id, topic)
       this.#idByName.set(topic.name, topic.id)
@@ -197,6 +212,9 @@ export class MetadataState {
     this.brokerConfigs = brokerConfigs
     this.silences = tables.silences ?? []
     this.lastBackup = tables.lastBackup
+    this.movePlan = new MovePlan(tables.movePlan)
+    this.replicatesByDefault = tables.replicatesByDefault ?? false
+    this.#wereVotersLimited = tables.wereVotersLimited ?? false
     this.security = security === undefined ? new SecurityTables() : SecurityTables.unpack(security)
   }
 
@@ -207,7 +225,10 @@ export class MetadataState {
     copyInto(copy.members, this.members)
     copyInto(copy.#idByName, this.#idByName)
     copyInto(copy.#nodeByName, this.#nodeByName)
-    copyInto(copy.#loads, this.#loads)
+    copy.loads = this.loads.clone()
+    copy.movePlan = new MovePlan(this.movePlan.pack())
+    copy.replicatesByDefault = this.replicatesByDefault
+    copy.#wereVotersLimited = this.#wereVotersLimited
     for (const [id, partitions] of this.#moving) copy.#moving.set(id, new Set(partitions))
     copy.partitionCount = this.partitionCount
     copy.producerIdEnd = this.producerIdEnd
@@ -248,12 +269,30 @@ export class MetadataState {
   }
 
   loadOf (member: MemberId): Load {
-    return this.#loads.get(member) ?? noLoad
+    return { replicas: this.loads.replicas(member), leaders: this.loads.leaders(member) }
   }
 
   /** Returns the members that will hold at least one replica once all reassignments are complete. */
   loadedMembers (): IterableIterator<MemberId> {
-    return this.#loads.keys()
+    return this.loads.holders() as IterableIterator<MemberId>
+  }
+
+  /** Returns the founders that have not registered yet. */
+  awaitedFounders (): Array<{ readonly member: MemberId, readonly nodeId: NodeId }> {
+    return [...this.members].filter(([, { nodeId, registered }]) => !registered && !this.brokers.has(nodeId))
+      .map(([member, { nodeId }]) => ({ member, nodeId }))
+  }
+
+  /** The replicas of a new topic where `default_replication_factor` is not set. */
+  get defaultReplicas (): number {
+    if (!this.replicatesByDefault) return 1
+    const brokers = [...this.brokers.values().filter(({ draining }) => !draining), ...this.awaitedFounders()]
+    return Math.min(safeReplicas, brokers.length || 1)
+  }
+
+  /** Whether the metadata group gives up the voters beyond `controller_voters`. */
+  get limitsVoters (): boolean {
+    return this.#wereVotersLimited || (this.replicatesByDefault && this.featureLevel >= rebalanceLevel)
   }
 
   /** Yields the partitions that are being reassigned. */
@@ -299,6 +338,15 @@ export class MetadataState {
         return this.#configure(record.id, record.config)
       case 'partition-reassigned':
         return this.#reassign(record)
+      case 'move-plan-changed':
+        this.movePlan.apply(record)
+        return record.bytesPerSecond !== undefined || this.movePlan.size === 0 ? { brokers: true } : {}
+      case 'move-plan-cancelled':
+        this.movePlan = new MovePlan()
+        return { brokers: true }
+      case 'voters-limited':
+        this.#wereVotersLimited = true
+        return {}
       case 'slots-taken':
         return this.#takeSlots(record)
       case 'slot-release-changed':
@@ -364,7 +412,9 @@ export class MetadataState {
     this.#moving.delete(id)
     for (const assignment of topic.partitions) this.#count(assignment, -1)
     this.partitionCount -= topic.partitions.length
-    return { deleted: topic }
+    if (this.movePlan.size === 0) return { deleted: topic }
+    this.movePlan.apply({ ended: topic.partitions.map((_, partition) => [id, partition]) })
+    return { deleted: topic, brokers: true }
   }
 
   #rename (id: TopicId, name: string): Change {
@@ -463,6 +513,7 @@ export class MetadataState {
   #register (record: BrokerRegistered): Change {
     const { nodeId, member, name, directoryId, host, port, raftHost, raftPort, rack, features, fenced } = record
     const before = this.brokers.get(nodeId)
+    this.#noteVersion(features.max)
     this.brokers.set(nodeId, {
       nodeId,
       member,
@@ -494,7 +545,14 @@ export class MetadataState {
     }
   }
 
+  /** The log's first record shows which version founded the cluster: a registration, or a single broker's level. */
+  #noteVersion (level: number): void {
+    const isFirst = this.featureLevel === firstFeatureLevel && this.brokers.size + this.topics.size === 0
+    this.replicatesByDefault = level >= rebalanceLevel && (isFirst || this.replicatesByDefault)
+  }
+
   #raiseLevel (level: number): Change {
+    this.#noteVersion(level)
     this.featureLevel = Math.max(this.featureLevel, level)
     // Older feature levels had no `isRemoved` flag. Set it for brokers removed back then, so that they cannot rejoin.
     for (const { nodeId, registered, isRemoved } of this.members.values()) {
@@ -517,12 +575,7 @@ export class MetadataState {
   }
 
   #count (assignment: Assignment, change: 1 | -1): void {
-    for (const [index, member] of targetOf(assignment).entries()) {
-      const { replicas, leaders } = this.loadOf(member)
-      const load = { replicas: replicas + change, leaders: leaders + (index === 0 ? change : 0) }
-      if (load.replicas === 0) this.#loads.delete(member)
-      else this.#loads.set(member, load)
-    }
+    this.loads.count(targetOf(assignment), change)
   }
 }
 

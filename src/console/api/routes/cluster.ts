@@ -2,8 +2,8 @@
 import { admissionLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
-import { type Move, planAdd, planDrain, PlanError, usable } from '../../../client/admin/reassignment-plan.ts'
-import { check, isDenial } from '../../../client/errors/broker-error.ts'
+import { rebalance, Rebalancer } from '../../../client/admin/rebalancer.ts'
+import { BrokerError, check, isDenial } from '../../../client/errors/broker-error.ts'
 import { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
 import { describeBroker } from '../../../protocol/apis/describe-broker.ts'
 import type { RouteContext } from '../../route-context.ts'
@@ -62,13 +62,9 @@ export const clusterRoutes = [
 
   route(schemas.drainBroker, async (context, { params: { id }, body: { dryRun } }) => {
     const { admin, status } = await about(context, [id])
-    const others = usable(status).filter(broker => broker.id !== id)
-    const moves = await admin.placed(await admin.moving()).then(placed => planDrain(placed, others, id))
-      .catch((error: unknown) => {
-        throw error instanceof PlanError ? conflict('INVALID_REPLICA_ASSIGNMENT', error.message) : error
-      })
+    const moves = await new Rebalancer(context.cluster, status).planDrain(id).catch(asConflict)
     if (!dryRun) await admin.drain(id, true)
-    return planOf(moves, dryRun)
+    return { executed: !dryRun, moves }
   }),
 
   route(schemas.stopDraining, async (context, { params: { id } }) => {
@@ -79,10 +75,29 @@ export const clusterRoutes = [
     const { admin, status } = await about(context, [id])
     const { fenced, draining } = status.brokers.find(({ nodeId }) => nodeId === id)!
     if (fenced) throw conflict('BROKER_NOT_AVAILABLE', `broker ${id} is down; start it first`)
-    const moves = planAdd(await admin.placed(await admin.moving()), usable(status, id), id)
+    const rebalancer = new Rebalancer(context.cluster, status)
+    const moves = await rebalancer.planAddition(id)
     if (!dryRun && draining) await admin.drain(id, false)
-    if (!dryRun) await admin.reassign(moves)
-    return planOf(moves, dryRun)
+    if (!dryRun) await rebalancer.start(moves)
+    return { executed: !dryRun, moves }
+  }),
+
+  route(schemas.getPlacement, async context => {
+    const survey = new Survey(context)
+    const { status } = await members(survey)
+    const read = async () => await new Rebalancer(context.cluster, status!).placement()
+    const placement = status && await survey.attempt('the placement', read)
+    const unknown = { exposedPartitions: [], exposedVoters: null, unreplicatedTopics: [], rebalance: null }
+    return { ...placement ?? unknown, incomplete: survey.gaps }
+  }),
+
+  route(schemas.rebalance, async ({ cluster }, { body: { dryRun, ...options } }) => ({
+    executed: !dryRun,
+    ...await rebalance(cluster, { ...options, execute: !dryRun }).catch(asConflict)
+  })),
+
+  route(schemas.cancelRebalance, async ({ cluster }) => {
+    await (await Rebalancer.open(cluster)).cancel()
   }),
 
   route(schemas.listMoves, async (context, { query }) => {
@@ -105,9 +120,9 @@ export const clusterRoutes = [
   route(schemas.movePartition, async (context, { params, body: { to, dryRun } }) => {
     const { admin } = await about(context, to)
     const from = await replicasOf(context, admin, params)
-    const moves = from.join() === to.join() ? [] : [{ ...params, from, replicas: to }]
-    if (!dryRun) await admin.reassign(moves, true)
-    return planOf(moves, dryRun)
+    const moves = from.join() === to.join() ? [] : [{ ...params, from, to }]
+    if (!dryRun && moves.length > 0) await admin.reassign([{ ...params, replicas: to }], true)
+    return { executed: !dryRun, moves }
   }),
 
   route(schemas.cancelMove, async ({ cluster }, { params }) => {
@@ -253,7 +268,8 @@ async function replicasOf (
   return moving?.target ?? info.partitions[partition]!.replicas
 }
 
-const planOf = (moves: readonly Move[], dryRun: boolean) => ({
-  executed: !dryRun,
-  moves: moves.map(({ replicas, topic, partition, from }) => ({ topic, partition, from, to: replicas }))
-})
+/** Reports a plan that the cluster's present state rules out as a conflict, because the request itself is valid. */
+function asConflict (error: unknown): never {
+  const codes = ['INVALID_REPLICA_ASSIGNMENT', 'INVALID_REPLICATION_FACTOR', 'UNSUPPORTED_VERSION']
+  throw error instanceof BrokerError && codes.includes(error.code) ? conflict(error.code, error.message) : error
+}

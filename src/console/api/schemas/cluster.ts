@@ -1,6 +1,6 @@
 /** The endpoints for the cluster, its brokers, and the placement of replicas. */
 import * as v from 'valibot'
-import { doc, dryRun, incomplete, int32, known, page, paging, setting } from './common.ts'
+import { doc, dryRun, incomplete, int32, known, page, paging, setting, whole } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofPartition } from './topics.ts'
 
@@ -31,7 +31,8 @@ export const move = v.object({
   topic: v.string(),
   partition: v.number(),
   from: v.array(v.number()),
-  to: doc(v.array(v.number()), 'The preferred leader comes first.')
+  to: doc(v.array(v.number()), 'The preferred leader comes first.'),
+  bytes: doc(v.optional(v.number()), 'The bytes to copy, in the plans of drains, fills and rebalances.')
 })
 export type Move = Shape<typeof move>
 
@@ -121,6 +122,58 @@ export const fillBroker = endpoint({
   params: ofBroker,
   body: v.strictObject({ dryRun }),
   response: plan
+})
+
+export const getPlacement = endpoint({
+  method: 'GET',
+  path: '/cluster/placement',
+  summary: 'Show what the loss of one rack or broker would stop, and the progress of a rebalance',
+  right: 'Describe on the cluster',
+  response: v.object({
+    exposedPartitions: doc(
+      v.array(v.object({ topic: v.string(), partition: v.number(), replicas: v.array(v.number()), rack: v.string() })),
+      'The partitions that one rack could stop although the cluster has racks enough.'
+    ),
+    exposedVoters: doc(
+      v.nullable(v.object({ rack: v.string(), brokers: v.array(v.number()) })),
+      'The voters in a rack whose loss would leave no controller.'
+    ),
+    unreplicatedTopics: doc(v.array(v.string()), 'The topics with one replica, if there are brokers for three.'),
+    rebalance: doc(
+      v.nullable(v.object({ total: v.number(), left: v.number(), bytesPerSecond: v.number() })),
+      'The moves of the running rebalance and its throttle, all 0 if there is none. Null without a controller.'
+    ),
+    incomplete
+  })
+})
+
+export const rebalance = endpoint({
+  method: 'POST',
+  path: '/cluster/rebalance',
+  summary: 'Spread all partitions evenly over racks and brokers, or preview that',
+  description: 'The controller paces the moves. During a rebalance, the plan holds only further moves.',
+  right: 'Alter on the cluster',
+  body: v.strictObject({
+    replicas: doc(v.optional(whole(1, 7)), 'Gives this many replicas to the partitions that have fewer.'),
+    throttle: doc(
+      v.optional(whole(0, Number.MAX_SAFE_INTEGER)),
+      'The bytes per second that a broker may send or receive for moves. 0 removes the limit.'
+    ),
+    dryRun
+  }),
+  response: v.object({
+    ...plan.entries,
+    bytes: v.number(),
+    surplusVoters: doc(v.number(), 'The number of brokers that stop voting on the metadata.'),
+    absentBrokers: doc(v.array(v.number()), 'The brokers that are down, and neither get nor lose replicas.')
+  })
+})
+
+export const cancelRebalance = endpoint({
+  method: 'DELETE',
+  path: '/cluster/rebalance',
+  summary: 'End a rebalance, and take back its unfinished moves',
+  right: 'Alter on the cluster'
 })
 
 export const listMoves = endpoint({

@@ -5,7 +5,7 @@ import { withClusterOperations } from './authorized-operations.ts'
 import { audited, type Change, changeOf } from './changes.ts'
 import { cluster, depending, needs, topic } from './needs.ts'
 import { deniedTopics } from './partition-rows.ts'
-import { amended, chain, type Rules, whole } from './rule.ts'
+import { amended, chain, type Request, type Rules, whole } from './rule.ts'
 
 const { Alter, Describe, DescribeConfigs, AlterConfigs, ClusterAction } = Operation
 
@@ -31,6 +31,7 @@ type ClusterApi =
   `backup${'Read' | 'Step'}` |
   'admitBroker' |
   'drainBroker' |
+  'rebalance' |
   'unregisterBroker' |
   'updateFeatures' |
   `${'alter' | 'list'}PartitionReassignments` |
@@ -70,6 +71,13 @@ export const clusterRules: Rules<ClusterApi> = {
   drainBroker: chain(
     whole(alters, denial => denial),
     audited(({ brokerId, drain }) => clusterChange(`${drain ? 'drain' : 'stop draining'} broker ${brokerId}`))
+  ),
+  rebalance: chain(
+    whole<'rebalance'>(
+      depending(request => rebalanceChanges(request).length > 0 ? alters : describes),
+      denial => denial
+    ),
+    audited(request => rebalanceChanges(request).flatMap(detail => clusterChange(detail)))
   ),
   unregisterBroker: chain(
     whole(alters, denial => denial),
@@ -131,4 +139,14 @@ export const clusterRules: Rules<ClusterApi> = {
   alterClientQuotas: whole(needs(AlterConfigs, cluster, 'allowsStrictly'), (denial, { entries }) => ({
     entries: entries.map(({ entity }) => ({ entity, ...denial }))
   }))
+}
+
+function rebalanceChanges ({ moves, bytesPerSecond, limitsVoters, cancels }: Request<'rebalance'>): string[] {
+  if (cancels) return ['cancel the rebalance']
+  return [
+    ...moves.length > 0 ? [`plan ${moves.length} moves`] : [],
+    ...bytesPerSecond > 0 ? [`throttle moves to ${bytesPerSecond} bytes per second`] : [],
+    ...bytesPerSecond === 0 ? ['remove the throttle of moves'] : [],
+    ...limitsVoters ? ['limit the voters to controller_voters'] : []
+  ]
 }

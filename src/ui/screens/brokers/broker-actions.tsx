@@ -4,7 +4,7 @@ import type { Broker, Move } from '../../../console/api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { type Column, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
-import { count, plural } from '../../text/format.ts'
+import { bytes, count, plural, sum } from '../../text/format.ts'
 
 export const moveColumns: ReadonlyArray<Column<Move>> = [
   { title: 'Topic', value: move => move.topic },
@@ -12,6 +12,23 @@ export const moveColumns: ReadonlyArray<Column<Move>> = [
   { title: 'From brokers', width: 120, value: move => move.from.join(', ') },
   { title: 'To brokers', width: 120, value: move => move.to.join(', ') }
 ]
+
+export function PlannedMoves ({ moves }: { moves: readonly Move[] }): VNode {
+  return <>
+    {moves.length > 0 && <p>The plan copies {bytes(sum(moves, move => move.bytes))}.</p>}
+    <Table<Move>
+      label='Planned moves'
+      rows={moves}
+      keyOf={move => `${move.topic} ${move.partition}`}
+      columns={[...moveColumns, {
+        title: 'Copies',
+        width: 96,
+        value: move => move.bytes ?? 0,
+        cell: move => bytes(move.bytes)
+      }]}
+      empty={<p>Nothing needs to move.</p>} />
+  </>
+}
 
 export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Broker }): VNode {
   const plan = (route: 'POST /brokers/:id/drain' | 'POST /brokers/:id/fill', verb: string, effect: string): VNode =>
@@ -21,13 +38,7 @@ export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Br
       needs={onCluster('Alter')}
       call={() => api(route, { id, body: {} })}
       preview={() => api(route, { id, body: { dryRun: true } })}
-      showPreview={({ moves }) =>
-        <Table
-          label='Planned moves'
-          rows={moves}
-          keyOf={move => `${move.topic} ${move.partition}`}
-          columns={moveColumns}
-          empty={<p>Nothing needs to move.</p>} />}
+      showPreview={({ moves }) => <PlannedMoves moves={moves} />}
       done={({ moves }) => `${plural(moves.length, 'partition')} will move.`}>
       <p>{effect} Clients keep working meanwhile.</p>
     </Action>

@@ -9,11 +9,15 @@ import { api, link } from '../../state/api.ts'
 import { useList, usePolled } from '../../state/polling.ts'
 import { count, sum, unknown } from '../../text/format.ts'
 import { moveColumns } from './broker-actions.tsx'
+import { Placement, Rebalance } from './placement.tsx'
 
 export function BrokerList (): VNode {
   const { data: cluster } = usePolled(api('GET /cluster'))
   const brokers = useList(api('GET /brokers'))
-  return <Page title='Brokers'>
+  return <Page
+    title='Brokers'
+    actions={(cluster?.brokers ?? 0) > 1 && <Opener dialog={<Rebalance />}>Rebalance</Opener>}>
+    <Placement />
     <Stats>
       <Stat label='Brokers up' tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>
         {count(cluster?.brokersUp)} of {count(cluster?.brokers)}

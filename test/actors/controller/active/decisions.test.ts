@@ -1,6 +1,6 @@
 /** The active controller's decisions: topics, settings, registrations, metadata voters and necessary reassignments. */
 import t from 'tap'
-import type { Candidate } from '../../../../src/actors/controller/active/assignment.ts'
+import type { Candidate } from '../../../../src/actors/controller/active/candidates.ts'
 import { commonLevel, decideFeature } from '../../../../src/actors/controller/active/cluster-decisions.ts'
 import { alteredConfig, configProblem, newConfig } from '../../../../src/actors/controller/active/config-decisions.ts'
 import { nodesOf } from '../../../../src/actors/controller/image.ts'
@@ -32,7 +32,7 @@ function cluster (count: number, change: (id: number) => Partial<BrokerRegistere
 const candidatesOf = (state: MetadataState, without: number[] = []): Candidate[] =>
   [...state.brokers.values()]
     .filter(({ nodeId, draining }) => !draining && !without.includes(nodeId))
-    .map(({ nodeId, member, rack }) => ({ nodeId, member, rack, ...state.loadOf(member), bytes: 0 }))
+    .map(({ nodeId, member, rack }) => ({ nodeId, member, rack, bytes: 0 }))
 
 function context (state: MetadataState, change: Partial<TopicContext> = {}): TopicContext {
   return {
@@ -395,6 +395,7 @@ t.test('who votes for the metadata', async t => {
     state,
     configuration: { voters: members(...voters), outgoing: members(...outgoing), learners: [] },
     count: 3,
+    self: member(1),
     isAlive: ({ nodeId }: BrokerState) => !away.has(nodeId)
   })
   t.same(group([1]), { voters: [1, 2, 3], learners: [4, 5] }, 'another rack first')
@@ -406,7 +407,7 @@ t.test('who votes for the metadata', async t => {
   t.same(group([1, 2, 3]), { voters: [1, 2, 3], learners: [4, 5] }, 'who is merely away keeps its vote')
   state.apply({ kind: 'broker-fenced', nodeId: node(2) })
   t.same(group([1, 2, 3]), { voters: [1, 2, 3], learners: [4, 5] })
-  state.apply(registered(2, { member: member(9), directoryId: 'new' }))
+  state.apply(registered(2, { member: member(9), directoryId: 'new', rack: 'rack-0' }))
   t.same(group([1, 2, 3]), { voters: [1, 2, 3], learners: [4, 5, 9] }, 'its new folder has not come yet')
   away.clear()
   t.same(group([1, 2, 3]), { voters: [1, 9, 3], learners: [4, 5] })
@@ -425,7 +426,7 @@ t.test('moves that are needed: a few at a time, over racks, back to the same nod
   state.apply({ kind: 'broker-draining', nodeId: node(1), draining: true })
   const context = () => ({ state, candidates: candidatesOf(state) })
   t.match(neededMoves(context(), 10), [
-    { partition: 0, replicas: [2, 3, 5, 1], removing: [1], adding: [2] },
+    { partition: 0, replicas: [5, 2, 3, 1], removing: [1], adding: [2] },
     { partition: 2, removing: [1] }
   ])
   t.equal(neededMoves(context(), 10).length, 2)
@@ -444,16 +445,16 @@ t.test('moves that are needed: a few at a time, over racks, back to the same nod
   state.apply(registered(3, { member: member(8), directoryId: 'new', rack: 'b' }))
   t.same(neededMoves({ state, candidates: candidatesOf(state, [3]) }, 10), [], 'it is awaited')
   const moves = neededMoves(context(), 10)
-  t.same(moves.map(({ partition, replicas }) => [partition, replicas]), [[0, [2, 8, 5, 3, 1]], [1, [8, 5, 3]]])
+  t.same(moves.map(({ partition, replicas }) => [partition, replicas]), [[0, [5, 2, 8, 3, 1]], [1, [8, 5, 3]]])
   for (const record of moves) state.apply(record)
-  t.same(state.topics.get(topicId(1))!.partitions.map(targetOf).slice(0, 2), [[2, 8, 5], [8, 5]], 'in the same order')
+  t.same(state.topics.get(topicId(1))!.partitions.map(targetOf).slice(0, 2), [[5, 2, 8], [8, 5]], 'in the same order')
   t.same(
     nodesOf(state.topics.get(topicId(1))!.partitions[1]!, state),
     { replicas: [3, 5], adding: [], removing: [] },
     'to clients nothing moves'
   )
   t.same(nodesOf(state.topics.get(topicId(1))!.partitions[0]!, state), {
-    replicas: [2, 3, 5, 1],
+    replicas: [5, 2, 3, 1],
     adding: [2],
     removing: [1]
   })

@@ -7,7 +7,8 @@ import {
   type BrokerRemoved,
   type BrokerStatus,
   type QuorumDescribed,
-  type QuorumMember
+  type QuorumMember,
+  type RebalanceDescribed
 } from '../../../../actors/controller/messages.ts'
 import type { ListenerConfig } from '../../../../config/listeners.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
@@ -18,6 +19,7 @@ import type { describeCluster } from '../../../../protocol/apis/describe-cluster
 import type { describeQuorum } from '../../../../protocol/apis/describe-quorum.ts'
 import type { admitBroker } from '../../../../protocol/apis/admit-broker.ts'
 import type { drainBroker } from '../../../../protocol/apis/drain-broker.ts'
+import type { rebalance } from '../../../../protocol/apis/rebalance.ts'
 import type { unregisterBroker } from '../../../../protocol/apis/unregister-broker.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
 import { clusterStatus as describeImage } from '../../../gateway/cluster-status.ts'
@@ -306,6 +308,27 @@ export function handleAdmitBroker (
     deadlineMs,
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
     ({ errorCode, errorMessage, nodeId }: AdmissionDecided): Response => ({ errorCode, errorMessage, brokerId: nodeId })
+  )
+  return true
+}
+
+export function handleRebalance (
+  exchange: Exchange,
+  request: RequestOf<typeof rebalance>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof rebalance>
+  askController(
+    exchange,
+    context,
+    {
+      ...request,
+      kind: 'rebalance',
+      moves: request.moves.map(move => ({ ...move, replicas: move.replicas as NodeId[] }))
+    },
+    deadlineMs,
+    (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
+    (reply: RebalanceDescribed): Response => reply
   )
   return true
 }

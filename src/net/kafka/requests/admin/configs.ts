@@ -2,6 +2,7 @@
  * DescribeConfigs and ListConfigResources. Topics and brokers are described from this thread's copy of the metadata,
  * and groups by their coordinators.
  */
+import { withChosenReplicas } from './topic-defaults.ts'
 import { groupProtocolsLevel } from '../../../../base/versions.ts'
 import {
   groupSettingDefault,
@@ -126,7 +127,7 @@ function describe (
       const stored = metadata.cluster.brokerConfigs ?? {}
       if (name === allBrokers) return storedRates(stored, [allBrokers], detail)
       const configured = Array.from(
-        options.brokerSettings.values(),
+        options.brokerSettings.values().map(setting => withChosenReplicas(setting, { options, metadata })),
         setting => entryOf(setting, synonymsOf(setting), setting.value, true, detail)
       )
       return [...configured, ...storedRates(stored, [String(nodeId), allBrokers], detail)]

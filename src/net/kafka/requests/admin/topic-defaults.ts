@@ -20,3 +20,13 @@ export function withDefaults (own: Settings, defaults: Settings): Settings {
   const { 'ringmq.dedup': _dedup, ...others } = defaults
   return { ...hasCleanupPolicy(own, 'compact') ? others : defaults, ...own }
 }
+
+/** Shows the number of replicas that the cluster has chosen in place of an unset `default_replication_factor`. */
+export function withChosenReplicas<Setting extends { readonly name: string }> (
+  setting: Setting,
+  { options, metadata }: Pick<RequestContext, 'options' | 'metadata'>
+): Setting {
+  if (options.choosesReplicas !== true || !/^default[._]replication[._]factor$/.test(setting.name)) return setting
+  const value = String(metadata.cluster.placement?.defaultReplicas ?? 1)
+  return { ...setting, value, fallback: value }
+}

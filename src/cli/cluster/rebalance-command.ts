@@ -1,0 +1,77 @@
+/** Implements `ringmq cluster rebalance`. */
+import { formatBytes, parseSize } from '../../base/text/units.ts'
+import { type RebalancePlan, Rebalancer, replicasMax } from '../../client/admin/rebalancer.ts'
+import type { ClientFlags, Session } from '../client-session.ts'
+import { commandLine } from '../command-line.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printResult } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { planAsText, progressLines } from './cluster-view.ts'
+import { waitUntilNone } from './wait.ts'
+
+export interface RebalanceFlags extends ClientFlags {
+  readonly execute?: boolean
+  readonly dryRun?: boolean
+  readonly cancel?: boolean
+  readonly replicas?: string
+  readonly throttle?: string
+  readonly wait?: boolean
+  readonly waitTimeout: string
+}
+
+export async function rebalance ({ cluster, config }: Session, flags: RebalanceFlags): Promise<void> {
+  const { replicas, bytesPerSecond } = parse(flags)
+  const rebalancer = await Rebalancer.open(cluster)
+  if (flags.cancel === true) {
+    const cancelled = await rebalancer.cancel()
+    if (flags.json === true) return console.log(JSON.stringify({ cancelled }))
+    return printResult(flags, cancelled === 0 ? 'no rebalance is running' : `cancelled ${plural(cancelled, 'move')}`)
+  }
+  const executed = flags.execute === true && flags.dryRun !== true
+  const plan = await rebalancer.plan(replicas)
+  if (executed) await rebalancer.execute(plan, bytesPerSecond)
+  const progress = await rebalancer.progress()
+  console.log(
+    flags.json === true
+      ? JSON.stringify({ executed, ...plan })
+      : [...planLines(plan, progress.left > 0), ...progressLines(progress)].join('\n')
+  )
+  if (!executed && plan.moves.length + plan.surplusVoters > 0) {
+    printResult(flags, 'nothing has changed; to run this plan, repeat the command with --execute')
+  }
+  if (progress.left === 0) return
+  if (flags.wait !== true) return printResult(flags, `to follow it, see ${commandLine('cluster status', config)}`)
+  const options = { ...flags, timeoutMs: cluster.timeoutMs, targetFlags: config.targetFlags }
+  await waitUntilNone(async () => (await rebalancer.progress()).left, options, progress.total)
+  printResult(flags, 'the rebalance has ended')
+}
+
+function planLines ({ moves, bytes, surplusVoters, absentBrokers }: RebalancePlan, isRunning: boolean): string[] {
+  return [
+    ...moves.length === 0
+      ? [isRunning ? 'no further partition needs to move' : 'no partition needs to move']
+      : [`the plan changes ${plural(moves.length, 'partition')} and copies ${formatBytes(bytes)}`, planAsText(moves)],
+    ...surplusVoters === 0 ? [] : [`the metadata group gives up ${plural(surplusVoters, 'surplus voter')}`],
+    ...absentBrokers.map(id => `broker ${id} is down, and neither gets nor loses replicas`)
+  ]
+}
+
+function parse (flags: RebalanceFlags): { replicas: number | undefined, bytesPerSecond: number | undefined } {
+  const invalid = (flag: 'replicas' | 'throttle', allowed: string): CliError =>
+    new CliError(`--${flag}: ${JSON.stringify(flags[flag])} is not allowed; allowed: ${allowed}`, exitCode.usage)
+  if (flags.cancel === true && (flags.execute ?? flags.dryRun ?? flags.replicas ?? flags.throttle) !== undefined) {
+    throw new CliError('--cancel excludes --execute, --dry-run, --replicas and --throttle', exitCode.usage)
+  }
+  if (flags.throttle !== undefined && flags.execute !== true) {
+    throw new CliError('--throttle needs --execute, also to change the rate of a running rebalance', exitCode.usage)
+  }
+  const replicas = flags.replicas === undefined ? undefined : Number(flags.replicas)
+  if (replicas !== undefined && !(Number.isInteger(replicas) && replicas >= 1 && replicas <= replicasMax)) {
+    throw invalid('replicas', `a whole number from 1 to ${replicasMax}`)
+  }
+  const bytesPerSecond = parseSize(flags.throttle)
+  if (flags.throttle !== undefined && !Number.isSafeInteger(bytesPerSecond)) {
+    throw invalid('throttle', 'bytes per second, such as 50MB, or 0 for no limit')
+  }
+  return { replicas, bytesPerSecond }
+}

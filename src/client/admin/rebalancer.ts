@@ -1,0 +1,262 @@
+/**
+ * Plans rebalances, additions and drains, and hands the moves to the controller, which paces them. The client does the
+ * planning, because it can collect the partitions' sizes, and can compute for a second without holding up a broker.
+ */
+import { rebalanceLevel } from '../../base/versions.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { PlanBroker, PlanInput } from '../../domain/placement/layout.ts'
+import { placeEvenly, placeMissing, placeOn, type Plan } from '../../domain/placement/planner.ts'
+import { placementRisks, type PlacementRisks } from '../../domain/placement/risks.ts'
+import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
+import { optionsProblem, requireObject, type Size, sizeBytes } from '../arguments.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+import { invalidArgument } from '../errors/error.ts'
+import { type BrokerStatus, ClusterAdmin, type ClusterStatus, movesAtOnce, type Placed } from './cluster-admin.ts'
+
+/** The options of `admin.rebalance`. */
+export interface RebalanceOptions {
+  /** Starts the moves. By default the call only returns the plan. */
+  readonly execute?: boolean | undefined
+  /** Gives this many replicas, from 1 to 7, to the partitions that have fewer. No partition loses one. */
+  readonly replicas?: number | undefined
+  /** The bytes per second that a broker may send or receive for moves, such as `'50MB'`. 0 removes the limit. */
+  readonly throttle?: Size | undefined
+}
+
+/** The change of one partition in a plan. */
+export interface PartitionMove {
+  readonly topic: string
+  readonly partition: number
+  /** The brokers that hold the partition before the move. */
+  readonly from: readonly number[]
+  /** The brokers that hold it afterwards, with the preferred leader first. */
+  readonly to: readonly number[]
+  /** The bytes to copy. It is 0 if only the preferred leader changes, or if no broker has reported the size. */
+  readonly bytes: number
+}
+
+/** The result of `admin.rebalance`. */
+export interface RebalancePlan {
+  /** The moves in addition to those of a rebalance that is running. */
+  readonly moves: readonly PartitionMove[]
+  /** The bytes that all these moves copy. */
+  readonly bytes: number
+  /** The number of brokers that stop voting on the metadata, because more vote than `controller_voters` asks for. */
+  readonly surplusVoters: number
+  /** The brokers that are down. They neither get nor lose replicas. */
+  readonly absentBrokers: readonly number[]
+}
+
+/** The progress of a rebalance. All numbers are 0 if none is running. */
+export interface RebalanceProgress {
+  /** The number of moves that the rebalance has had in all. */
+  readonly total: number
+  /** The number of moves that are waiting or running. */
+  readonly left: number
+  /** The throttle, or 0 if there is none. */
+  readonly bytesPerSecond: number
+}
+
+/** The result of `admin.getPlacement`. */
+export interface PlacementStatus extends PlacementRisks {
+  readonly rebalance: RebalanceProgress
+}
+
+export const replicasMax = 7
+
+const idle = { total: 0, left: 0, bytesPerSecond: 0, surplusVoters: 0, moves: [] }
+const keyOf = ({ topic, partition }: Pick<Placed, 'topic' | 'partition'>): string => `${topic}/${partition}`
+const stateOf = ({ draining, fenced, leaving }: BrokerStatus): PlanBroker['state'] =>
+  draining ? 'draining' : fenced || leaving ? 'absent' : 'live'
+
+export class Rebalancer {
+  readonly #cluster: Cluster
+  readonly #admin: ClusterAdmin
+  readonly #status: ClusterStatus
+
+  constructor (cluster: Cluster, status: ClusterStatus) {
+    this.#cluster = cluster
+    this.#admin = new ClusterAdmin(cluster)
+    this.#status = status
+  }
+
+  static async open (cluster: Cluster): Promise<Rebalancer> {
+    return new Rebalancer(cluster, await new ClusterAdmin(cluster).status())
+  }
+
+  /** Whether the controller keeps a plan. Older brokers close the connection when they are asked for one. */
+  get #isPaced (): boolean {
+    return this.#status.featureLevel >= rebalanceLevel
+  }
+
+  async placement (placed?: readonly Placed[]): Promise<PlacementStatus> {
+    const { brokers, voters } = this.#status
+    const risks = placementRisks(
+      brokers.map(({ nodeId, rack, draining }) => ({ id: nodeId, rack, isDraining: draining })),
+      voters.map(({ nodeId }) => nodeId),
+      placed ?? await this.#placed()
+    )
+    return { ...risks, rebalance: await this.progress() }
+  }
+
+  async progress (): Promise<RebalanceProgress> {
+    const { total, left, bytesPerSecond } = await this.#ask({})
+    return { total, left, bytesPerSecond }
+  }
+
+  /** @throws BrokerError  INVALID_REPLICATION_FACTOR if fewer than `replicas` brokers are up */
+  async plan (replicas = 0): Promise<RebalancePlan> {
+    const { brokers } = this.#status
+    const { length } = brokers.filter(broker => stateOf(broker) === 'live')
+    if (replicas > length) {
+      throw new BrokerError(
+        ErrorCode.INVALID_REPLICATION_FACTOR,
+        `${replicas} replicas need as many brokers that are up and not draining, and the cluster has ${length}`
+      )
+    }
+    const { placed, surplusVoters } = await this.#afterRunningPlan()
+    const moves = await this.#moves(placeEvenly, placed, stateOf, replicas)
+    return {
+      moves,
+      bytes: moves.reduce((sum, { bytes }) => sum + bytes, 0),
+      surplusVoters,
+      absentBrokers: brokers.filter(broker => stateOf(broker) === 'absent').map(({ nodeId }) => nodeId)
+    }
+  }
+
+  async planAddition (id: number): Promise<PartitionMove[]> {
+    const { placed } = await this.#afterRunningPlan()
+    return await this.#moves(input => placeOn(id, input), placed, one => one.nodeId === id ? 'live' : stateOf(one))
+  }
+
+  /** @throws BrokerError  INVALID_REPLICA_ASSIGNMENT if all other brokers have a replica of some partition already */
+  async planDrain (id: number): Promise<PartitionMove[]> {
+    const placed = await this.#placed()
+    const others = this.#status.brokers.filter(broker => broker.nodeId !== id && stateOf(broker) === 'live')
+    const stuck = placed.find(({ replicas }) =>
+      replicas.includes(id) && others.every(({ nodeId }) => replicas.includes(nodeId))
+    )
+    if (stuck !== undefined) {
+      throw new BrokerError(
+        ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+        `${keyOf(stuck)} has replicas on brokers ${stuck.replicas.join(', ')}, ` +
+          'and no other broker is left to take one; add one first'
+      )
+    }
+    const moves = await this.#moves(placeMissing, placed, one => one.nodeId === id ? 'draining' : stateOf(one))
+    return moves.filter(({ from }) => from.includes(id))
+  }
+
+  /** @throws BrokerError  UNSUPPORTED_VERSION until all brokers are upgraded */
+  async execute ({ moves }: RebalancePlan, bytesPerSecond = -1): Promise<void> {
+    if (!this.#isPaced) {
+      const message = `a rebalance needs feature level ${rebalanceLevel}: upgrade all brokers`
+      throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, message)
+    }
+    await this.#ask({ limitsVoters: true, bytesPerSecond })
+    await this.start(moves, bytesPerSecond)
+  }
+
+  /** Adds moves to the controller's plan. In a cluster with older brokers, they all start at once. */
+  async start (planned: readonly PartitionMove[], bytesPerSecond = -1): Promise<void> {
+    const moves = planned.map(({ topic, partition, to }) => ({ topic, partition, replicas: to }))
+    if (!this.#isPaced) return await this.#admin.reassign(moves)
+    for (let at = 0; at < moves.length; at += movesAtOnce) {
+      await this.#ask({ moves: moves.slice(at, at + movesAtOnce), bytesPerSecond })
+    }
+  }
+
+  /** Returns the number of moves that were left. */
+  async cancel (): Promise<number> {
+    return (await this.#ask({ cancels: true })).left
+  }
+
+  /** Counts those of these moves that are waiting or running. */
+  async countOpen (moves: ReadonlyArray<Pick<Placed, 'topic' | 'partition'>>): Promise<number> {
+    const open = new Set([...(await this.#ask({ listsMoves: true })).moves, ...await this.#admin.moving()].map(keyOf))
+    return moves.filter(move => open.has(keyOf(move))).length
+  }
+
+  async #ask (request: Parameters<ClusterAdmin['rebalance']>[0]) {
+    return this.#isPaced ? await this.#admin.rebalance(request) : idle
+  }
+
+  async #placed (): Promise<Placed[]> {
+    return await this.#admin.placed(await this.#admin.moving())
+  }
+
+  /** Returns where the partitions will be once the controller's plan is done, so that a new plan builds on it. */
+  async #afterRunningPlan (): Promise<{ placed: Placed[], surplusVoters: number }> {
+    const { moves, surplusVoters } = await this.#ask({ listsMoves: true })
+    const targets = new Map(moves.map(move => [keyOf(move), move.replicas]))
+    const placed = (await this.#placed()).map(one => ({ ...one, replicas: targets.get(keyOf(one)) ?? one.replicas }))
+    return { placed, surplusVoters }
+  }
+
+  async #moves (
+    place: (input: PlanInput) => Plan,
+    placed: readonly Placed[],
+    state: typeof stateOf,
+    wanted = 0
+  ): Promise<PartitionMove[]> {
+    const sizes = await this.#sizes()
+    const partitions = placed.map(one => ({
+      ...one,
+      bytes: sizes.get(keyOf(one)) ?? 0,
+      wanted: one.internal ? 0 : wanted
+    }))
+    const held = new Map<number, number>()
+    for (const { replicas, bytes } of partitions) for (const id of replicas) held.set(id, (held.get(id) ?? 0) + bytes)
+    const topics = [...Map.groupBy(partitions, ({ topic }) => topic).values()]
+    const targets = place({
+      brokers: this.#status.brokers.map(broker => {
+        return { id: broker.nodeId, rack: broker.rack, state: state(broker), bytes: held.get(broker.nodeId) ?? 0 }
+      }),
+      topics: topics.map(partitions => ({ partitions }))
+    }).flat()
+    return topics.flat().flatMap(({ topic, partition, replicas: from, bytes }, index) => {
+      const to = targets[index]!
+      const copies = to.filter(id => !from.includes(id)).length
+      return to === from ? [] : [{ topic, partition, from, to, bytes: copies * bytes }]
+    })
+  }
+
+  /** Returns the size of each partition's largest replica. */
+  async #sizes (): Promise<Map<string, number>> {
+    const sizes = new Map<string, number>()
+    // Sizes only break ties, so a broker that has just failed must not prevent a plan, least of all its own drain.
+    await Promise.allSettled(
+      this.#status.brokers.filter(({ fenced }) => !fenced).map(async ({ nodeId }) => {
+        const { results } = await (await this.#cluster.to(nodeId)).request(describeLogDirs, 4, { topics: null })
+        for (const { name: topic, partitions } of results.flatMap(({ topics }) => topics)) {
+          for (const { index: partition, partitionSize } of partitions) {
+            const key = keyOf({ topic, partition })
+            sizes.set(key, Math.max(sizes.get(key) ?? 0, partitionSize))
+          }
+        }
+      })
+    )
+    return sizes
+  }
+}
+
+/** Implements `admin.rebalance`. */
+export async function rebalance (cluster: Cluster, options: RebalanceOptions): Promise<RebalancePlan> {
+  requireObject('options', options, '{ execute: true }')
+  const problem = optionsProblem(options, ['execute', 'replicas', 'throttle'])
+  if (problem !== undefined) throw problem
+  const { execute = false, replicas, throttle } = options
+  if (typeof execute !== 'boolean') throw invalidArgument('execute', execute, 'true or false')
+  if (replicas !== undefined && !(Number.isInteger(replicas) && replicas >= 1 && replicas <= replicasMax)) {
+    throw invalidArgument('replicas', replicas, `a whole number from 1 to ${replicasMax}`)
+  }
+  const bytesPerSecond = sizeBytes(throttle)
+  if (throttle !== undefined && !(bytesPerSecond! >= 0)) {
+    throw invalidArgument('throttle', throttle, "bytes per second, such as '50MB', or 0 for no limit")
+  }
+  const rebalancer = await Rebalancer.open(cluster)
+  const plan = await rebalancer.plan(replicas)
+  if (execute) await rebalancer.execute(plan, bytesPerSecond)
+  return plan
+}

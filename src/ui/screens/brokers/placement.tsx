@@ -1,0 +1,88 @@
+/** What the loss of one rack or broker would stop, and the rebalance that repairs it. */
+import type { VNode } from 'preact'
+import { Action, onCluster, Opener } from '../../components/action.tsx'
+import { Notice } from '../../components/basics.tsx'
+import { Input, numberOf, Row, type Values } from '../../components/fields.tsx'
+import { api } from '../../state/api.ts'
+import { usePolled } from '../../state/polling.ts'
+import { bytes, count, plural } from '../../text/format.ts'
+import { PlannedMoves } from './broker-actions.tsx'
+
+const namesMax = 10
+const mib = 2 ** 20
+
+const listed = (names: readonly string[]): string =>
+  names.slice(0, namesMax).join(', ') + (names.length > namesMax ? ` and ${count(names.length - namesMax)} more` : '')
+
+export function Placement (): VNode | null {
+  const { data } = usePolled(api('GET /cluster/placement'))
+  if (data === undefined) return null
+  const { exposedPartitions: exposed, exposedVoters: voters, unreplicatedTopics: topics, rebalance } = data
+  const cancel = <Action
+    title='Cancel the rebalance'
+    submit='Cancel rebalance'
+    needs={onCluster('Alter')}
+    call={() => api('DELETE /cluster/rebalance')}
+    done={() => 'The rebalance is cancelled.'}>
+    <p>Partitions that have moved stay where they are. The others stay on the brokers that had them before.</p>
+  </Action>
+  return <>
+    {rebalance !== null && rebalance.left > 0 &&
+      <Notice tone='info' title='A rebalance is running.' action={<Opener dialog={cancel}>Cancel rebalance</Opener>}>
+        It has {count(rebalance.left)} of {plural(rebalance.total, 'move')} left
+        {rebalance.bytesPerSecond > 0 && `, at up to ${bytes(rebalance.bytesPerSecond)} per second`}.
+      </Notice>}
+    {voters !== null && <Notice tone='warning' title={`The loss of rack ${voters.rack} would leave no controller.`}>
+      It has the voters {voters.brokers.join(', ')}. They are spread once all brokers are up.
+    </Notice>}
+    {exposed.length > 0 &&
+      <Notice tone='warning' title={`The loss of one rack would stop ${plural(exposed.length, 'partition')}.`}>
+        Rebalance to spread {listed(exposed.map(({ topic, partition, rack }) => `${topic}/${partition} (${rack})`))}.
+      </Notice>}
+    {topics.length > 0 && <Notice
+      tone='warning'
+      title={`${plural(topics.length, 'topic')} with only one replica.`}
+      action={<Opener dialog={<Rebalance replicas={3} />}>Add replicas</Opener>}>
+      The loss of one disk would lose messages of {listed(topics)}.
+    </Notice>}
+  </>
+}
+
+export function Rebalance ({ replicas }: { replicas?: number }): VNode {
+  const bodyOf = ({ replicas, throttle }: Values) => ({
+    replicas: numberOf(replicas),
+    throttle: throttle === undefined ? undefined : Math.ceil(Number(throttle) * mib)
+  })
+  return <Action
+    title='Rebalance the cluster'
+    submit='Rebalance'
+    needs={onCluster('Alter')}
+    call={values => api('POST /cluster/rebalance', { body: bodyOf(values) })}
+    preview={values => api('POST /cluster/rebalance', { body: { replicas: numberOf(values.replicas), dryRun: true } })}
+    showPreview={({ moves, surplusVoters, absentBrokers }) =>
+      <>
+        {surplusVoters > 0 && <p>The metadata gives up {plural(surplusVoters, 'surplus voter')}.</p>}
+        {absentBrokers.length > 0 && <p>Brokers that are down keep their replicas: {absentBrokers.join(', ')}.</p>}
+        <PlannedMoves moves={moves} />
+      </>}
+    done={({ moves }) => `${plural(moves.length, 'partition')} will move.`}>
+    <p>Each topic is spread evenly over the racks and brokers. Clients keep working meanwhile.</p>
+    <Row>
+      <Input
+        name='replicas'
+        label='Replicas'
+        hint='For partitions that have fewer.'
+        type='number'
+        min={1}
+        max={7}
+        initial={replicas} />
+      <Input
+        name='throttle'
+        label='Throttle'
+        hint='MiB per second and broker; 0 for none.'
+        type='number'
+        min={0}
+        step='any' />
+    </Row>
+  </Action>
+}
