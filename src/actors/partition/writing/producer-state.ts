@@ -143,7 +143,7 @@ export class ProducerState {
   forgottenAt = -1
 
   /**
-   * @param producersMax  the maximum number of producers; beyond it, the least recently active one is evicted
+   * @param producersMax  the maximum number of producers; beyond it, the least recently active ones are evicted
    * @param isOpen        returns whether a producer has an open transaction; such a producer is never expired or
    *   evicted
    */
@@ -390,16 +390,16 @@ export class ProducerState {
     }
   }
 
-  /** Evicts the least recently active producer. The linear scan runs only when the limit on producers is reached. */
+  /** Evicts the least recently active tenth of the producers, so that many new ones share the cost of the search. */
   #forgetOldest (): void {
-    let oldest: number | undefined
-    let timestamp = Infinity
-    for (const [id, producer] of this.#producers) {
-      if (producer.lastTimestamp < timestamp && !this.#isOpen(id)) {
-        timestamp = producer.lastTimestamp
-        oldest = id
-      }
-    }
-    if (oldest !== undefined) this.#forget(oldest)
+    const [ids, timestamps]: [number[], number[]] = [[], []]
+    this.#producers.forEach(({ lastTimestamp }, id) => {
+      if (this.#isOpen(id)) return
+      ids.push(id)
+      timestamps.push(lastTimestamp)
+    })
+    // Equal timestamps go by id, because the order of the map may differ between replicas.
+    const byAge = ids.map((_, at) => at).sort((a, b) => timestamps[a]! - timestamps[b]! || ids[a]! - ids[b]!)
+    for (const at of byAge.slice(0, Math.ceil(this.#producersMax / 10))) this.#forget(ids[at]!)
   }
 }
