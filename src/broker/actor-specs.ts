@@ -111,6 +111,8 @@ export interface ReactorInit {
   readonly amnesia: boolean
   /** Whether the last run ended without a clean stop, for any reason. */
   readonly wasUnclean?: boolean
+  /** Whether the process runs nothing but this broker. */
+  readonly ownsProcess?: boolean
   /** The local socket to the web console's process; undefined if no listener serves the console. */
   readonly consoleSocket?: LocalSocket | undefined
   /** The contents of the files in `security.dir`, if any. This is the only field that changes at run time. */

@@ -6,6 +6,7 @@
  *  threads spawned -> modules loaded --+
  * ```
  */
+import { awaitPartitions } from './main/await-partitions.ts'
 import { shownSettings } from '../config/shown-settings.ts'
 import type { NodeFlags } from '../base/node-flags.ts'
 import { brokerConfig, type BrokerConfig } from '../config/config.ts'
@@ -172,7 +173,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   if (isLow && !inMemory) {
     log.logger.warn(
       { max },
-      `the broker may open only ${max} files and connections, and a partition needs up to three; ` +
+      `the broker may open only ${max} files and connections, and each partition needs one; ` +
         'raise the limit (ulimit -n, LimitNOFILE)'
     )
   }
@@ -214,6 +215,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...reactorInit(sizing, words, logging, found),
     consoleSocket,
     choosesReplicas: !isGiven('defaultReplicationFactor'),
+    ownsProcess: hooks.ownsProcess === true,
     shownSettings: shownSettings(config, hooks.sources, sizing.defaults),
     securityFiles: (await securityFiles).current
   }))
@@ -263,6 +265,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       await runtime.close()
       throw error
     }
+    const opening = await awaitPartitions(metricRows(words), hooks.signal)
+    if (opening > 0) log.logger.warn({ count: opening }, 'some partitions are still opening; the others are served')
     const firstThread = new MetricRow(words, 1)
     const servesJobs = metricRows(words).some(row => row.at(metrics.jobListeners) > 0)
     const bound = listeners.filter(({ isOptional }) => servesJobs || !isOptional).map(boundListener)

@@ -2,7 +2,11 @@
  * The program of one reactor thread: the services that its actors share (disk, append memory, readers, logger), and the
  * factory for each kind of actor. Only this file and broker.ts see all layers.
  */
-import type { BrokerLeft } from '../actors/controller/messages.ts'
+import { limitGarbage } from '../runtime/threads/start-garbage.ts'
+import { Openings } from './partitions/openings.ts'
+import { stoppedBeforeStart } from '../runtime/actors/actor-lifecycle.ts'
+import { isInternal } from '../domain/internal-topics.ts'
+import { type BrokerLeft, noNode } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { GroupsInMemory } from '../actors/groups/groups-in-memory.ts'
 import { groupCodecs } from '../actors/groups/codec.ts'
@@ -70,6 +74,8 @@ const creditBytesMax = 8 * 1024 * 1024
 const unsentBytesMax = 16 * 1024 * 1024
 /** A file that is not read any more is closed after one or two such periods. */
 const closeUnusedEveryS = 15
+/** With this many on a thread, partitions make up a good part of its heap. */
+const manyPartitions = 200
 const listenPollMs = 5
 /** A start that waits longer than this logs what it is waiting for. */
 const logWaitMs = 1000
@@ -133,6 +139,7 @@ class Reactor {
   readonly #bulk: BulkWatch
   readonly #diskWatch: DiskWatch
   readonly #stalledReads = new StalledReads()
+  readonly #openings = new Openings()
   readonly #partitions: PartitionFactory
   /** Returns the sum of a metric over all threads. */
   readonly #total: (metric: Metric, index?: number) => number
@@ -185,6 +192,7 @@ class Reactor {
       disk,
       offload: askMain && (async request => await askMain({ kind: 'scan-segment', request } satisfies MainRequest)),
       share: () => this.#metrics.at(metrics.logBytes) / Math.max(1, this.#total(metrics.logBytes)),
+      wallMs: () => clock.wallMs(),
       every: ports.every,
       logger: this.#logger,
       onDamage: () => this.#metrics.add(metrics.damagedSegments)
@@ -222,6 +230,7 @@ class Reactor {
       turn: () => context.system.turn,
       writeCacheBytes: Math.floor(config.performanceWriteCacheBytes / threads),
       journals: this.#journals,
+      spares: descriptors?.spares,
       scans: this.#scans,
       cleaner: this.#cleaners.cleaner,
       metrics: this.#metrics,
@@ -283,7 +292,13 @@ class Reactor {
       this.#load.measure(load, this.#kafka?.connections.moves?.guests ?? 0)
       this.#metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
       if (!this.#draining) this.#balancer.measure(load.utilization, this.#load.shouldShed)
-      if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
+      if (seconds % closeUnusedEveryS === 0) {
+        this.#reader.closeUnused()
+        this.#ports.descriptors?.spares.closeUnused()
+      }
+      this.#openings.tick()
+      this.#logs.trimCache()
+      if (this.#partitions.count >= manyPartitions && this.#context.init.ownsProcess === true) limitGarbage()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#journals?.tick()
       this.#bulk.tick()
@@ -297,8 +312,7 @@ class Reactor {
       this.#leaders.writeLost()
       // Only thread 0 logs the leaderless partitions, because all threads have the same metadata.
       if (++seconds % leaderlessEveryS === 0 && this.#context.thread === 0 && !this.#draining) {
-        // `#pages` is created with the network actor, which does not exist until the slowest thread has started.
-        if (this.#pages !== undefined) this.#leaders.writeLeaderless(this.#pages.ownPartitions().leaderless)
+        this.#logLeaderless()
       }
     })
     return {
@@ -312,9 +326,13 @@ class Reactor {
           await (await this.#ports.openPeers())(this.#parts, listen, context.self, this.#acceptDelegated),
         groups: async () => (this.#groups = (await this.#ports.controlActors()).openGroups(this.#parts)),
         wheel: async () => (this.#wheel = this.#makeWheel()),
-        partition: async (spec: PartitionSpec, { self, fresh, mustRecover }: ActorContext) => {
+        partition: async (spec: PartitionSpec, { self, fresh, isStopped, mustRecover }: ActorContext) => {
           if (!fresh || this.#context.init.wasUnclean === true) mustRecover()
-          return await this.#partitions.make(self, spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
+          // Clients are waiting for a partition that has run before, and for those of groups, transactions and jobs.
+          return await this.#openings.run(!fresh || isInternal(spec), async () => {
+            if (isStopped()) throw new Error(stoppedBeforeStart)
+            return await this.#partitions.make(self, spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
+          })
         }
       },
       onEvent: event => {
@@ -344,6 +362,14 @@ class Reactor {
         await this.#ports.log.close()
       }
     }
+  }
+
+  #logLeaderless (): void {
+    // `#pages` is created with the network actor, which does not exist until the slowest thread has started.
+    if (this.#pages === undefined) return
+    const count = Math.max(0, this.#pages.ownPartitions().leaderless - this.#total(metrics.openingPartitions))
+    const isClustered = this.#context.init.raftAddress !== undefined
+    this.#leaders.writeLeaderless(count, isClustered && this.#gateway!.metadata.cluster.controller === noNode)
   }
 
   #makeWheel (): TimingWheelActor {

@@ -289,7 +289,7 @@ export const settings = {
     'metrics.group_partitions',
     10_000,
     integer(0, 50_000),
-    'Maximum number of committed offsets with consumer lag metrics; further groups are left out. 0: none'
+    'Maximum number of committed offsets with consumer lag metrics; further groups have only sums. 0: none'
   ),
 
   httpConsole: setting(

@@ -7,7 +7,7 @@
  * ```
  */
 import { crc32c } from '../base/encoding/crc32c.ts'
-import { type Disk, type DiskFile, isMissing } from './disk.ts'
+import { briefly, type Disk, type DiskFile, isMissing } from './disk.ts'
 import { dirname } from 'node:path'
 
 const magic = 0x524d5166
@@ -55,7 +55,7 @@ export function isFailedRead (error: unknown): boolean {
 export async function readWhole (disk: Disk, path: string, bytesMin = 0): Promise<Uint8Array<ArrayBuffer> | undefined> {
   let file
   try {
-    file = await disk.open(path, 'read')
+    file = await disk.open(path, 'read', briefly)
   } catch (error) {
     if (isMissing(error)) return undefined
     throw error
@@ -75,7 +75,7 @@ export async function readWhole (disk: Disk, path: string, bytesMin = 0): Promis
 export async function replaceWhole (disk: Disk, path: string, parts: readonly Uint8Array[]): Promise<void> {
   const fresh = `${path}.new`
   await disk.remove(fresh)
-  const file = await disk.open(fresh, 'write')
+  const file = await disk.open(fresh, 'write', briefly)
   try {
     await writeAt(file, parts, 0, true)
   } catch (error) {

@@ -9,6 +9,7 @@
  * all lower ones are in use, and the broker does not have to count them.
  */
 import fs from 'node:fs'
+import { SpareFiles } from './spare-files.ts'
 
 const keptMax = 1024
 /** The recommended minimum for the open file limit. A broker with a lower limit may reach it in ordinary use. */
@@ -21,22 +22,28 @@ export class Descriptors {
   readonly kept: number
   /** The number of descriptors that even existing partitions must leave free for HTTP, other brokers and shutdown. */
   readonly keptLast: number
+  /** The descriptors that the partitions of this thread may hold beyond the one that each needs. */
+  readonly spares: SpareFiles
+  /** How many files this thread may have open for a moment, such as a snapshot while it is written. */
+  readonly briefMax: number
 
-  constructor (max: number) {
+  constructor (max: number, threads = 1) {
+    this.spares = new SpareFiles(Math.floor(max / 16 / threads))
+    this.briefMax = Math.min(32, Math.ceil(max / 32 / threads))
     this.max = max
     this.kept = Math.min(keptMax, Math.floor(max / 4))
     this.keptLast = this.kept >> 2
   }
 
   /** Reads the limit of this process. Node raises the soft limit to the hard limit when it starts. */
-  static ofProcess (): Descriptors {
+  static ofProcess (threads = 1): Descriptors {
     let limits = ''
     try {
       limits = fs.readFileSync('/proc/self/limits', 'utf8')
     } catch {
       // Only Linux has /proc/self/limits. On other systems the limit counts as infinite.
     }
-    return new Descriptors(Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity))
+    return new Descriptors(Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity), threads)
   }
 
   /** Returns an error message if this file descriptor is in the reserve: the last `kept` numbers below the limit. */

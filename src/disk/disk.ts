@@ -10,6 +10,7 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 import { type Cohort, OpenOperations } from './open-operations.ts'
+import type { SpareHolder } from './spare-files.ts'
 import { assert } from '../base/assert.ts'
 import { realTimers } from '../base/host/real-timers.ts'
 import { KeptFiles, whenFree } from './busy-paths.ts'
@@ -65,9 +66,16 @@ export interface OpenOptions {
    * long as the file system accepts the alignment of each write's memory, position and length.
    */
   readonly isDirect?: boolean
+  /**
+   * For a file that is closed again after a few operations. Only a few of these are open at a time, so that thousands
+   * of logs cannot use up the descriptors together. Until it is closed, its user must open no other, and sync no folder.
+   */
+  readonly isBrief?: boolean
   /** For a file that stays open between reads: called when it must be closed soon. See {@link KeptFiles}. */
   readonly onWanted?: () => void
 }
+
+export const briefly: OpenOptions = { isBrief: true }
 
 export interface Disk {
   /**
@@ -267,7 +275,7 @@ class ReadJob implements IoJob {
   }
 }
 
-class RealFile implements DiskFile, IoJob {
+class RealFile implements DiskFile, IoJob, SpareHolder {
   readonly path: string
   readonly fd: number
   readonly quotas: Quotas
@@ -275,10 +283,11 @@ class RealFile implements DiskFile, IoJob {
   /** A second descriptor, opened with O_DSYNC, so that a write and its sync take one thread pool task, not two. */
   #syncFd = -1
   /**
-   * Whether a synced write is a plain write followed by fdatasync, instead of an O_DSYNC write. It is if descriptors
-   * are scarce, and where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
+   * Whether the current synced write is a plain write followed by fdatasync, instead of an O_DSYNC write. It is if
+   * descriptors are scarce, and where O_DSYNC is missing (Windows) or does not flush the disk's cache (macOS).
    */
-  #syncsSeparately = !isLinux
+  #syncsSeparately = false
+  #mayOpenSyncFd: boolean
   #isDirect: boolean
   #inFlight = 0
   #whenIdle: (() => void) | undefined
@@ -291,8 +300,16 @@ class RealFile implements DiskFile, IoJob {
   #done: DiskDone | undefined
   #closed: Promise<void> | undefined
   onClose: (() => void) | undefined
+  onClosed: (() => void) | undefined
 
-  constructor (path: string, fd: number, quotas: Quotas, descriptors: Descriptors, isDirect: boolean) {
+  constructor (
+    path: string,
+    fd: number,
+    quotas: Quotas,
+    descriptors: Descriptors,
+    { isDirect = false, isBrief = false }
+  ) {
+    this.#mayOpenSyncFd = isLinux && !isBrief
     this.#isDirect = isDirect
     this.path = path
     this.fd = fd
@@ -325,6 +342,7 @@ class RealFile implements DiskFile, IoJob {
     this.#written = 0
     this.#left = lengthOf(parts)
     this.#sync = sync
+    this.#syncsSeparately = !(sync && this.#mayOpenSyncFd && (this.#isDirect || this.#descriptors.spares.use(this)))
     this.#done = done
     this.#inFlight++
     this.quotas.syncs.run(this)
@@ -349,9 +367,18 @@ class RealFile implements DiskFile, IoJob {
     if (error === null && this.#descriptors.shortageAt(fd) === undefined) this.#syncFd = fd
     else {
       this.#syncsSeparately = true
+      this.#mayOpenSyncFd = false
       if (error === null) return fs.close(fd, () => this.start())
     }
     this.start()
+  }
+
+  closeSpare (): boolean {
+    if (this.#done !== undefined) return false
+    // Every write through this descriptor has reported its own outcome, so closing it has nothing to report.
+    if (this.#syncFd >= 0) fs.close(this.#syncFd, () => {})
+    this.#syncFd = -1
+    return true
   }
 
   readonly #onWritten = (error: NodeJS.ErrnoException | null, written: number): void => {
@@ -437,12 +464,13 @@ class RealFile implements DiskFile, IoJob {
    * Closes the file only once, however often it is called, because its descriptor numbers may be reused by other files.
    */
   close (): Promise<void> {
-    this.#closed ??= this.#close()
+    this.#closed ??= this.#close().finally(this.onClosed)
     return this.#closed
   }
 
   async #close (): Promise<void> {
     this.onClose?.()
+    this.#descriptors.spares.release(this)
     if (this.#inFlight > 0) {
       await new Promise<void>(resolve => {
         this.#whenIdle = resolve
@@ -462,6 +490,7 @@ export class RealDisk implements Disk {
   readonly operations = new OpenOperations()
   readonly #quotas: Quotas
   readonly #descriptors: Descriptors
+  readonly #briefFiles: IoQuota
   readonly #modes: typeof privateModes
   readonly #allowsDirect: boolean
 
@@ -471,6 +500,7 @@ export class RealDisk implements Disk {
     descriptors = new Descriptors(Infinity),
     { isPrivate = false, allowsDirect = false } = {}
   ) {
+    this.#briefFiles = new IoQuota(descriptors.briefMax)
     this.#allowsDirect = allowsDirect
     this.#modes = isPrivate ? privateModes : usualModes
     this.#descriptors = descriptors
@@ -485,15 +515,27 @@ export class RealDisk implements Disk {
   async open (path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile> {
     const flags = mode === 'read' ? fs.constants.O_RDONLY : fs.constants.O_RDWR | fs.constants.O_CREAT
     const isDirect = this.#allowsDirect && options?.isDirect === true
-    const onClose = options?.onWanted && await keptFiles.keep(path, options.onWanted)
+    const isBrief = options?.isBrief === true
+    const onClose = isBrief
+      ? await this.#admitBrief()
+      : options?.onWanted && await keptFiles.keep(path, options.onWanted)
     try {
-      const file = new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors, isDirect)
-      file.onClose = onClose
+      const file = new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors, {
+        isDirect,
+        isBrief
+      })
+      if (isBrief) file.onClosed = onClose
+      else file.onClose = onClose
       return file
     } catch (error) {
       onClose?.()
       throw error
     }
+  }
+
+  /** Waits until one more file may be opened briefly. Returns the function to call when it is closed. */
+  #admitBrief (): Promise<() => void> {
+    return new Promise(resolve => this.#briefFiles.run({ start: () => resolve(() => this.#briefFiles.release()) }))
   }
 
   async makeFolder (path: string): Promise<void> {
@@ -520,6 +562,7 @@ export class RealDisk implements Disk {
   }
 
   async syncFolder (path: string): Promise<void> {
+    const release = await this.#admitBrief()
     await ifFoldersSync(async () => {
       const fd = await this.#open(path, fs.constants.O_RDONLY)
       try {
@@ -527,7 +570,7 @@ export class RealDisk implements Disk {
       } finally {
         await this.#rest<void>(done => fs.close(fd, error => done(error ?? null, undefined)))
       }
-    })
+    }).finally(release)
   }
 
   async list (path: string): Promise<string[]> {

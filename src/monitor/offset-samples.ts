@@ -9,6 +9,8 @@ export interface GroupOffsets {
   readonly idleMs: number
   readonly topics: ReadonlyArray<{
     readonly topic: string
+    /** The sums of the partitions that are not listed. */
+    readonly rest?: { readonly count: number, readonly lag: number, readonly progress: number }
     /** `lag` and `end` are undefined if the partition's leader did not respond. */
     readonly partitions: ReadonlyArray<
       {
@@ -72,9 +74,10 @@ export class GroupWatch {
     for (const { groupId, members, idleMs, topics } of groups) {
       const committed = new Map<string, readonly [number, number]>()
       let [lag, ageMs] = [0, 0]
-      for (const { topic, partitions } of topics) {
+      for (const { topic, partitions, rest } of topics) {
+        lag += rest?.lag ?? 0
         const progress = partitions.reduce((sum, { committed, finished = 0 }) => sum + committed + finished, 0)
-        committed.set(topic, [progress, partitions.length])
+        committed.set(topic, [progress + (rest?.progress ?? 0), partitions.length + (rest?.count ?? 0)])
         for (const { index, lag: own = NaN, end = NaN, finished = 0 } of partitions) {
           lag += own
           if (own > 0) ageMs = Math.max(ageMs, ends.get(topic)![index]!.ageMs(end - own - finished, nowMs))

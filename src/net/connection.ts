@@ -25,7 +25,7 @@ import type { WriteJoiner } from './write-joiner.ts'
  * The largest buffer that is allocated for a request before all of it has arrived. A request with several full batches
  * fits, so it need not be copied to a larger buffer.
  */
-const claimBytesMax = 8 * 1024 * 1024
+const claimBytesMax = 16 * 1024 * 1024
 
 /**
  * A partial frame holds memory that other connections may be waiting for. It gets a grace period of a minute, because a

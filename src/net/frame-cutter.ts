@@ -10,10 +10,11 @@
  *                                                          v
  *         --read-----------------------------> [ partial frame ........... ]  from the frame pool
  * ```
- * When the pool is exhausted, the connection waits with a copy of the bytes received so far, at most one read. It holds
- * no pool memory meanwhile, so waiting connections cannot deadlock each other.
+ * When the pool is exhausted, the connection waits with a copy of the bytes received so far. It holds no pool memory
+ * meanwhile, so waiting connections cannot deadlock each other. The copy is small, except for frames above
+ * `claimBytesMax`, which therefore take turns.
  */
-import type { FrameMemory, FrameWaiter } from './frame-pool.ts'
+import type { FrameMemory, FramePool, FrameWaiter } from './frame-pool.ts'
 
 const lengthBytes = 4
 /**
@@ -23,6 +24,8 @@ const lengthBytes = 4
 const stubBytes = 512
 /** A frame's buffer is at most this many times the bytes received so far, so a false length wastes little memory. */
 const advanceFactorMax = 32
+/** Once this much of a frame has arrived, its length is believed. No smaller part gets a buffer only to outgrow it. */
+const believedBytes = 256 * 1024
 
 /**
  * The owner's verdict on a frame. After `later`, the cutter keeps the frame and all following bytes until
@@ -75,6 +78,9 @@ export class FrameCutter implements FrameWaiter {
   #stalledAt = 0
   /** Holds a partial frame until the buffer pool has memory for it. The socket is not read in the meantime. */
   #unpooled: Uint8Array | undefined
+  /** The pool whose turn for a very large frame this connection has or awaits; see {@link FramePool.turns}. */
+  #turns: FramePool | undefined
+  #turn: Uint8Array | undefined
   #ended = false
 
   constructor ({ shared, pool, owner, frameBytesMin, frameBytesMax, claimBytesMax }: CutterOptions) {
@@ -124,6 +130,7 @@ export class FrameCutter implements FrameWaiter {
    */
   take (count: number, buffer: Uint8Array): boolean {
     if (this.#ended) return false
+    if (this.#turn !== undefined && this.#filled + count >= this.#frameBytes) this.#endTurn()
     const assembly = this.#assembly
     this.#assembly = undefined
     if (assembly === undefined) {
@@ -164,6 +171,14 @@ export class FrameCutter implements FrameWaiter {
     const assembly = this.#assembly
     this.#assembly = undefined
     if (assembly !== undefined) this.#release(assembly)
+    this.#endTurn()
+  }
+
+  #endTurn (): void {
+    const [turns, turn] = [this.#turns, this.#turn]
+    this.#turns = this.#turn = undefined
+    if (turn === undefined) turns?.leave(this)
+    else turns!.release(turn)
   }
 
   memoryFree (): void {
@@ -230,13 +245,20 @@ export class FrameCutter implements FrameWaiter {
       this.#assembly = bytes
       return
     }
+    if (wanted > believedBytes && frameBytes > Math.max(kept, this.claimBytesMax) && this.claimBytesMax > 0) {
+      this.#turns ??= this.#pool.turns
+      this.#turn ??= this.#turns.acquire(1)
+      if (this.#turn === undefined) return this.#wait(this.#turns, 1, bytes.subarray(start, end))
+    }
     const assembly = wanted <= stubBytes && !this.#stalled ? new Uint8Array(stubBytes) : this.#pool.acquire(wanted)
-    if (assembly !== undefined) {
-      assembly.set(bytes.subarray(start, end))
-      this.#assembly = assembly
-    } else if (this.#pool.wait(this, wanted, kept)) {
-      this.#unpooled = bytes.slice(start, end)
-    } else {
+    if (assembly === undefined) return this.#wait(this.#pool, wanted, bytes.subarray(start, end))
+    assembly.set(bytes.subarray(start, end))
+    this.#assembly = assembly
+  }
+
+  #wait (pool: FrameMemory, wantedBytes: number, kept: Uint8Array): void {
+    if (pool.wait(this, wantedBytes, kept.length)) this.#unpooled = kept.slice()
+    else {
       this.#ended = true
       this.#owner.starved()
     }
@@ -245,8 +267,14 @@ export class FrameCutter implements FrameWaiter {
   /** Returns the size of the buffer for a frame of which `kept` bytes have arrived. */
   #wantedBytes (kept: number, frameBytes: number): number {
     if (kept < stubBytes || this.claimBytesMax === 0) return kept + 1
-    const advance = Math.min(this.claimBytesMax, kept * advanceFactorMax)
-    return Math.max(kept + 1, Math.min(frameBytes, Math.max(advance, kept * 2)))
+    const isBelieved = kept >= believedBytes
+    if (frameBytes <= this.claimBytesMax && (isBelieved || frameBytes <= kept * advanceFactorMax)) {
+      return Math.max(kept + 1, frameBytes)
+    }
+    const advance = isBelieved
+      ? Math.max(this.claimBytesMax / 2, kept * 2)
+      : Math.min(believedBytes, kept * advanceFactorMax)
+    return Math.max(kept + 1, Math.min(frameBytes, advance))
   }
 
   #release (assembly: Uint8Array): void {

@@ -4,7 +4,7 @@
  *
  * The pool is bounded: when `bytesMax` is lent out, further connections wait until a buffer is returned. Meanwhile they
  * keep the bytes that they have already received, up to another `bytesMax` in total. In addition, one request that
- * alone exceeds `bytesMax` may wait.
+ * has received more than a MiB, or more than `bytesMax`, may wait.
  *
  * A share is a sub-pool with a lower limit and its own queue, so connections that exhaust it delay no others.
  */
@@ -21,6 +21,7 @@ const idleBytesMaxDefault = 16 * 1024 * 1024
  * next, so that small requests cannot starve a large one.
  */
 const passesMax = 1000
+const oversizedBytes = 1024 * 1024
 
 export interface FrameWaiter {
   /** Called when the pool can lend a buffer of the size that this waiter asked for. */
@@ -37,13 +38,13 @@ interface Kept {
   readonly bytesMax: number
   bytes: number
   /**
-   * One waiting connection may already have received more than `bytesMax` of its request. It is recorded here and left
+   * One waiting connection may already have received much of a large request. It is recorded here and left
    * out of `bytes`, because it alone would use up the limit of all connections.
    */
   oversized: FrameWaiter | undefined
 }
 
-export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave'>
+export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave' | 'turns'>
 
 export class FramePool {
   readonly #bytesMax: number
@@ -53,6 +54,7 @@ export class FramePool {
   readonly #waits = new Map<FrameWaiter, Wait>()
   /** The parent pool that supplies the buffers, if this is a sub-pool created by {@link share}. */
   #whole: FramePool | undefined
+  #turns: FramePool | undefined
   #kept: Kept
   #idleBytes = 0
   #lentBytes = 0
@@ -74,6 +76,17 @@ export class FramePool {
     share.#whole = this
     share.#kept = this.#kept
     return share
+  }
+
+  /**
+   * A pool that lends one small buffer, which stands for the turn to receive a very large frame. Such a frame may have
+   * to wait for memory when much of it has arrived, and several of them could not all keep their bytes meanwhile.
+   */
+  get turns (): FramePool {
+    if (this.#whole !== undefined) return this.#whole.turns
+    this.#turns ??= new FramePool(classBytesMin)
+    this.#turns.#kept = this.#kept
+    return this.#turns
   }
 
   get lentBytes (): number {
@@ -150,7 +163,7 @@ export class FramePool {
   wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number): boolean {
     if (this.#whole !== undefined && this.#mayLend(wantedBytes)) return this.#whole.wait(waiter, wantedBytes, keptBytes)
     const kept = this.#kept
-    const isOversized = keptBytes > kept.bytesMax && kept.oversized === undefined
+    const isOversized = keptBytes > Math.min(kept.bytesMax, oversizedBytes) && kept.oversized === undefined
     const counted = isOversized ? 0 : keptBytes
     if (kept.bytes + counted > kept.bytesMax) return false
     assert(!this.#waits.has(waiter), 'a connection waits for one request at a time')

@@ -7,7 +7,7 @@
  */
 import { dirname } from 'node:path'
 import type { Effect, Message } from '../base/effect.ts'
-import type { Disk } from '../disk/disk.ts'
+import { briefly, type Disk } from '../disk/disk.ts'
 
 export type AmnesiaNote = 'surely' | 'maybe'
 
@@ -57,7 +57,7 @@ export class AmnesiaNotes {
   }
 
   async #create (path: string): Promise<void> {
-    const file = await this.#disk.open(path, 'write')
+    const file = await this.#disk.open(path, 'write', briefly)
     await file.close()
     await this.#disk.syncFolder(dirname(this.#directory))
   }

@@ -8,7 +8,7 @@ t.test('what nobody holds is collected, at once', async t => {
   const before = getHeapStatistics().used_heap_size
   t.equal(held.length, 200_000)
   held = []
-  collectStartGarbage()
+  collectStartGarbage(Infinity)
   t.ok(getHeapStatistics().used_heap_size < before - 2_000_000)
 })
 

@@ -531,6 +531,8 @@ export class Controller implements Actor<ControllerMessage> {
       case 'fitness-report':
         this.#fitness.receive(from, body)
         break
+      case 'capacity-report':
+        return this.#options.capacities?.learn(from, body)
       case 'hand-over':
         this.#handOver(body)
         break
@@ -593,6 +595,7 @@ export class Controller implements Actor<ControllerMessage> {
     else this.#present.delete(member)
     const nodeId = this.#state.nodeOf(member)
     if (nodeId !== undefined && !this.#state.isRetired(member)) this.#active?.link(nodeId, up)
+    if (up && this.#options.capacities !== undefined) this.#send(member, this.#options.capacities.report())
     if (up) this.#gossip.sendAllTo(member, this.#out)
     else this.#forwards.lost(member, this.#out)
     if (up && member === this.#leader) this.#report()
@@ -638,7 +641,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   #learn (report: LeaderReport): boolean {
     if (!this.#leaders.learn(report)) return false
-    this.#publisher.topic(report.topicId, this.#out)
+    this.#publisher.partitions(report.topicId, [report.partition], this.#out)
     this.#replicas.tellInSync(report.topicId, report.partition, this.#out)
     this.#active?.leaderChanged(report.topicId, report.partition, this.#out)
     return true
@@ -646,7 +649,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   #placed (message: PartitionsPlaced): void {
     this.#replicas.placed(message, this.#out)
-    this.#publisher.topic(message.topicId, this.#out)
+    this.#publisher.partitions(message.topicId, message.partitions, this.#out)
   }
 
   // ---- end of turn and timers
@@ -670,6 +673,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#fitness.tick()
     const cause = this.#fitness.causeOf(this.#options.member)
     this.#shutdownHandover.resign(cause, this.#out, this.#now)
+    this.#options.capacities?.tick(this.#others(), (to, report) => this.#send(to, report))
     this.#gossip.refresh(this.#out)
     if (this.#lag.check()) this.#publisher.cluster(this.#out)
     this.#spareIds.tick(this.#out, this.#now)

@@ -36,7 +36,7 @@ export function topicImage (topic: TopicState, sources: ImageSources): TopicImag
   }
 }
 
-function partitionImage (
+export function partitionImage (
   topic: TopicState,
   partition: number,
   assignment: Assignment,

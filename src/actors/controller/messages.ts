@@ -619,6 +619,8 @@ export interface MetadataReplaced extends Message {
 export interface MetadataChanged extends Message {
   readonly kind: 'metadata-changed'
   readonly topics: readonly TopicImage[]
+  /** The changed partitions, with their indexes, of large topics that are otherwise unchanged. */
+  readonly partitions?: ReadonlyArray<readonly [TopicId, ReadonlyArray<readonly [number, PartitionImage]>]>
   readonly deleted: readonly TopicId[]
   /** The new cluster image, or null if it is unchanged. */
   readonly cluster: ClusterImage | null

@@ -1,4 +1,5 @@
 /** The options of a controller. */
+import type { Capacities } from './active/capacities.ts'
 import type { DiskHealth } from './fitness/messages.ts'
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
@@ -94,6 +95,8 @@ export interface ControllerOptions {
   readonly partitionsMax: number
   /** Returns why this broker cannot open this many more partitions, or undefined if it can. */
   readonly shortageFor?: (partitions: number) => string | undefined
+  /** Undefined if the limits of the process are unknown, as in a simulation. */
+  readonly capacities?: Capacities | undefined
   readonly timing: ControllerTiming
   /** Returns the size of all partitions on this broker, which the active controller uses to place new ones. */
   readonly usedBytes: () => number

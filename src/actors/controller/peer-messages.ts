@@ -67,7 +67,17 @@ export interface TakeOverRequest extends Message {
   >
 }
 
+/** Says how many replicas the sender has files and memory for. */
+export interface CapacityReport extends Message {
+  readonly kind: 'capacity-report'
+  readonly replicasMax: number
+  /** What sets that number, and how to raise it, as parts of an error message. */
+  readonly limit: string
+  readonly remedy: string
+}
+
 export type BetweenMessage =
+  CapacityReport |
   Forward |
   ForwardReply |
   LeadersAnnounced |

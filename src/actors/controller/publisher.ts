@@ -4,7 +4,7 @@
  */
 import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import { topicImage, type ImageSources } from './image.ts'
+import { partitionImage, topicImage, type ImageSources } from './image.ts'
 import type {
   ClusterImage,
   MetadataChanged,
@@ -14,6 +14,9 @@ import type {
   TopicImage
 } from './messages.ts'
 import type { SecurityFeed } from './security-feed.ts'
+
+/** A topic with up to this many partitions is always sent whole. */
+const wholePartitionsMax = 32
 
 export interface PublisherOptions {
   readonly gateways: readonly ActorId[]
@@ -25,6 +28,7 @@ export interface PublisherOptions {
 export class Publisher {
   readonly #options: PublisherOptions
   readonly #changed = new Set<TopicId>()
+  readonly #changedPartitions = new Map<TopicId, Set<number>>()
   #deleted: TopicId[] = []
   #clusterChanged = false
   #begun = false
@@ -64,8 +68,19 @@ export class Publisher {
     out.turnEnd()
   }
 
+  /** Notes that these partitions have a new leader or actor, which does not concern the rest of their topic. */
+  partitions (id: TopicId, partitions: readonly number[], out: Outbox): void {
+    const count = this.#options.sources.state.topics.get(id)?.partitions.length ?? 0
+    if (count <= wholePartitionsMax) return this.topic(id, out)
+    const changed = this.#changedPartitions.get(id) ?? new Set()
+    for (const partition of partitions) if (partition < count) changed.add(partition)
+    this.#changedPartitions.set(id, changed)
+    out.turnEnd()
+  }
+
   deleted (id: TopicId, out: Outbox): void {
     this.#changed.delete(id)
+    this.#changedPartitions.delete(id)
     this.#deleted.push(id)
     out.turnEnd()
   }
@@ -77,14 +92,16 @@ export class Publisher {
 
   /** Sends the pending metadata changes to the network actors, and returns the ids of the changed topics. */
   publish (out: Outbox): TopicId[] {
-    const ids = [...this.#changed]
+    for (const id of this.#changed) this.#changedPartitions.delete(id)
+    const ids = [...this.#changed, ...this.#changedPartitions.keys()]
     const security = this.#options.security.take()
     if (ids.length === 0 && this.#deleted.length === 0 && !this.#clusterChanged && security === undefined) return ids
     if (this.#begun) {
       const { cluster, gateways } = this.#options
       const message: MetadataChanged = {
         kind: 'metadata-changed',
-        topics: this.#images(ids),
+        topics: this.#images(this.#changed),
+        ...this.#changedPartitions.size > 0 && { partitions: this.#partitionImages() },
         deleted: this.#deleted,
         cluster: this.#clusterChanged ? cluster() : null,
         ...security === undefined ? {} : { security }
@@ -97,6 +114,7 @@ export class Publisher {
 
   #forgetChanges (): void {
     this.#changed.clear()
+    this.#changedPartitions.clear()
     this.#deleted = []
     this.#clusterChanged = false
   }
@@ -109,6 +127,17 @@ export class Publisher {
       if (topic !== undefined) images.push(topicImage(topic, sources))
     }
     return images
+  }
+
+  #partitionImages (): NonNullable<MetadataChanged['partitions']> {
+    const { sources } = this.#options
+    return Array.from(this.#changedPartitions, ([id, indexes]) => {
+      const topic = sources.state.topics.get(id)!
+      return [
+        id,
+        Array.from(indexes, index => [index, partitionImage(topic, index, topic.partitions[index]!, sources)])
+      ]
+    })
   }
 
   #respond ({ replyTo, correlation }: SubscribeMetadata, out: Outbox): void {

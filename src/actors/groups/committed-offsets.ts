@@ -55,12 +55,6 @@ export class CommittedOffsets {
     return this.#topics.keys()
   }
 
-  get partitionCount (): number {
-    let count = 0
-    for (const { rows } of this.#topics.values()) count += rows.length / width
-    return count
-  }
-
   /** Returns the size of the metadata committed for a partition, or undefined if the partition has no offset. */
   metadataBytes (id: TopicId, partition: number): number | undefined {
     const topic = this.#topics.get(id)

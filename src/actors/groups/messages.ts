@@ -243,15 +243,11 @@ export interface OffsetsDeleted extends Reply {
  */
 export interface ListCommitted extends Request {
   readonly kind: 'list-committed'
-  /** The maximum number of partition offsets in the reply. A group that would exceed it is omitted. */
-  readonly partitionsMax: number
 }
 
 export interface CommittedListed extends Reply {
   readonly kind: 'committed-listed'
   readonly groups: readonly CommittedGroup[]
-  /** The number of groups that were left out because the reply would have exceeded `partitionsMax`. */
-  readonly omitted: number
 }
 
 export interface CommittedGroup {

@@ -109,26 +109,19 @@ export class OffsetRequests {
     return ErrorCode.NONE
   }
 
-  list ({ replyTo, correlation, partitionsMax }: ListCommitted, wallMs: number, out: Outbox): void {
+  list ({ replyTo, correlation }: ListCommitted, wallMs: number, out: Outbox): void {
     const { shares, settings } = this.#table
     const groups: CommittedGroup[] = []
-    let remaining = partitionsMax
-    let omitted = 0
     for (const [groupId, group] of this.#table.groups) {
       const { offsets, at, type, memberCount: members } = group
       if (offsets.isEmpty) continue
-      const { partitionCount } = offsets
-      if (partitionCount > remaining) omitted++
-      else {
-        remaining -= partitionCount
-        const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
-        const progress = type === 'share'
-          ? { topics: shares.progress(groupId, offsets), isOrdered: settings.of(groupId).share.isOrdered }
-          : { topics: offsets.list() }
-        groups.push({ groupId, members, idleMs, subscribed: group.topicsRead(), ...progress })
-      }
+      const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
+      const progress = type === 'share'
+        ? { topics: shares.progress(groupId, offsets), isOrdered: settings.of(groupId).share.isOrdered }
+        : { topics: offsets.list() }
+      groups.push({ groupId, members, idleMs, subscribed: group.topicsRead(), ...progress })
     }
-    out.tell(replyTo, { kind: 'committed-listed', correlation, groups, omitted } as GroupReply)
+    out.tell(replyTo, { kind: 'committed-listed', correlation, groups } as GroupReply)
   }
 
   /** @param isInUse  whether a member subscribes to the topic with that name */

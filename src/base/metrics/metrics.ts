@@ -237,6 +237,7 @@ export const metrics = {
     'Bytes of record batches that followers on this broker received from leaders',
     { perThread: true }
   ),
+  openingPartitions: gauge('opening_partitions', 'Partitions that this broker is opening or creating'),
   leaderPartitions: gauge('leader_partitions', 'Partitions that this broker leads'),
   leaderlessReplicas: gauge('leaderless_replicas', 'Replicas on this broker without a known leader'),
   stalledPartitions: gauge(

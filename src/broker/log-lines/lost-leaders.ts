@@ -3,7 +3,6 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
 
 const namesMax = 10
-const advice = `after a start or a new topic, they may still be opening; otherwise, ${lostMajorityAdvice}`
 
 export class LostLeaders {
   readonly #logger: Logger
@@ -35,13 +34,18 @@ export class LostLeaders {
   /**
    * Logs how many partitions of this broker have no leader, if that number has changed. It warns only if the previous
    * call found some too, because a new partition is briefly leaderless during its first election.
+   * @param lacksMajority  whether the broker is in a cluster and knows no active controller
    */
-  writeLeaderless (count: number): void {
+  writeLeaderless (count: number, lacksMajority = false): void {
     const wereAllLed = this.#wereAllLed
     this.#wereAllLed = count === 0
     if (wereAllLed || count === this.#leaderless) return
-    if (count > 0) this.#logger.warn({ count, advice }, 'partitions of this broker have no leader')
-    else this.#logger.info({}, 'all partitions of this broker have a leader')
+    if (count > 0) {
+      this.#logger.warn(
+        { count, ...lacksMajority && { advice: lostMajorityAdvice } },
+        'partitions of this broker have no leader'
+      )
+    } else this.#logger.info({}, 'all partitions of this broker have a leader')
     this.#leaderless = count
   }
 }

@@ -13,8 +13,8 @@ const mib = 2 ** 20
 /** The default thread count assumes this much memory per thread, and the same again for the rest of the process. */
 const allowanceBytes = 128 * mib
 /** What the process and each of its threads need under load, without caches and state. */
-const processBytes = 112 * mib
-const threadBytes = 48 * mib
+export const processBytes = 112 * mib
+export const threadBytes = 48 * mib
 /** The smallest cache sizes per thread at which one thread can carry the broker's whole load without slowing down. */
 const threadWriteCacheBytes = 4 * mib
 const threadReadCacheBytes = 16 * mib

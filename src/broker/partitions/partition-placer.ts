@@ -31,7 +31,7 @@ function familyOf ({ topicId, voters }: PartitionSpec): string {
 export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'later'>, logger: Logger, files: {
   exists(topicId: TopicId, partition: PartitionIndex): Promise<boolean>
   remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>
-}): PartitionPlacer {
+}, countOpening = (_change: number): void => {}): PartitionPlacer {
   const exists = async (topicId: TopicId, partition: PartitionIndex): Promise<boolean> =>
     await files.exists(topicId, partition).catch(() => false)
   const stop = async (topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void> => {
@@ -61,6 +61,7 @@ export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'lat
           reason: String(error)
         })
       }
+      countOpening(-started.size - failed.size)
       started.clear()
       failed.clear()
     }
@@ -81,6 +82,7 @@ export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'lat
   })
   return {
     place: (topicId, wanted) => effect(async post => {
+      countOpening(wanted.length)
       const partitions: PartitionSpec[] = []
       const absent: PartitionIndex[] = []
       for (const spec of wanted) {
@@ -90,6 +92,7 @@ export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'lat
       if (absent.length > 0) {
         post<PlacementFailed>({ kind: 'placement-failed', topicId, partitions: absent, reason: 'there is no log yet' })
       }
+      countOpening(-absent.length)
       await start(topicId, partitions, post)
     }),
     stop: (topicId, partitions) => effect(async post => {

@@ -3,6 +3,7 @@
  * cleaner and boot id.
  */
 import { join } from 'node:path'
+import type { SpareFiles } from '../../disk/spare-files.ts'
 import { metadataTopicId } from '../../actors/controller/options.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -34,6 +35,7 @@ export interface ReactorLogsOptions {
   readonly writeCacheBytes: number
   /** Journal files that let several logs share one fsync. Undefined for an in-memory broker, where syncing is free. */
   readonly journals: ThreadJournals | undefined
+  readonly spares?: SpareFiles | undefined
   readonly scans: Scans
   readonly cleaner: Cleaner
   readonly metrics: MetricRow
@@ -74,6 +76,7 @@ export class ReactorLogs {
       directory: this.directory(topicId, partition),
       disk,
       pool: this.#pool,
+      spares: this.#options.spares,
       clock,
       config,
       bootId,
@@ -118,6 +121,11 @@ export class ReactorLogs {
     }
   }
 
+  /** Shrinks the write cache to its configured size, which writes to many partitions at once can exceed. */
+  trimCache (): void {
+    this.#pool.trim()
+  }
+
   /** Returns a partition's folder. It avoids `path.join`, which would cost more than the rest of a fetch from disk. */
   directory (topicId: string, partition: number): string {
     return `${this.topicsDirectory}/${topicId}-${partition}`
@@ -156,7 +164,9 @@ export class ReactorLogs {
     const held = new Map<string, number[]>()
     for (const name of await this.#options.disk.list(this.topicsDirectory)) {
       const [, topicId, partition] = /^([0-9a-f]{32})-(\d+)$/.exec(name) ?? []
-      if (topicId !== undefined) held.set(topicId, [...held.get(topicId) ?? [], Number(partition)])
+      if (topicId === undefined) continue
+      if (!held.has(topicId)) held.set(topicId, [])
+      held.get(topicId)!.push(Number(partition))
     }
     return held
   }

@@ -1,5 +1,9 @@
 /** Creates the actors that a broker has only once. Threads other than theirs never load this code. */
 import { join } from 'node:path'
+import { metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
+import { capacityOf } from '../main/capacity.ts'
+import { Capacities } from '../../actors/controller/active/capacities.ts'
 import type { DiskHealth } from '../../actors/controller/fitness/messages.ts'
 import { Controller } from '../../actors/controller/controller.ts'
 import type { BrokerRegistration } from '../../actors/controller/messages.ts'
@@ -94,6 +98,8 @@ export async function openController (
       reportRejection(error.message, true)
       throw new Unstartable(error.message)
     })
+  const { descriptors } = ports
+  const rows = metricRows(init.metrics)
   return new Controller({
     replica: replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes }),
     entries,
@@ -104,7 +110,13 @@ export async function openController (
       ),
       overhead: config.raftCompactionOverhead
     },
-    placer: partitionPlacer(context.placer, context.system.scheduler, logger, logs),
+    placer: partitionPlacer(
+      context.placer,
+      context.system.scheduler,
+      logger,
+      logs,
+      change => rows[1 + thread]!.add(metrics.openingPartitions, change)
+    ),
     groups: groupsId(threads),
     gateways: ofThreads(index => index as ActorId),
     peers: raftAddress === undefined
@@ -145,9 +157,11 @@ export async function openController (
     defaultReplicas: init.choosesReplicas === true ? undefined : config.defaultReplicationFactor,
     controllerVoters: config.controllerVoters,
     partitionsMax,
-    // Checks that there are enough file descriptors for new partitions. In a cluster, enough for one partition will do,
-    // because the rest may be placed on other brokers.
-    shortageFor: partitions => ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
+    shortageFor: partitions => descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
+    capacities: descriptors && new Capacities(membership.member, () => {
+      const connections = rows.reduce((sum, row) => sum + row.at(metrics.connections), 0)
+      return capacityOf({ ...init, descriptors, connections, heapBytes: heapBytesMax() })
+    }),
     timing: timingFor(config.brokerSessionMs),
     usedBytes,
     disk,

@@ -101,7 +101,7 @@ export function nodePorts (
   clock: Clock = systemClock
 ): ReactorPorts {
   const { config } = init
-  const descriptors = Descriptors.ofProcess()
+  const descriptors = Descriptors.ofProcess(threads)
   const log = openLog(init.logger, { node: config.nodeId, thread }, false)
   const row = new MetricRow(init.metrics, 1 + thread)
   const securityFiles = new SecurityFiles(init.securityFiles)

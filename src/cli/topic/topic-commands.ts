@@ -1,4 +1,6 @@
 /** Implements `topic create`, `alter`, `list`, `describe` and `delete`. */
+import { CliError, exitCode } from '../failure.ts'
+import { RingMQError } from '../../client/errors/error.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { hasCleanupPolicy, topicSettings } from '../../config/topic-config.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
@@ -34,6 +36,14 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags): 
   // Without --partitions, create one partition whatever the broker's default is, because scripts may rely on all
   // messages being in order. The broker's default is only mentioned in a note below.
   await suggesting(settings, settingNames, () => cluster.createTopic(topic, config.partitions, replicas, settings))
+    .catch((error: unknown) => {
+      if (!(error instanceof RingMQError) || !['TIMEOUT', 'REQUEST_TIMED_OUT'].includes(error.code)) throw error
+      throw new CliError(
+        `topic ${topic} was not ready within ${cluster.timeoutMs} ms (${error.message}); it may exist and still be ` +
+          `opening its partitions; check with: ${commandLine(`topic describe ${topic}`, config)}`,
+        exitCode.timedOut
+      )
+    })
   const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
   const shape = `${plural(config.partitions, 'partition')}, ${copies}`
   printResult(flags, `created topic ${topic}: ${shape}`, { topic, created: true })

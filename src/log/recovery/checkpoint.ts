@@ -20,6 +20,7 @@
  * leave stale data there, so the fields from 128 on are valid only if both sequence fields match.
  */
 import { join } from 'node:path'
+import type { SpareFiles, SpareHolder } from '../../disk/spare-files.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
@@ -77,14 +78,17 @@ export function bootHash (bootId: string | undefined): number {
   return bootId === undefined ? 0 : crc32c(new TextEncoder().encode(bootId))
 }
 
-export class Checkpoint {
+export class Checkpoint implements SpareHolder {
   readonly #disk: Disk
   readonly #directory: string
   readonly #boot: number
+  readonly #spares: SpareFiles | undefined
   #sequence: number
+  #isWriting = false
   #file: DiskFile | undefined
 
-  constructor (disk: Disk, directory: string, boot: number, sequence: number) {
+  constructor (disk: Disk, directory: string, boot: number, sequence: number, spares?: SpareFiles) {
+    this.#spares = spares
     this.#disk = disk
     this.#directory = directory
     this.#boot = boot
@@ -130,17 +134,33 @@ export class Checkpoint {
     // The first save creates the whole file atomically, which gives it its disk block. Later saves overwrite one of its
     // two slots in place, so a failed sync can be repaired simply by writing again.
     if (this.#sequence === 0) await replaceWhole(this.#disk, path, [new Uint8Array(slotBytes), bytes])
-    else {
-      const file = this.#file ??= await this.#disk.open(path, 'write')
-      const write = (): Promise<void> => writeAt(file, [bytes], (sequence % 2) * slotBytes, false)
-      await write()
-      // Retry once, because the sync's error may stem from the kernel's failure to write a much earlier checkpoint.
-      if (sync) await syncFile(file).catch(() => write().then(() => syncFile(file)))
-    }
+    else await this.#overwrite(path, bytes, (sequence % 2) * slotBytes, sync)
     this.#sequence = sequence
   }
 
+  async #overwrite (path: string, bytes: Uint8Array, position: number, sync: boolean): Promise<void> {
+    const isBrief = this.#spares?.use(this) === false
+    this.#isWriting = true
+    try {
+      const file = this.#file ??= await this.#disk.open(path, 'write', { isBrief })
+      const write = (): Promise<void> => writeAt(file, [bytes], position, false)
+      await write()
+      // Retry once, because the sync's error may stem from the kernel's failure to write a much earlier checkpoint.
+      if (sync) await syncFile(file).catch(() => write().then(() => syncFile(file)))
+    } finally {
+      this.#isWriting = false
+      if (isBrief) await this.close()
+    }
+  }
+
+  closeSpare (): boolean {
+    // A failure to close can concern only a checkpoint that was not synced, and nothing relies on those.
+    if (!this.#isWriting) this.close().catch(() => {})
+    return !this.#isWriting
+  }
+
   async close (): Promise<void> {
+    this.#spares?.release(this)
     const file = this.#file
     this.#file = undefined
     await file?.close()

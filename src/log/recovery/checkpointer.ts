@@ -1,4 +1,5 @@
 /** Writes a log's checkpoints and its leader epoch file, one at a time and in the order that recovery relies on. */
+import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Offset } from '../../base/ids.ts'
 import { Checkpoint, type CheckpointState } from './checkpoint.ts'
 import { readChecked, writeChecked } from '../../disk/checked-file.ts'
@@ -25,10 +26,10 @@ export class Checkpointer {
   /** The last state that was written. */
   saved: CheckpointState | undefined
 
-  constructor (disk: Disk, directory: string, boot: number, sequence: number) {
+  constructor (disk: Disk, directory: string, boot: number, sequence: number, spares?: SpareFiles) {
     this.#disk = disk
     this.#directory = directory
-    this.#checkpoint = new Checkpoint(disk, directory, boot, sequence)
+    this.#checkpoint = new Checkpoint(disk, directory, boot, sequence, spares)
   }
 
   /**

@@ -1,4 +1,5 @@
 /** Opens a log's folder: recovers the files, syncs any unsynced data, and replays the log to its owner. */
+import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { BlockPool } from '../writing/block-pool.ts'
 import { bootHash } from './checkpoint.ts'
@@ -26,6 +27,8 @@ export interface LogOptions {
   readonly directory: string
   readonly disk: Disk
   readonly pool: BlockPool
+  /** Decides whether the checkpoint's file stays open between writes. Without it, the file always does. */
+  readonly spares?: SpareFiles | undefined
   readonly clock: Clock
   readonly config: LogConfig
   /** An id that changes with each reboot or remount. Without it, unsynced data is scanned at every start. */
@@ -107,7 +110,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered)
-  const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0)
+  const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares)
   const files = new LogFiles(
     directory,
     disk,

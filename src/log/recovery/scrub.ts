@@ -26,13 +26,19 @@ export class Scrubber {
     return this.#segment?.isReplaced === true
   }
 
+  /** Continues with the segment that lies this many bytes into the log. */
+  seek (log: Log, bytes: number): void {
+    this.#segment = undefined
+    this.#base = log.segments.find(({ size }) => (bytes -= size) < 0)?.base ?? -1 as Offset
+  }
+
   /**
    * Returns the next range to scan, or undefined once all closed segments are checked. The following call starts over.
    */
   next (log: Log): ScanRequest | undefined {
-    const closed = log.segments.slice(0, -1)
-    const segment = closed.find(one => one.base >= this.#base)
-    if (segment === undefined) {
+    const segment = log.segments.find(one => one.base >= this.#base)
+    // A segment is closed only once all its batches are written.
+    if (segment === undefined || segment === log.segments.at(-1) || segment.writtenSize < segment.size) {
       this.#base = -1 as Offset
       return undefined
     }

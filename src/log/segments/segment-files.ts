@@ -6,7 +6,7 @@ import type { Offset } from '../../base/ids.ts'
 import { baseOffsetOf, nextOffsetOf } from '../../record/record-batch.ts'
 import type { FoundCheckpoint } from '../recovery/checkpoint.ts'
 import { readAt, readWhole, replaceWhole, syncFile, writeAt } from '../../disk/checked-file.ts'
-import type { Disk, DiskFile } from '../../disk/disk.ts'
+import { briefly, type Disk, type DiskFile } from '../../disk/disk.ts'
 import { offsetEntryBytes, OffsetIndex, segmentSpanMax } from './offset-index.ts'
 import { walkBatches } from '../recovery/scan.ts'
 import { type Segment, segmentPath } from './segment.ts'
@@ -86,7 +86,7 @@ export async function appendIndexes (disk: Disk, directory: string, segment: Seg
   const from = segment.indexSaved
   const entries = { index: segment.index!.encode(from), timeindex: segment.timeIndex!.encode(from) }
   for (const [kind, entryBytes] of [['timeindex', timeEntryBytes], ['index', offsetEntryBytes]] as const) {
-    const file = await disk.open(segmentPath(directory, segment.base, kind), 'write')
+    const file = await disk.open(segmentPath(directory, segment.base, kind), 'write', briefly)
     try {
       await writeAt(file, [entries[kind].subarray(0, (count - from) * entryBytes)], from * entryBytes, false)
     } finally {
@@ -148,7 +148,7 @@ export async function findBatch (
 
 /** Durably truncates a file that is not open. */
 export async function cutFile (disk: Disk, path: string, size: number): Promise<void> {
-  const file = await disk.open(path, 'write')
+  const file = await disk.open(path, 'write', briefly)
   try {
     await file.truncate(size)
     await syncFile(file)

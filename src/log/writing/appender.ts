@@ -110,7 +110,7 @@ export class Appender implements BlockHolder {
     const bytes = batch.length
     let freeBytes = block === undefined || block.segmentBase !== segmentBase ? 0 : block.bytes.length - block.used
     if (freeBytes < bytes && (freeBytes < batchHeaderBytes || bytes <= this.#pool.blockBytes >> 2)) {
-      block = this.#addBlock(segmentBase, position)
+      block = this.#addBlock(segmentBase, position, this.#unwritten === undefined ? bytes : undefined)
       freeBytes = block.bytes.length
     } else if (block!.retired) this.#pool.pin(block!)
     const at = block!.used
@@ -378,8 +378,8 @@ export class Appender implements BlockHolder {
     this.#blocks--
   }
 
-  #addBlock (segmentBase: Offset, position: number): Block {
-    const block = this.#pool.take(this)
+  #addBlock (segmentBase: Offset, position: number, neededBytes?: number): Block {
+    const block = this.#pool.take(this, neededBytes)
     block.segmentBase = segmentBase
     block.position = position
     if (this.#last === undefined) this.#first = block

@@ -14,6 +14,9 @@
  */
 import { assert } from '../../base/assert.ts'
 
+/** The smallest block that is allocated beyond the pool's limit. */
+const extraBytesMin = 2048
+
 export interface BlockHolder {
   /** Called when the pool reclaims the holder's oldest block. The holder must drop its references to it. */
   blockLost(block: Block): void
@@ -86,12 +89,17 @@ export class BlockPool {
     return this.#blocks * this.blockBytes
   }
 
-  /** Returns an empty block, even if the pool is at its limit. The holder keeps it at least until it is written out. */
-  take (holder: BlockHolder): Block {
+  /**
+   * Returns an empty block, even if the pool is at its limit. The holder keeps it at least until it is written out.
+   * @param neededBytes  what would do for now. A block beyond the limit is no larger, although it counts as a whole one,
+   *   because a small write to thousands of logs would otherwise take gigabytes.
+   */
+  take (holder: BlockHolder, neededBytes = this.blockBytes): Block {
     let block = this.#free.pop() ?? this.#takeOldest()
-    if (block === undefined) {
-      this.#blocks++
-      block = new Block(this.blockBytes)
+    if (block === undefined) this.#blocks++
+    if (block?.bytes.length !== this.blockBytes) {
+      const bytes = this.#blocks > this.#blocksMax ? Math.max(extraBytesMin, neededBytes) : Infinity
+      block = new Block(Math.min(bytes, this.blockBytes))
     }
     // The pool grows past its limit when all blocks are in use. Drop one reclaimable block per call to shrink it.
     if (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
@@ -106,6 +114,11 @@ export class BlockPool {
     block.lentIn = -1
     block.holder = holder
     return block
+  }
+
+  /** Drops written blocks until the pool is within its limit. */
+  trim (): void {
+    while (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
   }
 
   /** Reclaims the oldest fully written block, if the pool is at its limit and no reader is using the block. */

@@ -28,6 +28,7 @@ import type { Segment } from '../segments/segment.ts'
  * fsynced alone and grows the file, it also preallocates space by appending zeros.
  */
 const smallGroupBytes = 65536
+const preallocateFromBytes = 4096
 const preallocateBytesMin = 65536
 const preallocateBytesMax = 1 << 20
 /** Zeros for preallocation and padding. */
@@ -127,7 +128,9 @@ export class GroupWriter {
     this.synced = sync && !this.needsSync
     if (this.synced) {
       const isLast = groupEndPosition === segment.size
-      if (isLast && this.bytes <= smallGroupBytes && groupEndPosition > segment.preallocatedEnd) {
+      // When thousands of logs get their first few bytes together, the zeros would be nearly all that the disk writes.
+      const mayStaySmall = isSharable && position < preallocateFromBytes
+      if (isLast && !mayStaySmall && this.bytes <= smallGroupBytes && groupEndPosition > segment.preallocatedEnd) {
         this.#addZeros(segment, parts, config)
       }
     } else if (!sync) {

@@ -8,6 +8,7 @@
  * request that carries bytes needs flow-control credit from the actors that it goes to. Without that credit, the
  * gateway makes the connection wait.
  */
+import { SharedWatches } from './shared-watches.ts'
 import type {
   MetadataChanged,
   MetadataImage,
@@ -57,6 +58,10 @@ const sweepMs = 5000
 export const bytesInFlightMax = 16 * 1024 * 1024
 /** A client request can fan out to many actors, so it must wait until there is room for this many actor requests. */
 const requestsPerFrame = 2048
+/** Long polls leave this many of the requests in flight to others, so that idle consumers cannot block the thread. */
+const keptFromPolls = 32_768
+/** How long a long poll waits at most if it cannot watch all its partitions. Its client then asks again. */
+export const unwatchedMsMax = 500
 
 export interface GatewayOptions {
   readonly self: ActorId
@@ -154,6 +159,7 @@ export class Gateway implements Actor {
   scheduleWarnings: (() => string[]) | undefined
   /** Returns warnings about the TLS certificates of this thread's clients, for `security status`. */
   tlsWarnings: (() => string[]) | undefined
+  readonly sharedWatches: SharedWatches = new SharedWatches(this)
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
 
@@ -381,6 +387,11 @@ export class Gateway implements Actor {
   /** Whether there is room for all the actor requests that one client request may cause. If not, the session waits. */
   admitFrame (waiter: Waiter): boolean {
     return this.#inFlight.capacity >= requestsPerFrame || this.#waitForCapacity(waiter)
+  }
+
+  /** How many more requests may be sent that wait at a partition until it has something for a client. */
+  get pollBudget (): number {
+    return this.#inFlight.capacity - keptFromPolls
   }
 
   /** Counts `bytes` against the limits on data in flight to an actor. Returns false if the session must wait. */

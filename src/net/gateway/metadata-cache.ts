@@ -49,10 +49,19 @@ export class MetadataCache {
     this.ready = true
   }
 
-  change ({ topics, deleted, cluster }: MetadataChanged): void {
+  change ({ topics, partitions: changes = [], deleted, cluster }: MetadataChanged): void {
     this.revision = {}
     if (cluster !== null) this.#setCluster(cluster)
     for (const topic of topics) this.#set(topic)
+    for (const [id, changed] of changes) {
+      // A network actor that has just restarted knows no topics, and gets them all when it has subscribed.
+      const topic = this.#byId.get(id)
+      if (topic === undefined) continue
+      // Requests in flight rely on their image staying as it is.
+      const partitions = topic.partitions.slice()
+      for (const [index, image] of changed) partitions[index] = image
+      this.#set({ ...topic, partitions })
+    }
     for (const id of deleted) {
       const topic = this.#byId.get(id)
       if (topic === undefined) continue

@@ -5,10 +5,11 @@
  *  local coordinators ── committed offsets ──▶ partition leaders on any broker ── log start, high watermark ──▶ lag
  * ```
  */
+import { nextTurn } from '../../base/host/real-timers.ts'
 import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import type { CommittedGroup, CommittedListed } from '../../actors/groups/messages.ts'
 import { isInternal } from '../../domain/internal-topics.ts'
-import type { GroupLags, TopicLag } from './group-lines.ts'
+import type { GroupLag, GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { lagIn, partitionRanges, type PartitionRange, type WantedPartition } from '../gateway/partition-ranges.ts'
 
@@ -16,18 +17,24 @@ import { lagIn, partitionRanges, type PartitionRange, type WantedPartition } fro
 const coordinatorMsMax = 1000
 /** The time limit for reading the lag of all groups. The metrics page must still load when part of the broker hangs. */
 const readMsMax = 3000
+/** Beyond this many offsets, a group keeps only its sums and the partition of each topic that lags most. */
+const detailedMax = 100_000
 
 interface CommittedTopic {
   readonly topic: TopicImage
   readonly offsets: CommittedGroup['topics'][number]['offsets']
 }
 
+type ReadGroup = Omit<CommittedGroup, 'topics'> & { readonly topics: readonly CommittedTopic[] }
+
+const countOffsets = ({ topics }: ReadGroup): number => topics.reduce((sum, { offsets }) => sum + offsets.length, 0)
+
 export class GroupLagReader {
   readonly #gateway: Gateway
   readonly #partitionsMax: number
   #reading: Promise<GroupLags> | undefined
 
-  /** @param partitionsMax  the most partitions to report for all groups together; further groups are omitted */
+  /** @param partitionsMax  the most partitions that get lines of their own; further groups have only their sums */
   constructor (gateway: Gateway, partitionsMax: number) {
     this.#gateway = gateway
     this.#partitionsMax = partitionsMax
@@ -45,47 +52,43 @@ export class GroupLagReader {
   }
 
   async #read (): Promise<GroupLags> {
-    const { groups, omitted } = await this.#committed()
-    const read = groups.map(group => ({ ...group, topics: this.#topicsOf(group) })).filter(({ topics }) =>
-      topics.length > 0
-    )
-    const wanted = new Map<PartitionImage, WantedPartition>()
-    for (const { topics } of read) {
-      for (const { topic, offsets } of topics) {
+    const groups: GroupLag[] = []
+    let [linesLeft, detailsLeft] = [this.#partitionsMax, detailedMax]
+    for await (const batch of this.#committed()) {
+      const wanted = new Map<PartitionImage, WantedPartition>()
+      for (const { topic, offsets } of batch.flatMap(({ topics }) => topics)) {
         for (const [index] of offsets) wanted.set(topic.partitions[index]!, { topic, index })
       }
+      const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
+      for (const group of batch) {
+        const { groupId, members, idleMs, isOrdered } = group
+        const count = countOffsets(group)
+        const hasOnlySum = count > linesLeft
+        if (hasOnlySum) detailsLeft -= count
+        else linesLeft -= count
+        const lags = group.topics.map(committed => lagOf(committed, ranges))
+        const topics = hasOnlySum && detailsLeft < 0 ? lags.map(summarize) : lags
+        groups.push({ groupId, members, idleMs, isOrdered, hasOnlySum, topics })
+      }
     }
-    const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
-    return {
-      groups: read.map(({ groupId, members, idleMs, isOrdered, topics }) => ({
-        groupId,
-        members,
-        idleMs,
-        isOrdered,
-        topics: topics.map(committed => lagOf(committed, ranges))
-      })),
-      omitted
-    }
+    return { groups, omitted: groups.filter(({ hasOnlySum }) => hasOnlySum).length }
   }
 
-  /** Collects the committed offsets. Coordinators are asked one by one, to keep the total within `partitionsMax`. */
-  async #committed (): Promise<{ readonly groups: readonly CommittedGroup[], readonly omitted: number }> {
-    const groups: CommittedGroup[] = []
-    let partitionsMax = this.#partitionsMax
-    let omitted = 0
+  /** Yields the committed offsets in batches. Coordinators are asked one by one, and clients are served in between. */
+  async *#committed (): AsyncGenerator<ReadGroup[]> {
+    const batch: ReadGroup[] = []
     for (const coordinator of this.#gateway.coordinators.here()) {
-      const reply = await this.#gateway.callAsync(
-        coordinator,
-        { kind: 'list-committed', partitionsMax },
-        coordinatorMsMax
-      )
+      const reply = await this.#gateway.callAsync(coordinator, { kind: 'list-committed' }, coordinatorMsMax)
       if (reply.kind !== 'committed-listed') continue // the actor is no longer a coordinator
-      const listed = reply as CommittedListed
-      groups.push(...listed.groups)
-      omitted += listed.omitted
-      for (const { topics } of listed.groups) for (const { offsets } of topics) partitionsMax -= offsets.length
+      const { groups } = reply as CommittedListed
+      for (const group of groups) {
+        const topics = this.#topicsOf(group)
+        if (topics.length > 0) batch.push({ ...group, topics })
+      }
+      if (batch.reduce((sum, group) => sum + countOffsets(group), 0) > detailedMax) yield batch.splice(0)
+      else if (groups.length > 0) await nextTurn()
     }
-    return { groups, omitted }
+    yield batch
   }
 
   /**
@@ -115,4 +118,15 @@ function lagOf ({ topic, offsets }: CommittedTopic, ranges: ReadonlyMap<Partitio
     }
   })
   return { topic: topic.name, partitions }
+}
+
+function summarize ({ topic, partitions }: TopicLag): TopicLag {
+  const worst = partitions.reduce((worst, one) => (one.lag ?? 0) > (worst.lag ?? 0) ? one : worst)
+  const rest = { count: partitions.length - 1, lag: 0, progress: 0 }
+  for (const { index, lag = NaN, committed, finished = 0 } of partitions) {
+    if (index === worst.index) continue
+    rest.lag += lag
+    rest.progress += committed + finished
+  }
+  return { topic, partitions: [worst], rest }
 }

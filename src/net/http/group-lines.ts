@@ -3,7 +3,7 @@ import { escapedLabel, metricHead } from './metric-text.ts'
 
 export interface GroupLags {
   readonly groups: readonly GroupLag[]
-  /** The number of this broker's groups that are omitted because there would be too many lines. */
+  /** The number of this broker's groups whose partitions are omitted, because there would be too many lines. */
   readonly omitted: number
 }
 
@@ -14,11 +14,15 @@ export interface GroupLag {
   readonly idleMs: number
   /** Whether this is a share group that is ordered by key. */
   readonly isOrdered?: boolean | undefined
+  /** Whether the lines of its partitions are omitted. */
+  readonly hasOnlySum?: boolean
   readonly topics: readonly TopicLag[]
 }
 
 export interface TopicLag {
   readonly topic: string
+  /** The sums of the partitions that are not listed. */
+  readonly rest?: { readonly count: number, readonly lag: number, readonly progress: number }
   readonly partitions: ReadonlyArray<{
     readonly index: number
     readonly committed: number
@@ -38,16 +42,18 @@ export function groupLines ({ groups, omitted }: GroupLags): string {
     'Offsets that a consumer group has not read, in all its partitions'
   )
   let sizes = metricHead('ringmq_consumergroup_members', 'Members of a consumer group')
-  for (const { groupId, members, topics } of groups) {
+  for (const { groupId, members, hasOnlySum, topics } of groups) {
     const group = `consumergroup="${escapedLabel(groupId)}"`
     sizes += `ringmq_consumergroup_members{${group}} ${members}\n`
     let sum = 0
-    for (const { topic, partitions } of topics) {
+    for (const { topic, partitions, rest } of topics) {
+      sum += rest?.lag ?? 0
       const labels = `{${group},topic="${escapedLabel(topic)}",partition=`
       for (const { index, committed, lag } of partitions) {
+        sum += lag ?? NaN
+        if (hasOnlySum === true) continue
         offsets += `ringmq_consumergroup_current_offset${labels}"${index}"} ${committed}\n`
         if (lag !== undefined) lags += `ringmq_consumergroup_lag${labels}"${index}"} ${lag}\n`
-        sum += lag ?? NaN
       }
     }
     // Omit the total if any partition's lag is unknown. A partial sum could look as if the group had caught up.
@@ -56,7 +62,7 @@ export function groupLines ({ groups, omitted }: GroupLags): string {
   return offsets + lags + sums + sizes +
     metricHead(
       'ringmq_consumergroups_omitted',
-      'Consumer groups coordinated here that are left out because of metrics.group_partitions'
+      'Consumer groups coordinated here whose partitions are left out because of metrics.group_partitions'
     ) +
     `ringmq_consumergroups_omitted ${omitted}\n`
 }

@@ -57,6 +57,10 @@ export class ConnectionMemory implements FrameMemory {
     this.pool = pool
   }
 
+  get turns (): FramePool {
+    return this.pool.turns
+  }
+
   acquire (bytes: number): Uint8Array | undefined {
     const buffer = this.pool.acquire(bytes)
     if (buffer !== undefined) this.#lenders.set(buffer, this.pool)

@@ -154,6 +154,7 @@ export class ActorLifecycle {
         incarnation: cell.incarnation,
         attempt: cell.attempt,
         fresh: version === 1,
+        isStopped: () => cell.effectEpoch !== effectEpoch,
         mustRecover: () => {
           cell.isUnclosed = true
         }

@@ -16,6 +16,8 @@ export interface ActorContext {
   readonly attempt: number
   /** Whether this is the actor's first start in this process, rather than a restart or a move between threads. */
   readonly fresh: boolean
+  /** Whether the actor was stopped while its factory ran, which may then throw instead of finishing. */
+  readonly isStopped: () => boolean
   /** Call this if the actor's files may need recovery. A shutdown then counts as unclean until the factory succeeds. */
   readonly mustRecover: () => void
 }

@@ -5,15 +5,30 @@
  */
 // Every command loads this file, and Deno's `node:module` lacks the named export.
 import module from 'node:module'
-import { setFlagsFromString } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-export function collectStartGarbage (): void {
+/** Collecting a larger heap in one go would stop the thread for so long that other brokers took it for dead. */
+const collectedBytesMax = 64 * 2 ** 20
+
+export function collectStartGarbage (bytesMax = collectedBytesMax): void {
   // Node keeps the cached code of every module that it has loaded, 6 MiB per worker thread, until this flush.
   module.flushCompileCache()
+  if (getHeapStatistics().used_heap_size > bytesMax) return
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as (options: { type: 'major', flavor: 'last-resort' }) => void
   collect({ type: 'major', flavor: 'last-resort' })
+}
+
+let isGarbageLimited = false
+
+/**
+ * V8 lets a heap grow to four times its live objects before it collects. That is cheap for a small heap, but would be
+ * most of the memory of a broker with thousands of partitions. This lowers the factor for the whole process.
+ */
+export function limitGarbage (): void {
+  if (!isGarbageLimited) setFlagsFromString('--heap-growing-percent=30')
+  isGarbageLimited = true
 }
 
 /** A thread counts as idle below this utilization, which allows for heartbeats and timers. */

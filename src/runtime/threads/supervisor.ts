@@ -8,6 +8,7 @@
  */
 import { availableParallelism } from 'node:os'
 import type { MessagePort, ResourceLimits } from 'node:worker_threads'
+import { ActorCounts } from './actor-counts.ts'
 import { backOffMs } from '../../base/back-off.ts'
 import type { NodeFlags } from '../../base/node-flags.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -123,6 +124,7 @@ export class Supervisor implements SupervisorControl {
   readonly #mesh: RingMesh
   readonly #names: ActorNames
   readonly #placed = new Map<ActorId, Placed>()
+  readonly #counts = new ActorCounts()
   /** The last operation queued for each actor. It serializes the starts, moves and stops of that actor. */
   readonly #last = new Map<ActorId, Promise<unknown>>()
   #init: unknown
@@ -177,6 +179,7 @@ export class Supervisor implements SupervisorControl {
         throw new ThreadGone(`thread ${placed.thread} is down permanently`)
       }
       this.#placed.set(id, placed)
+      this.#counts.add(placed, 1)
       try {
         await this.#startActor(placed)
       } catch (error) {
@@ -496,7 +499,7 @@ export class Supervisor implements SupervisorControl {
     const { id, thread } = placed
     placed.ending = true
     await this.#call(thread, this.#options.callMs * 2, control => control.stop(id)).catch(ignoreGone)
-    this.#placed.delete(id)
+    if (this.#placed.delete(id)) this.#counts.add(placed, -1)
     this.placement.set(id, thread, ActorState.dead)
   }
 
@@ -528,23 +531,19 @@ export class Supervisor implements SupervisorControl {
       if (error instanceof CallExpired && thread !== undefined) this.#terminate(thread)
       throw error
     }
+    this.#counts.add(placed, -1)
     placed.thread = to
+    this.#counts.add(placed, 1)
     this.placement.set(id, to, ActorState.moving)
     if (!this.#closesActors) await this.#startActor(placed)
   }
 
   #leastLoaded ({ family }: ActorSpec): ThreadIndex {
-    const actors = this.#slots.map(() => 0)
-    const relatives = this.#slots.map(() => 0)
-    for (const { thread, given, spec } of this.#placed.values()) {
-      if (!given) actors[thread]!++
-      if (family !== undefined && spec.family === family) relatives[thread]!++
-    }
     // Choose the thread with the fewest actors of the same family, such as a topic's partitions. Load only breaks ties:
     // it counts idle actors like busy ones, so on its own it could put a whole topic on one thread.
-    const load = ({ index, thread }: Slot): number => (actors[index]! + 1) * (1 + thread!.utilization)
+    const load = ({ index, thread }: Slot): number => (this.#counts.actors(index) + 1) * (1 + thread!.utilization)
     const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
-      relatives[a.index]! - relatives[b.index]! || load(a) - load(b)
+      this.#counts.relatives(a.index, family) - this.#counts.relatives(b.index, family) || load(a) - load(b)
     )
     if (best === undefined) throw new ThreadGone('no thread is running')
     return best.index

@@ -319,12 +319,12 @@ t.test('groups are listed, filtered and deleted', t => {
   t.end()
 })
 
-t.test('all offsets are listed, with the topics that members read, as far as there is room', t => {
+t.test('all offsets are listed, with the topics that members read', t => {
   const kit = new GroupKit()
   const { memberId, generation } = consumer(kit)
   for (const topic of ['read', 'left']) kit.commit({ memberId, generation, topic, partition: 3, offset: 8 })
   for (const partition of [0, 1, 2]) kit.commit({ groupId: 'alone', topic: 'read', partition })
-  const list = (partitionsMax: number): object => kit.ask('committed-listed', { kind: 'list-committed', partitionsMax })
+  const list = (): object => kit.ask('committed-listed', { kind: 'list-committed' })
   const g = {
     groupId: 'g',
     members: 1,
@@ -337,12 +337,9 @@ t.test('all offsets are listed, with the topics that members read, as far as the
     subscribed: null,
     topics: [{ id: 'read', offsets: [[0, 5], [1, 5], [2, 5]] }]
   }
-  t.match(list(5), { groups: [g, alone], omitted: 0 })
-  t.match(list(4), { groups: [g], omitted: 1 })
-  t.match(list(3), { groups: [g], omitted: 1 })
-  t.match(list(1), { groups: [], omitted: 2 })
+  t.match(list(), { groups: [g, alone] })
   kit.leave({ memberId, instanceId: null })
-  t.match(list(2), { groups: [{ ...g, members: 0, subscribed: null }] }, 'whoever comes next may read all of them')
+  t.match(list(), { groups: [{ ...g, members: 0, subscribed: null }] }, 'whoever comes next may read all of them')
   t.end()
 })
 
@@ -350,8 +347,7 @@ t.test('a listed group is idle since its last member or commit', t => {
   const kit = new GroupKit()
   const { memberId, generation } = consumer(kit)
   kit.commit({ memberId, generation, topic: 'read' })
-  const idleMs = (): number =>
-    kit.ask('committed-listed', { kind: 'list-committed', partitionsMax: 9 }).groups[0]!.idleMs
+  const idleMs = (): number => kit.ask('committed-listed', { kind: 'list-committed' }).groups[0]!.idleMs
   kit.advance(1000)
   t.equal(idleMs(), 0)
   kit.leave({ memberId, instanceId: null })

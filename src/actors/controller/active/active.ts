@@ -122,6 +122,7 @@ export class Active {
       defaultPartitions: options.defaultPartitions,
       defaultReplicas: options.defaultReplicas,
       partitionsMax: options.partitionsMax,
+      capacities: options.capacities,
       shortageFor: options.shortageFor
     }
     // A newly elected controller does not know which brokers are alive, so each gets a full timeout to report in.

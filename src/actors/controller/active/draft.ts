@@ -2,6 +2,8 @@
  * Assigns the new partitions of one request to brokers. When a request has several topics, the placement of each topic
  * takes into account the load that the earlier ones add.
  */
+import type { MemberId } from '../../../base/ids.ts'
+import type { Capacities } from './capacities.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../domain/internal-topics.ts'
 import type { RandomSource } from '../../../base/prng.ts'
@@ -26,6 +28,7 @@ export interface TopicContext {
   readonly partitionsMax: number
   /** Returns why this broker cannot open this many more partitions, or undefined if it can. */
   readonly shortageFor?: ((partitions: number) => string | undefined) | undefined
+  readonly capacities?: Capacities | undefined
 }
 
 export interface Problem {
@@ -40,6 +43,7 @@ export class Draft {
   #live: Candidate[] | undefined
   #spare: Candidate[] | undefined
   #partitions = 0
+  readonly #reserved = new Map<MemberId, number>()
 
   constructor (context: TopicContext) {
     this.#context = context
@@ -68,7 +72,20 @@ export class Draft {
     if (state.partitionCount + added > partitionsMax) {
       return problem(ErrorCode.INVALID_PARTITIONS, `a cluster holds at most ${partitionsMax} partitions`)
     }
-    return this.shortage(added)
+    return this.shortage(1)
+  }
+
+  /** Counts these replicas against their brokers' files and memory, or returns why a broker has no room for them. */
+  reserve (assignments: readonly Members[]): Problem | undefined {
+    const { state, capacities } = this.#context
+    const added = Map.groupBy(assignments.flat(), member => member)
+    for (const [member, { length }] of added) {
+      const held = state.loadOf(member).replicas + (this.#reserved.get(member) ?? 0) + partitionsToCome(state)
+      const shortage = capacities?.shortage(member, held, length, state)
+      if (shortage !== undefined) return problem(ErrorCode.INVALID_PARTITIONS, shortage)
+    }
+    for (const [member, { length }] of added) this.#reserved.set(member, (this.#reserved.get(member) ?? 0) + length)
+    return undefined
   }
 
   /** Returns why this broker cannot open this many more partitions, or undefined if it can. */

@@ -85,6 +85,8 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   const { config } = decided
   const wrong = configProblem(config, { replicas, featureLevel: state.featureLevel })
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
+  const shortage = draft.reserve(assignments)
+  if (shortage !== undefined) return shortage
   draft.take(assignments)
   return { kind: 'topic-created', name, id: uuidHex(random) as TopicId, partitions, replicas, config, assignments }
 }
@@ -141,6 +143,8 @@ function createPartitions (
       `the partitions of topic ${name} have ${replicas} replicas; ${assignments[0]!.length} are given`
     )
   }
+  const shortage = draft.reserve(assignments)
+  if (shortage !== undefined) return shortage
   draft.take(assignments)
   return { kind: 'partitions-added', id: topic.id, assignments }
 }

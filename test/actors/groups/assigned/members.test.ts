@@ -215,7 +215,7 @@ t.test('offsets that members read are neither deleted nor expired', async t => {
   kit.send({ kind: 'offset-delete', groupId: 'g', topics: [{ id, name: 't', partitions: [0] }] })
   kit.send({ kind: 'delete-groups', groupIds: ['g'] })
   t.same(kit.committed(), ['t-0=5'])
-  t.match(kit.ask('committed-listed', { kind: 'list-committed', partitionsMax: 9 }).groups, [{
+  t.match(kit.ask('committed-listed', { kind: 'list-committed' }).groups, [{
     members: 1,
     subscribed: ['t']
   }])

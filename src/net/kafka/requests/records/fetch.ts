@@ -33,7 +33,8 @@ import {
 } from '../../fetch-session.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { RequestContext } from '../../request-context.ts'
-import type { TimeWaiter } from '../../../gateway/gateway.ts'
+import { type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
+import { fetchWaitMsMax, type Watcher } from '../../../gateway/shared-watches.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { FetchReader, ReadLease } from '../../fetch-reader.ts'
 import { LeaderHints } from './leader-hints.ts'
@@ -45,7 +46,6 @@ type PartitionResponse = Response['topics'][number]['partitions'][number]
 
 /** The maximum response size, whatever the client requests. It limits the read memory that one response holds. */
 const responseBytesMax = 8 * 1024 * 1024
-const maxWaitMsMax = 300_000
 /** The delay before a partition that is moving to another thread, or replacing a file, is asked again. */
 const retryMs = 5
 /** The timeout for asking a partition where its records are stored. The reply normally comes immediately. */
@@ -76,6 +76,8 @@ interface Part {
   waiting: boolean
   /** The correlation id of the request in flight to the partition, which is needed to cancel it. */
   correlation: number
+  /** Set instead if other fetches share that request. */
+  watcher: Watcher | undefined
   /** The partition holds back its reply until it has records for this client beyond this offset. */
   beyond: number
   /** How far this fetch has skipped over batches that the client must not see. The next read starts there. */
@@ -173,7 +175,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#incremental = incremental
     this.#bytesMin = request.minBytes
     this.#bytesMax = Math.min(Math.max(0, request.maxBytes), responseBytesMax)
-    this.#waitMs = Math.min(Math.max(0, request.maxWaitMs), maxWaitMsMax)
+    this.#waitMs = Math.min(Math.max(0, request.maxWaitMs), fetchWaitMsMax)
     this.#committedOnly = request.isolationLevel === 1
     this.#rack = context.options.enableFollowerRead === true ? request.rackId : ''
     this.#parts = targets.map(target => this.#part(target))
@@ -211,6 +213,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
       lease: undefined,
       waiting: false,
       correlation: 0,
+      watcher: undefined,
       beyond: -1,
       passed: undefined,
       marker: undefined
@@ -224,7 +227,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#planned()
   }
 
-  #ask (i: number, beyond: number, deadlineMs: number): void {
+  #ask (i: number, beyond: number, deadlineMs: number, isShared = false): void {
     const part = this.#parts[i]!
     if (part.actor === noActor) return
     this.#open++
@@ -233,31 +236,27 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const bytesMax = Math.min(Math.max(0, part.target.bytesMax), this.#bytesMax)
     const { offset, leaderEpoch, lastFetchedEpoch } = part.target
     const replicaOk = this.#rack !== ''
+    const { gateway } = this.#context
+    const request = {
+      kind: 'fetch',
+      offset,
+      bytesMax,
+      leaderEpoch,
+      beyond,
+      replicaOk,
+      lastFetchedEpoch,
+      committedOnly: this.#committedOnly,
+      passed: part.passed
+    } as const
     // `handleResponse` may run before this call returns, so the state that it needs is set above.
-    const correlation = this.#context.gateway.request(
-      this,
-      i,
-      part.actor,
-      {
-        kind: 'fetch',
-        offset,
-        bytesMax,
-        leaderEpoch,
-        beyond,
-        replicaOk,
-        lastFetchedEpoch,
-        committedOnly: this.#committedOnly,
-        passed: part.passed
-      },
-      0,
-      deadlineMs
-    )
-    part.correlation = correlation
+    if (!isShared) part.correlation = gateway.request(this, i, part.actor, request, 0, deadlineMs)
+    else part.watcher = gateway.sharedWatches.join(this, i, part.actor, request) ?? part.watcher
   }
 
   handleResponse (i: number, reply: Reply): void {
     const part = this.#parts[i]!
     part.waiting = false
+    part.watcher = undefined
     if (reply.kind === 'fetched') {
       const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging } = reply as Fetched
       part.errorCode = errorCode
@@ -333,7 +332,15 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   }
 
   #watch (i: number): void {
-    this.#ask(i, this.#readableEnd(this.#parts[i]!), this.#waitMs + planDeadlineMs)
+    const { gateway } = this.#context
+    const isShared = gateway.pollBudget <= 0
+    if (!isShared || !gateway.sharedWatches.isFull) {
+      this.#ask(i, this.#readableEnd(this.#parts[i]!), this.#waitMs + planDeadlineMs, isShared)
+    } else if (this.#waitMs > unwatchedMsMax) {
+      this.#waitMs = unwatchedMsMax
+      gateway.cancelTimer(this.#timer!)
+      this.#timer = gateway.onTimer(this.#waitMs, this)
+    }
   }
 
   /** Returns the exclusive end of the offsets that the client may read from this partition. */
@@ -385,6 +392,10 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     for (const part of this.#parts) {
       if (!part.waiting) continue
       part.waiting = false
+      if (part.watcher !== undefined) {
+        this.#context.gateway.sharedWatches.leave(part.watcher)
+        continue
+      }
       this.#context.gateway.forget(part.correlation)
       this.#context.gateway.tell<Unwatch>(part.actor, {
         kind: 'unwatch',

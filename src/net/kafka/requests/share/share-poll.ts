@@ -16,7 +16,7 @@ import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { shareFetch } from '../../../../protocol/apis/share-fetch.ts'
 import type { Reply, TimerId } from '../../../../runtime/actor.ts'
-import type { Flushable, TimeWaiter } from '../../../gateway/gateway.ts'
+import { type Flushable, type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
@@ -183,6 +183,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const part = this.#parts[i]!
     if (part.state !== 'idle' || part.result.errorCode !== ErrorCode.NONE) return
     const { gateway } = this.#context
+    if (gateway.pollBudget <= 0) return this.#waitAtMost(unwatchedMsMax)
     const { groupId, memberId } = this.#session
     part.state = 'watching'
     part.needsCheck = false
