@@ -200,16 +200,17 @@ export interface DiskQuotas {
 }
 
 /**
- * Divides libuv's `poolSize` slots among `threads`. Of a thread's share, half is for syncs, three eighths for reads,
- * and one eighth for other operations. One thread may do all the I/O, so each share is at least eight slots, or half
- * the pool if that is less. If many threads are busy, the excess waits in libuv's queue.
+ * Divides libuv's `poolSize` slots among `threads`. Of a thread's share, half is for syncs and three eighths are for
+ * reads. The other operations are short and may take half too, because a slot completes only one in each event loop
+ * turn, and opening a log takes dozens. One thread may do all the I/O, so each share is at least eight slots, or half
+ * the pool if that is less. The excess waits in libuv's queue.
  */
 export function diskQuotas (poolSize: number, threads: number): DiskQuotas {
   const slots = Math.max(poolSize / threads, Math.min(8, poolSize / 2))
   return {
     syncsMax: Math.max(1, Math.floor(slots / 2)),
     readsMax: Math.max(1, Math.floor(slots * 3 / 8)),
-    restMax: Math.max(1, Math.floor(slots / 8))
+    restMax: Math.max(1, Math.floor(slots / 2))
   }
 }
 
@@ -604,7 +605,10 @@ export class RealDisk implements Disk {
   }
 
   async remove (path: string): Promise<void> {
-    await this.#whenFree<void>([path], done => fs.rm(path, { force: true }, error => done(error, undefined)))
+    await this.#whenFree<void>(
+      [path],
+      done => fs.unlink(path, error => done(isMissing(error) ? null : error, undefined))
+    )
   }
 
   async removeFolder (path: string): Promise<void> {

@@ -136,3 +136,9 @@ t.test('cluster', async t => {
   const { stdout } = await runProgram(process.execPath, ['bench/cluster/run.ts', ...flags], { withinMs: 300_000 })
   t.same(stdout.match(/(?<=failed sends \| )[\d.]+/g)?.map(Number), [0, 0, 0, 0])
 })
+
+t.test('growth', async t => {
+  const { stdout } = await runProgram(process.execPath, ['bench/growth/run.ts', '--smoke'], { withinMs: 300_000 })
+  t.same(stdout.match(/(?<=^\| )\w+(?= \| 3 \|$)/gm), ['partitions', 'groups', 'consumers', 'producers', 'segments'])
+  t.notMatch(stdout, '–', 'every figure is a number')
+})

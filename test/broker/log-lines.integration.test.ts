@@ -85,6 +85,9 @@ t.test('lost leaders: one line for many, and none without news', async t => {
     { text: /have a leader$/ }
   ])
   t.equal(lines.length, 3)
+  t.notMatch(JSON.stringify(lines), /disks/)
+  for (const count of [7, 7]) log.writeLeaderless(count, true)
+  t.match(lines[3], { advice: /disks are lost/ }, 'only a broker without a majority gives that advice')
 })
 
 t.test('a compaction round names its topic and partition', async t => {

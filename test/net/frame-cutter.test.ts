@@ -255,3 +255,22 @@ t.test('an owner that wants no more gets no more', async t => {
   t.notOk(reader.readAll(Buffer.concat([frame(8, 1), frame(8, 2), frame(8, 3)])))
   t.equal(reader.frames.length, 2)
 })
+
+t.test('many large requests at once all wait for their turn, even if the first one disconnects', async t => {
+  for (const frameBytes of [1_900_000, 2_500_000, 9_000_000]) {
+    const options = { pool: new FramePool(4 << 20), claimBytesMax: 2 << 20, sharedBytes: 64 << 10 }
+    const readers = Array.from({ length: 10 }, () => new Reader(options))
+    const large = frame(frameBytes, 3)
+    for (let round = 0; round < 5000; round++) {
+      if (round === 10) readers.shift()!.cutter.close()
+      for (const reader of readers) {
+        const { taken, cutter, broke } = reader
+        if (taken < large.length && !cutter.waits && broke === undefined) {
+          reader.read(large.subarray(taken, taken + 65536))
+        }
+      }
+    }
+    t.same(readers.map(({ frames, broke }) => broke ?? frames[0]?.equals(large.subarray(4))), Array(9).fill(true))
+    t.equal(options.pool.lentBytes + options.pool.turns.lentBytes, 0)
+  }
+})

@@ -126,7 +126,7 @@ t.test('delayed messages that wait after the last readable one are no lag', asyn
   t.same(await sums(), ['{consumergroup="behind"} 1', '{consumergroup="current"} 0'])
 })
 
-t.test('groups beyond the limit are left out and counted', async t => {
+t.test('groups beyond the limit have only their sums, and are counted', async t => {
   const broker = await openBroker(t, { metricsGroupPartitions: 3 })
   const [client, admin] = [await openClient(t, broker), adminOf(t, broker)]
   await createTopic(client, 'orders', 2)
@@ -135,6 +135,7 @@ t.test('groups beyond the limit are left out and counted', async t => {
   }
   t.equal((await samples(broker, 'ringmq_consumergroup_lag')).length, 2)
   t.same(await samples(broker, 'ringmq_consumergroups_omitted'), [' 2'])
+  t.equal((await samples(broker, 'ringmq_consumergroup_lag_sum')).length, 3)
 })
 
 t.test('three brokers: each group is on the page of its coordinator, wherever its partitions are led', async t => {
