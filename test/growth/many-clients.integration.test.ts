@@ -30,7 +30,7 @@ t.test('consumers that wait on 70,000 partitions block no send, and all get the 
   const checked = await client.call(halfCheck, 0, { groupId: 'shop', maxWaitMs: 300_000, limit: 1, topics })
   t.match(checked.topics, [{ partitions: [{ errorCode: 0 }] }], 'a poll that cannot share its wait ends early')
   const unlike = []
-  for (const bytes of range(70)) {
+  for (let bytes = 1000; bytes < 1070; bytes++) {
     unlike.push(fetchFrom(await openClient(t, broker), from.map(one => ({ ...one, bytes })), { maxWaitMs: 300_000 }))
   }
   t.equal(valuesOf(await Promise.race(unlike)), '', 'and so does a fetch, once the shared waits are used up too')

@@ -39,7 +39,10 @@ t.test('the largest topic that a broker accepts can be written, also after a res
 
   const raw = await RawClient.connect(address)
   const topics = [{ name: 'wide', count: partitions + 10, assignments: null }]
-  t.match(JSON.stringify(await raw.call(createPartitions, 3, { topics, timeoutMs: 30_000 })), /partitions, not 10:/)
+  t.match(
+    JSON.stringify(await raw.call(createPartitions, 3, { topics, timeoutMs: 30_000, validateOnly: false })),
+    /partitions, not 10:/
+  )
   raw.close()
   t.equal(await broker.end('SIGTERM'), 0)
   t.notMatch(broker.stderr(), /EMFILE|connections rejected|disks are lost/)
