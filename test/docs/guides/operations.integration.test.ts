@@ -91,7 +91,7 @@ t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
   const port = await freePorts(2)
   await followGuide(t, 'docs/operations/cluster.md', {
     ...ownBrokers,
-    continuedBy: ['docs/operations/cluster-changes.md'],
+    continuedBy: ['docs/operations/rebalance.md', 'docs/operations/cluster-changes.md'],
     before: noJobsPort,
     replace: { 'port 9095': `port ${port}`, ':7004': `:${port + 1}`, ...await kafkaConfigs() },
     repeat: /cluster (status|remove)/
