@@ -85,6 +85,8 @@ export interface ReactorInit {
   readonly replicationBuckets: SharedArrayBuffer
   /** The token buckets of the broker's own setting `replication_throttle`; see log/reading/read-throttle.ts. */
   readonly readBuckets: SharedArrayBuffer
+  /** The credit for catching up on each link; see replica/catch-up/link-window.ts. */
+  readonly linkWindows: SharedArrayBuffer
   /** The memory that the broker may use, if it is known. */
   readonly memoryBytes?: number
   /** Whether the main thread has found that io_uring may be used. */

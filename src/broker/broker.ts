@@ -7,6 +7,7 @@
  * ```
  */
 import { awaitPartitions } from './main/await-partitions.ts'
+import { createLinkWindows } from '../replica/catch-up/link-window.ts'
 import { shownSettings } from '../config/shown-settings.ts'
 import type { NodeFlags } from '../base/node-flags.ts'
 import { brokerConfig, type BrokerConfig } from '../config/config.ts'
@@ -443,6 +444,7 @@ function reactorInit (
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),
     replicationBuckets: createBuckets(),
+    linkWindows: createLinkWindows(threads),
     readBuckets: createBuckets(),
     memoryBytes,
     batchesSends: batchedSendsProblem(config) === undefined,

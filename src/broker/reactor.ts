@@ -247,6 +247,7 @@ class Reactor {
       reader: this.#reader,
       throttle: this.#throttle,
       clock,
+      every: ports.every,
       metadata: () => this.#gateway?.metadata,
       metrics: this.#metrics,
       logger: this.#logger

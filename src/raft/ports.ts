@@ -93,6 +93,11 @@ export interface RaftPort {
   /** Whether replication to this follower is throttled for now. The leader asks again after each response. */
   isThrottled?(to: MemberId): boolean
   /**
+   * Returns how many bytes the next message to a follower may have. After 0, the host has the leader replicate again.
+   * @param memoryBytes  the size of the batches that are due, or undefined if they must be read from disk
+   */
+  admit?(to: MemberId, memoryBytes: number | undefined): number
+  /**
    * Reads batches for a follower from disk, then calls {@link Raft.loaded}. There is one read at a time per follower
    * and term. A read from an earlier term may still complete, so the follower checks that the batches have the term
    * that the message claims.

@@ -1,4 +1,5 @@
 /** The dependencies, settings and callbacks of a replica. */
+import type { LinkCredit } from './catch-up/link-credit.ts'
 import type { ActorId, RaftGroupKey, MemberId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
@@ -32,6 +33,13 @@ export interface ReplicaOptions {
   readonly limits: RaftLimits
   readonly readEntries: ReadEntries
   readonly quotaOf?: QuotaOf | undefined
+  readonly creditTo: (follower: MemberId) => LinkCredit
+  /** Whether the group is the metadata or belongs to an internal topic. These catch up first. */
+  readonly isInternal?: boolean
+  /** Whether the replica is opened because its broker has started, so that it may have missed writes. */
+  readonly wasAway?: boolean
+  /** Called when the replica begins or ceases to be behind by its own judgement; see {@link OwnProgress}. */
+  readonly onBehind?: (isBehind: boolean) => void
   /** Called when the replica becomes a candidate. */
   readonly onElection: () => void
   readonly onDamage: OnDamage

@@ -3,6 +3,8 @@
  * Raft messages as bytes, and lose, double or delay them as a test says. Which actor owns the replica is for the test
  * to choose.
  */
+import { type LinkCredit, linkCredits } from '../../src/replica/catch-up/link-credit.ts'
+import { createLinkWindows } from '../../src/replica/catch-up/link-window.ts'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
@@ -87,6 +89,9 @@ export class Node<State extends DerivedState = DerivedState> {
   /** What controller and client of this node got. */
   told: Message[] = []
   replies: Array<Message & { readonly correlation: number }> = []
+  /** Whether its replica is behind by its own judgement. */
+  isBehind = false
+  creditTo!: (follower: MemberId) => LinkCredit
   system!: ActorSystem
   replica!: Replica
   state!: State
@@ -150,6 +155,13 @@ export class Node<State extends DerivedState = DerivedState> {
     }
     const pool = new BlockPool(options.poolBytes ?? 1 << 20, 4096, () => system.turn)
     const { throttle } = options
+    const creditTo = this.creditTo = linkCredits({
+      memory: createLinkWindows(1),
+      thread: 0,
+      clock: scheduler.clock,
+      every: (periodMs, callback) => scheduler.every(periodMs, callback),
+      readRate: throttle
+    })
     const readEntries = entriesReader(
       directory,
       new SegmentReader({ disk, clock: scheduler.clock }),
@@ -231,6 +243,11 @@ export class Node<State extends DerivedState = DerivedState> {
           readEntries(plan, bytesMax, lags, batches => this.delayRead(() => done(batches)))
         },
         quotaOf: options.quotaOf,
+        creditTo,
+        wasAway: own > 1,
+        onBehind: isBehind => {
+          if (this.starts === own) this.isBehind = isBehind
+        },
         amnesia: options.amnesia?.(this) ?? loss,
         alwaysSynced: config.flush === 'always',
         notes,

@@ -2,6 +2,7 @@
  * One broker: a machine with clocks and a disk, and on it one run of the broker after the other. What runs is the
  * daemon's own program (src/broker/reactor.ts) with this world's ports in place of the system's.
  */
+import { createLinkWindows } from '../../src/replica/catch-up/link-window.ts'
 import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/config/config.ts'
 import { listenersOf } from '../../src/config/listeners.ts'
@@ -310,6 +311,7 @@ export class SimBroker {
       connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : 1),
       loginSlots: createSharedSlots(1),
       replicationBuckets: createBuckets(),
+      linkWindows: createLinkWindows(1),
       readBuckets: createBuckets(),
       threads: 1,
       logger: { level: 'silent', file: undefined },

@@ -239,6 +239,7 @@ export const metrics = {
   ),
   openingPartitions: gauge('opening_partitions', 'Partitions that this broker is opening or creating'),
   leaderPartitions: gauge('leader_partitions', 'Partitions that this broker leads'),
+  catchingUpReplicas: gauge('catching_up_replicas', 'Replicas on this broker that have yet to copy what they missed'),
   leaderlessReplicas: gauge('leaderless_replicas', 'Replicas on this broker without a known leader'),
   stalledPartitions: gauge(
     'stalled_partitions',

@@ -330,7 +330,11 @@ export class PartitionFactory {
       state,
       { amnesia, notes, acceptsLoss: () => this.#acceptsLoss(spec, kept) },
       spec.voters,
-      follower => replicas.quotas.of(topicId, partition, follower)
+      {
+        quotaOf: follower => replicas.quotas.of(topicId, partition, follower),
+        isInternal: isInternal(spec),
+        wasAway: fresh && !spec.mayBegin
+      }
     )
     let closes = false
     const common = {

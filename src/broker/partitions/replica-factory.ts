@@ -4,8 +4,8 @@ import { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import { ReplicaState, type DerivedState } from '../../replica/replica-state.ts'
 import { metadataGroupKey } from '../../actors/controller/options.ts'
 import { entriesReader } from '../../replica/entries.ts'
-import { Replica, type ReplicaTiming } from '../../replica/replica.ts'
 import { type BrokerConfig, electionTimeoutMs } from '../../config/config.ts'
+import { Replica, type ReplicaOptions, type ReplicaTiming } from '../../replica/replica.ts'
 import type { RaftGroupKey, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
@@ -18,7 +18,7 @@ import { peersId, votesId, type ReactorInit } from '../actor-specs.ts'
 import type { RaftLimits } from '../../raft/options.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
-import type { QuotaOf } from '../../replica/catch-up/throttle.ts'
+import { linkCredits, type LinkCreditOptions } from '../../replica/catch-up/link-credit.ts'
 import { ReplicationQuotas } from './replication-quotas.ts'
 import { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
@@ -41,6 +41,7 @@ export interface ReplicasOptions {
   /** Throttles the reads for lagging followers; undefined for no throttle. */
   readonly throttle: ReadThrottle | undefined
   readonly clock: Clock
+  readonly every: LinkCreditOptions['every']
   /** Returns this thread's copy of the metadata, once it has one. */
   readonly metadata: () => MetadataCache | undefined
   readonly metrics: MetricRow
@@ -54,6 +55,7 @@ export class ReplicaFactory {
   readonly #timing: ReplicaTiming
   readonly #limits: RaftLimits
   readonly #isUnfit = (member: MemberId): boolean => this.#options.metadata()?.unfitCauses.has(member) === true
+  readonly #creditTo: ReplicaOptions['creditTo']
 
   constructor (options: ReplicasOptions) {
     const { config } = options.init
@@ -62,8 +64,10 @@ export class ReplicaFactory {
     this.links = new ThreadLinks(options.clock, config.raftRttMs, () => options.metadata()?.cluster.featureLevel ?? 0)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
-    // Token buckets limit the replication rate. A throttled leader tries again only at its next heartbeat, so a bucket
-    // must be large enough for all the tokens that accrue until then.
+    const { thread, clock, every, throttle } = options
+    const readRate = throttle && config.replicationThrottleBytes
+    this.#creditTo = linkCredits({ memory: options.init.linkWindows, thread, clock, every, readRate })
+    // Token buckets limit the replication rate. They keep the tokens that accrue while a leader waits for a response.
     const burstMs = 2 * this.#timing.heartbeatTicks * this.#timing.tickMs
     const buckets = new SharedBuckets(options.init.replicationBuckets, options.clock, burstMs)
     this.quotas = new ReplicationQuotas(buckets, options.metadata)
@@ -88,7 +92,7 @@ export class ReplicaFactory {
       acceptsLoss?: () => boolean
     },
     intendedMembers: readonly MemberId[] = [],
-    quotaOf?: QuotaOf
+    catchUp: Pick<ReplicaOptions, 'quotaOf' | 'isInternal' | 'wasAway'> = { isInternal: true }
   ): Replica {
     const { init, thread, random, reader, throttle, metrics: row, logger } = this.#options
     return new Replica({
@@ -106,8 +110,10 @@ export class ReplicaFactory {
       limits: this.#limits,
       // The metadata log is not throttled, because a returning broker can do nothing until it has the metadata.
       readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
-      quotaOf,
       isUnfit: this.#isUnfit,
+      ...catchUp,
+      creditTo: this.#creditTo,
+      onBehind: isBehind => row.add(metrics.catchingUpReplicas, isBehind ? 1 : -1),
       onElection: () => row.add(metrics.elections),
       onDamage: (offset, from) => {
         if (from !== init.membership.member) {

@@ -46,6 +46,11 @@ export interface ReadPlan {
   readonly fillerTerm: Term | undefined
   /** The requested batches, if the log has them in memory. Valid only while the actor handles the current message. */
   readonly memory: Uint8Array | undefined
+  /**
+   * Set in a read for a follower. It completes the batch in which the size limit falls, so that no byte is read twice.
+   * If `endOffset` lies in this segment, `endPosition` is to it what `position` is to `offset`.
+   */
+  readonly forReplica?: { readonly endPosition: number | undefined }
 }
 
 /** The active segment's newest bytes, up to this many, are assumed to still be in the page cache. */

@@ -381,7 +381,7 @@ export class SegmentReader {
   ): void {
     const position = this.#startOf(open, plan)
     const end = plan.position + plan.bytes
-    const wanted = Math.min(maxBytes + slackBytes, end - position)
+    const wanted = Math.min(firstReadBytes(open, plan, position, maxBytes), end - position)
     if (wanted < batchHeaderBytes) {
       this.#unuse(open)
       return done(undefined, undefined, 0)
@@ -405,6 +405,17 @@ export class SegmentReader {
     if (nextOffset < 0) open.hints.fill(-1)
     this.#unuse(open)
   }
+}
+
+function firstReadBytes (open: OpenFile, plan: ReadPlan, position: number, maxBytes: number): number {
+  if (plan.forReplica === undefined) return maxBytes + slackBytes
+  const { endPosition } = plan.forReplica
+  const end = endPosition === undefined
+    ? Infinity
+    : plan.indexed
+    ? endPosition
+    : open.index!.floorPosition(plan.endOffset)
+  return Math.max(batchHeaderBytes, Math.min(maxBytes, Math.max(0, end - position) + slackBytes))
 }
 
 function addHint (open: OpenFile, offset: number, position: number): void {

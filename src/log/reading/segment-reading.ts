@@ -30,6 +30,8 @@ export const slackBytes = 16384
 const hereBytesMax = (1 << 20) + 5 * slackBytes
 /** A read ends when it has skipped this many bytes without finding a batch for the client. */
 const passedBytesMax = 4 << 20
+/** A read for a follower completes its last batch up to this total, which every broker accepts in one message. */
+const completedBytesMax = 31 << 20
 
 /**
  * The callback of a read. `lease` lends the bytes, and is undefined if there is no batch that fits within `maxBytes`.
@@ -80,12 +82,14 @@ export class Reading {
   readonly #plan: ReadPlan
   readonly #aborted: AbortedBatches | undefined
   readonly #end: number
-  readonly #maxBytes: number
+  #maxBytes: number
   readonly #minOneBatch: boolean
   readonly #done: ReadDone
   #position: number
   #buffer: ReadBuffer | undefined
   #wanted = 0
+  /** The bytes at the buffer's start that an earlier file read has fetched. */
+  #keptBytes = 0
   /** The number of bytes that this read has fetched so far while skipping batches that the client must not see. */
   #searchedBytes = 0
   #startMs = 0
@@ -125,28 +129,33 @@ export class Reading {
   start (wanted: number, exactly = false): void {
     this.#buffer = this.#buffers.take(wanted, exactly)
     this.#wanted = Math.min(wanted, this.#buffer.bytes.length)
-    const into = this.#buffer.bytes.subarray(0, this.#wanted)
+    this.#fetch(0)
+  }
+
+  #fetch (keptBytes: number): void {
+    this.#keptBytes = keptBytes
+    const into = this.#buffer!.bytes.subarray(keptBytes, this.#wanted)
     this.#startMs = this.#pace.nowMs
     if (
       this.#searchedBytes + this.#wanted > hereBytesMax || !this.#pace.isHere(this.#open, this.#plan.hot, this.#startMs)
     ) {
-      this.#open.file.read(into, this.#position, this.#onRead)
+      this.#open.file.read(into, this.#position + keptBytes, this.#onRead)
       return
     }
     let count = 0
     try {
-      count = this.#open.file.readNow(into, this.#position)
+      count = this.#open.file.readNow(into, this.#position + keptBytes)
     } catch (error) {
       return this.#finish(error as Error)
     }
     this.#pace.note(this.#open, this.#startMs, true)
-    this.#handle(count)
+    this.#handle(this.#keptBytes + count)
   }
 
   readonly #onRead = (error: Error | undefined, count: number): void => {
     if (error !== undefined) return this.#finish(error)
     this.#pace.note(this.#open, this.#startMs, false)
-    this.#handle(count)
+    this.#handle(this.#keptBytes + count)
   }
 
   /** Finds the requested whole batches in the bytes that were read. */
@@ -183,6 +192,7 @@ export class Reading {
       this.#passed.add(bytes, at, this.#position + at)
       if (this.#passed.bytes >= passedBytesMax) return this.#finish(undefined)
     }
+    if (this.#plan.forReplica !== undefined && this.#keptBytes === 0 && this.#completeLast(at, count)) return
     if (size > this.#maxBytes && !this.#minOneBatch) return this.#finish(undefined)
     if (at + size > count) {
       if (this.#position + at + size > this.#end) return this.#finish(undefined)
@@ -213,6 +223,32 @@ export class Reading {
     )
     this.#reader.finished(this.#open, this.#plan, nextOffsetOf(bytes, last), this.#position + lastEnd)
     this.#done(undefined, this.#buffers.lease(this.#buffer!, start, end), this.#position + start)
+  }
+
+  /**
+   * Fetches the rest of a batch whose beginning was read.
+   * @param start  where the first wanted batch is in the buffer
+   * @returns false if there is no such batch
+   */
+  #completeLast (start: number, count: number): boolean {
+    const buffer = this.#buffer!
+    const { bytes } = buffer
+    let end = start
+    while (count - end >= batchHeaderBytes && end - start < this.#maxBytes) {
+      const size = batchBytesOf(bytes, end)
+      const isWanted = magicOf(bytes, end) === batchMagic && baseOffsetOf(bytes, end) < this.#plan.endOffset
+      if (!isWanted || size < batchHeaderBytes) return false
+      end += size
+    }
+    if (end <= count || end > completedBytesMax || this.#position + end > this.#end) return false
+    if (end > bytes.length) {
+      this.#buffer = this.#buffers.take(end, true)
+      this.#buffer.bytes.set(bytes.subarray(0, count))
+      this.#buffers.give(buffer)
+    }
+    this.#wanted = this.#maxBytes = end
+    this.#fetch(count)
+    return true
   }
 
   /** Whether the batch must be omitted for a client, because it is a broker-only control batch or was aborted. */

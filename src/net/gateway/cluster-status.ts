@@ -1,7 +1,13 @@
 /** Builds /cluster/status: the cluster according to this broker's metadata, for monitoring systems and operators. */
 import type { UnfitCause } from '../../domain/unfitness.ts'
 import { placementRisks, type PlacementRisks } from '../../domain/placement/risks.ts'
-import { noNode, type ClusterImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
+import {
+  noActor,
+  noNode,
+  type ClusterImage,
+  type PartitionImage,
+  type TopicImage
+} from '../../actors/controller/messages.ts'
 import type { NodeId, TopicId } from '../../base/ids.ts'
 import { slotCounts } from '../../domain/message-slots.ts'
 
@@ -125,15 +131,17 @@ export function ownPartitions (cluster: ClusterImage, topics: Iterable<TopicImag
 /**
  * Counts this broker's replicas that have a live leader and are not in sync with it. Replicas that are being added do
  * not count, because no majority depends on them yet.
+ * @param mustBeOpen  whether a replica that is not open yet counts even if its leader calls it in sync
  */
-export function replicasBehind (cluster: ClusterImage, topics: Iterable<TopicImage>): number {
+export function replicasBehind (cluster: ClusterImage, topics: Iterable<TopicImage>, mustBeOpen = false): number {
   const { self } = cluster
   const live = liveBrokers(cluster)
   let count = 0
   for (const { partitions } of topics) {
     for (const partition of partitions) {
       const isMember = holdersOf(partition).includes(self) && !partition.adding.includes(self)
-      if (isMember && live.has(partition.leader) && !partition.isr.includes(self)) count++
+      const isBehind = !partition.isr.includes(self) || (mustBeOpen && partition.actor === noActor)
+      if (isMember && live.has(partition.leader) && isBehind) count++
     }
   }
   return count

@@ -45,6 +45,7 @@ export class BrokerPages implements HttpPages {
   readonly #gateway: Gateway
   readonly #options: PageOptions
   readonly #groupLag: GroupLagReader
+  #wasReady = false
 
   constructor (gateway: Gateway, options: PageOptions) {
     this.#gateway = gateway
@@ -70,7 +71,16 @@ export class BrokerPages implements HttpPages {
 
   readiness (): Health {
     const { metadata, logins } = this.#gateway
-    return readinessOf({ node: this.#options.config.nodeId, metadata, admitsUsers: logins?.isReady !== false })
+    const catchingUp = this.#options.total(metrics.catchingUpReplicas)
+    const readiness = readinessOf({
+      node: this.#options.config.nodeId,
+      metadata,
+      admitsUsers: logins?.isReady !== false,
+      catchingUp,
+      wasReady: this.#wasReady
+    })
+    this.#wasReady ||= readiness.healthy
+    return readiness
   }
 
   async guard (request: GuardedRequest): Promise<Rejection | undefined> {

@@ -21,6 +21,13 @@ export interface HealthFacts {
   readonly diskWaitSeconds?: number
 }
 
+interface ReadinessFacts extends Pick<HealthFacts, 'node' | 'metadata' | 'admitsUsers'> {
+  /** The number of replicas that are behind by their own judgement, whatever their leaders say. */
+  readonly catchingUp?: number
+  /** Whether the broker has been ready since its start. If so, the replicas that it is opening are new and empty. */
+  readonly wasReady?: boolean
+}
+
 export interface Health {
   readonly healthy: boolean
   readonly text: object
@@ -53,10 +60,10 @@ export function healthOf (facts: HealthFacts): Health {
  * and the web console with them, just when an operator needs it.
  */
 export function readinessOf (
-  { node, metadata, admitsUsers }: Pick<HealthFacts, 'node' | 'metadata' | 'admitsUsers'>
+  { node, metadata, admitsUsers, catchingUp = 0, wasReady = true }: ReadinessFacts
 ): Health {
   const { cluster } = metadata
-  const behind = replicasBehind(cluster, metadata.topics())
+  const behind = Math.max(catchingUp, replicasBehind(cluster, metadata.topics(), !wasReady))
   const isMember = metadata.hasSeenController && admitsUsers && metadata.broker(cluster.self)?.fenced === false
   const healthy = isMember && behind === 0
   const waiting = isMember ? {} : { waitsFor: 'controller' }

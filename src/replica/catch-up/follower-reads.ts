@@ -7,7 +7,7 @@ import type { ReplicaDamage } from '../damage.ts'
 import type { Editions } from '../editions.ts'
 import { soundEnd, trimmedTo } from '../entries.ts'
 import type { ReplicaOptions } from '../options.ts'
-import { mayThrottle, type Quota } from './throttle.ts'
+import { lags, quotaFor } from './throttle.ts'
 
 export interface EntriesLoaded extends Message {
   readonly kind: 'entries-loaded'
@@ -30,21 +30,17 @@ export class FollowerReads {
     this.#damage = damage
   }
 
-  quotaOf (raft: Raft, follower: MemberId): Quota | undefined {
-    return mayThrottle(raft, follower) ? this.#options.quotaOf?.(follower) : undefined
-  }
-
   load (raft: Raft, to: MemberId, offset: Offset, endOffset: Offset, bytesMax: number): Effect {
-    const lags = !raft.leading!.progress.get(to)!.standing.isInSync && mayThrottle(raft, to)
-    const plan = this.#options.log.readStored(
-      offset,
-      bytesMax,
-      Math.min(endOffset, this.#options.log.durableEndOffset) as Offset
-    )
+    const { log, readEntries } = this.#options
+    const isThrottled = lags(raft, to)
+    const plan = log.readStored(offset, bytesMax, Math.min(endOffset, log.durableEndOffset) as Offset)
+    // A message holds batches of one term, so reading on into the next one would be in vain.
+    const after = log.readStored(endOffset, 0, log.durableEndOffset)
+    const forReplica = { endPosition: after?.segmentBase === plan?.segmentBase ? after?.position : undefined }
     const edition = this.#editions.at(offset, raft.term)
     // Charge the replication quota before the read, and refund it afterwards. This stops all partitions from seeing the
     // same unused quota and starting their reads at once.
-    const quota = this.quotaOf(raft, to)
+    const quota = quotaFor(raft, to, this.#options)
     const reserved = Math.min(plan?.bytes ?? 0, bytesMax)
     quota?.charge(reserved)
     return {
@@ -54,7 +50,7 @@ export class FollowerReads {
           post({ kind: 'entries-loaded', to, offset, edition, batches } as EntriesLoaded)
         }
         if (plan === undefined) done(undefined)
-        else this.#options.readEntries({ ...plan, memory: undefined }, bytesMax, lags, done)
+        else readEntries({ ...plan, memory: undefined, forReplica }, bytesMax, isThrottled, done)
       }
     }
   }

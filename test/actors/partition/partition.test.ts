@@ -93,6 +93,9 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         timing: { tickMs: 50, heartbeatTicks: 2, electionTicks: 10, checkQuorum: true, lagMsMax: 30_000 },
         limits: { inflightBytesMax: 1 << 20, inflightMessagesMax: 2, messageBytesMax: 1 << 20 },
         readEntries: () => {},
+        creditTo: () => {
+          throw new Error('the partition has no followers')
+        },
         alwaysSynced: true,
         onElection: () => {},
         onDamage: () => {}
