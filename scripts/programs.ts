@@ -81,6 +81,10 @@ const trial: Choices = {
     about: 'grows a cluster to nine brokers in three racks, rebalances it, and kills each rack',
     command: 'test/cluster/racks/run.ts'
   },
+  'rolling-restart': {
+    about: 'restarts three brokers by their readiness probes under load, with a gigabyte to catch up',
+    command: 'test/cluster/catch-up/run.ts'
+  },
   disks: {
     about: "cuts a file system's power, fails its writes and fills it; needs root",
     command: 'test/disk/trial/run.ts'

@@ -446,3 +446,32 @@ t.test('pieces of a file come one behind the other, and what is not there is 0',
   )
   t.same(await read([]), Buffer.alloc(0))
 })
+
+t.test('reads for a follower fetch each byte once, whatever the size of the batches', async t => {
+  const disk = new FaultyDisk()
+  const host = await LogHost.open({ directory, disk })
+  for (let i = 0; i < 20; i++) host.append(batchOf(1, [30_000, 500, 12_000, 70_000][i % 4]!))
+  await host.flush()
+  let readBytes = 0
+  const open = disk.open.bind(disk)
+  disk.open = async (path, mode) => {
+    const file = await open(path, mode)
+    const readNow = file.readNow.bind(file)
+    file.readNow = (into, position) => {
+      readBytes += into.length
+      return readNow(into, position)
+    }
+    file.read = (into, position, done) => queueMicrotask(() => done(undefined, file.readNow(into, position)))
+    return file
+  }
+  const reader = new SegmentReader({ disk })
+  const copied: BatchSeen[] = []
+  for (let reads = 0; reads < 20 && copied.length < 20; reads++) {
+    const plan = host.log.readStored(copied.length as Offset, 20_000, host.log.logEndOffset)!
+    const forReplica = { endPosition: undefined }
+    copied.push(...splitBatches(await readPlan(reader, directory, { ...plan, memory: undefined, forReplica }, 20_000)))
+  }
+  t.equal(readBytes, host.log.bytes)
+  const joined = (batches: BatchSeen[]): Buffer => Buffer.concat(batches.map(({ bytes }) => bytes))
+  t.ok(joined(copied).equals(joined(await readAll(host, reader))))
+})

@@ -55,6 +55,7 @@ export interface ClusterOptions {
   /** Bytes a second for followers that lag. */
   readonly throttle?: number
   readonly quotaOf?: QuotaOf
+  readonly isInternal?: boolean
   readonly amnesia?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
 
@@ -244,6 +245,7 @@ export class Node<State extends DerivedState = DerivedState> {
         },
         quotaOf: options.quotaOf,
         creditTo,
+        isInternal: options.isInternal === true,
         wasAway: own > 1,
         onBehind: isBehind => {
           if (this.starts === own) this.isBehind = isBehind

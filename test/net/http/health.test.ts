@@ -1,5 +1,5 @@
 import t from 'tap'
-import { noNode } from '../../../src/actors/controller/messages.ts'
+import { noActor, noNode } from '../../../src/actors/controller/messages.ts'
 import { healthOf, type HealthFacts, readinessOf } from '../../../src/net/http/health.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { brokerImage, clusterImage } from '../network-kit.ts'
@@ -42,7 +42,10 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
 })
 
 t.test('a broker is ready when it has caught up with every leader', async t => {
-  const readiness = (partition: object, { fenced = [] as number[], admitsUsers = true } = {}) => {
+  const readiness = (
+    partition: object,
+    { fenced = [] as number[], admitsUsers = true, catchingUp = 0, wasReady = true } = {}
+  ) => {
     const brokers = [1, 2, 3].map(id => ({ ...brokerImage(id), fenced: fenced.includes(id) }))
     const partitions = [{ leader: 2, replicas: [1, 2, 3], isr: [1, 2, 3], adding: [], removing: [], ...partition }]
     const cache = new MetadataCache()
@@ -50,10 +53,13 @@ t.test('a broker is ready when it has caught up with every leader', async t => {
       [{ name: 't', id: 'id', config: {}, partitions }] as never,
       clusterImage(brokers, { self: 1 as never })
     )
-    return readinessOf({ node: 'a', metadata: cache, admitsUsers })
+    return readinessOf({ node: 'a', metadata: cache, admitsUsers, catchingUp, wasReady })
   }
   t.strictSame(readiness({}), { healthy: true, text: { status: 'ready', node: 'a', replicasBehind: 0 } })
   t.match(readiness({ isr: [2, 3] }), { healthy: false, text: { status: 'catching-up', replicasBehind: 1 } })
+  t.match(readiness({}, { catchingUp: 1 }), { healthy: false, text: { replicasBehind: 1 } }, 'by its own judgement')
+  t.notOk(readiness({ actor: noActor }, { wasReady: false }).healthy, 'it has yet to open the replica')
+  t.ok(readiness({ actor: noActor }).healthy, 'a new topic does not end its readiness')
   t.ok(readiness({ isr: [1, 2] }).healthy, 'another broker is behind')
   t.ok(readiness({ isr: [2, 3], adding: [1] }).healthy, 'a move is still copying')
   t.ok(readiness({ isr: [2] }, { fenced: [2, 3] }).healthy, 'there is no leader to catch up with')

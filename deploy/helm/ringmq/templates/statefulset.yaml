@@ -115,7 +115,7 @@ spec:
             httpGet: { path: /ready, port: kafka }
             periodSeconds: 3
             timeoutSeconds: 3
-            # A broker that has just started may briefly go by the metadata from before its restart. minReadySeconds is
+            # Clients need some time to find a restarted broker before the next one stops. minReadySeconds is
             # no substitute: evictions ignore it, and so do the updates of Parallel pods in many versions of Kubernetes.
             successThreshold: 5
           resources: {{ toJson .Values.resources }}
