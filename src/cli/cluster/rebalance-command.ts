@@ -52,7 +52,7 @@ function planLines ({ moves, bytes, surplusVoters, absentBrokers }: RebalancePla
       ? [isRunning ? 'no further partition needs to move' : 'no partition needs to move']
       : [`the plan changes ${plural(moves.length, 'partition')} and copies ${formatBytes(bytes)}`, planAsText(moves)],
     ...surplusVoters === 0 ? [] : [`the metadata group gives up ${plural(surplusVoters, 'surplus voter')}`],
-    ...absentBrokers.map(id => `broker ${id} is down, and neither gets nor loses replicas`)
+    ...absentBrokers.map(id => `broker ${id} is unavailable, and neither gets nor loses replicas`)
   ]
 }
 

@@ -44,7 +44,7 @@ export interface RebalancePlan {
   readonly bytes: number
   /** The number of brokers that stop voting on the metadata, because more vote than `controller_voters` asks for. */
   readonly surplusVoters: number
-  /** The brokers that are down. They neither get nor lose replicas. */
+  /** The brokers that are down or have a stalled disk. They neither get nor lose replicas. */
   readonly absentBrokers: readonly number[]
 }
 
@@ -67,8 +67,8 @@ export const replicasMax = 7
 
 const idle = { total: 0, left: 0, bytesPerSecond: 0, surplusVoters: 0, moves: [] }
 const keyOf = ({ topic, partition }: Pick<Placed, 'topic' | 'partition'>): string => `${topic}/${partition}`
-const stateOf = ({ draining, fenced, leaving }: BrokerStatus): PlanBroker['state'] =>
-  draining ? 'draining' : fenced || leaving ? 'absent' : 'live'
+const stateOf = ({ draining, fenced, leaving, unfit }: BrokerStatus): PlanBroker['state'] =>
+  draining ? 'draining' : fenced || leaving || unfit === 'disk' ? 'absent' : 'live'
 
 export class Rebalancer {
   readonly #cluster: Cluster
@@ -227,7 +227,7 @@ export class Rebalancer {
     const sizes = new Map<string, number>()
     // Sizes only break ties, so a broker that has just failed must not prevent a plan, least of all its own drain.
     await Promise.allSettled(
-      this.#status.brokers.filter(({ fenced }) => !fenced).map(async ({ nodeId }) => {
+      this.#status.brokers.filter(({ fenced, unfit }) => !fenced && unfit === null).map(async ({ nodeId }) => {
         const { results } = await (await this.#cluster.to(nodeId)).request(describeLogDirs, 4, { topics: null })
         for (const { name: topic, partitions } of results.flatMap(({ topics }) => topics)) {
           for (const { index: partition, partitionSize } of partitions) {

@@ -1,5 +1,7 @@
 /** The controller's part in placement: the pace of a rebalance, the metadata's voters, and the default replicas. */
 import t from 'tap'
+import { Capacities } from '../../../src/actors/controller/active/capacities.ts'
+import { decideRebalance } from '../../../src/actors/controller/active/rebalance.ts'
 import { movesMax } from '../../../src/actors/controller/active/mover.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
@@ -9,7 +11,7 @@ import { rebalanceLevel } from '../../../src/base/versions.ts'
 import { restoredMetadata } from '../../../src/broker/restore/restored-metadata.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
-import { created, founders, node, registered } from './records.ts'
+import { created, founders, member, node, registered } from './records.ts'
 
 t.setTimeout(600_000)
 
@@ -34,7 +36,7 @@ const noChange = { moves: [], bytesPerSecond: -1, limitsVoters: false, cancels: 
 const rebalance = (cluster: Cluster, fields: object = {}): AnyMessage =>
   ask(cluster, { kind: 'rebalance', ...noChange, ...fields })
 const movesTo = (length: number, replicas: number[]) =>
-  Array.from({ length }, (_, partition) => ({ topic: 'orders', partition, replicas }))
+  Array.from({ length }, (_, partition) => ({ topic: 'orders', partition, replicas: replicas.map(node) }))
 
 function create (cluster: Cluster, fields: object): void {
   const topics = [{ name: 'orders', partitions: -1, replicas: -1, config: {}, ...fields }]
@@ -122,6 +124,24 @@ t.test('an invalid plan is rejected as a whole', async t => {
   }
   t.equal(rebalance(cluster, { moves: movesTo(1001, [1, 2, 4]) }).errorCode, ErrorCode.INVALID_REQUEST)
   t.equal(rebalance(cluster).total, 0)
+})
+
+t.test('the progress can be read while the metadata accepts no changes', async t => {
+  const cluster = heldCluster(2)
+  rebalance(cluster, { moves: movesTo(2, [1, 2, 4]) })
+  Object.defineProperty(cluster.leader!.replica, 'canAppend', { value: false })
+  t.equal(rebalance(cluster, { cancels: true }).errorCode, ErrorCode.NOT_CONTROLLER)
+  t.match(rebalance(cluster), { errorCode: ErrorCode.NONE, left: 2 })
+})
+
+t.test('a plan is refused if a broker lacks the files for it, counting the moves that wait', async t => {
+  const state = stateOf(heldCluster(3)).clone()
+  const capacities = new Capacities(member(4), () => ({ replicasMax: 2, limit: 'its limit', remedy: 'raise it' }))
+  const decide = (moves: ReturnType<typeof movesTo>) =>
+    decideRebalance({ kind: 'rebalance', ...noChange, moves }, state, capacities)
+  for (const record of decide(movesTo(2, [1, 2, 4])).records) state.apply(record)
+  t.equal(decide(movesTo(2, [1, 2, 4])).errorCode, ErrorCode.NONE, 'a repeated move counts once')
+  t.match(decide(movesTo(3, [1, 2, 4]).slice(2)).errorMessage, /broker-4 has room for 2 .*not 3.*raise it/)
 })
 
 t.test('nine founders keep one voter in each rack, through drains and outages', async t => {

@@ -165,6 +165,11 @@ export class Active {
         out
       )
     }
+    if (request.kind === 'rebalance' && !this.#canDecide) {
+      // The status of a cluster asks for the progress, and must work while full disks prevent changes.
+      const [records, reply] = this.#decide(request)
+      if (records.length === 0) return this.#conclude([], request, reply, respond, out)
+    }
     if (!this.#canDecide) {
       return respond(
         rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller is not accepting changes at the moment'),
@@ -239,7 +244,7 @@ export class Active {
         return [records, { kind: 'reassignments-altered', errorCode: ErrorCode.NONE, errorMessage: null, results }]
       }
       case 'rebalance': {
-        const [records, verdict] = splitVerdict(decideRebalance(request, state))
+        const [records, verdict] = splitVerdict(decideRebalance(request, state, this.#options.capacities))
         const { replica, controllerVoters } = this.#options
         const surplusVoters = Math.max(0, replica.configuration.voters.length - controllerVoters)
         return [records, {

@@ -7,9 +7,11 @@ import type { MemberId, PartitionIndex } from '../../../base/ids.ts'
 import { rebalanceLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { isClosed } from '../../../domain/internal-topics.ts'
+import { MovePlan } from '../metadata/move-plan.ts'
 import { type Members, type MetadataRecord, type PlannedMove, sameMembers } from '../metadata/record.ts'
 import { type MetadataState, targetOf } from '../metadata/state.ts'
 import type { Rebalance, RebalanceDescribed } from '../rebalance-messages.ts'
+import type { Capacities } from './capacities.ts'
 import { allowed, denied, type Verdict } from './cluster-decisions.ts'
 import { hasMajority, liveMembers, type MoverContext } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
@@ -20,7 +22,8 @@ const recordMovesMax = 1000
 
 export function decideRebalance (
   { moves, bytesPerSecond, limitsVoters, cancels }: Omit<Rebalance, 'replyTo' | 'correlation'>,
-  state: MetadataState
+  state: MetadataState,
+  capacities?: Capacities
 ): Verdict {
   if (state.featureLevel < rebalanceLevel) {
     const message = `a rebalance needs feature level ${rebalanceLevel}: upgrade all brokers`
@@ -38,11 +41,30 @@ export function decideRebalance (
     const topic = state.topicByName(name)
     if (topic?.partitions[partition] !== undefined) added.push([topic.id, partition as PartitionIndex, replicas])
   }
+  const shortage = added.length === 0 ? undefined : capacities && shortageOf(added, state, capacities)
+  if (shortage !== undefined) return denied(ErrorCode.INVALID_REPLICA_ASSIGNMENT, shortage)
   const records: MetadataRecord[] = limitsVoters && !state.limitsVoters ? [{ kind: 'voters-limited' }] : []
   if (added.length > 0 || (bytesPerSecond >= 0 && state.movePlan.size > 0)) {
     records.push({ kind: 'move-plan-changed', added, ...bytesPerSecond >= 0 && { bytesPerSecond } })
   }
   return allowed(...records)
+}
+
+/** Returns why a broker lacks the files or memory for what it would hold after the plan with these further moves. */
+function shortageOf (added: readonly PlannedMove[], state: MetadataState, capacities: Capacities): string | undefined {
+  const plan = new MovePlan(state.movePlan.pack())
+  plan.apply({ added })
+  const after = state.loads.clone()
+  for (const move of plan.moves()) {
+    const present = targetOf(state.topics.get(move[0])!.partitions[move[1]]!)
+    after.count(present, -1)
+    after.count(validTarget(move, state) ?? present, 1)
+  }
+  return state.brokers.values().map(({ member }) => {
+    const held = state.loads.replicas(member)
+    const gained = after.replicas(member) - held
+    return gained > 0 ? capacities.shortage(member, held, gained, state) : undefined
+  }).find(Boolean)
 }
 
 function cancellation (state: MetadataState): MetadataRecord[] {

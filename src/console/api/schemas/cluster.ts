@@ -165,7 +165,7 @@ export const rebalance = endpoint({
     ...plan.entries,
     bytes: v.number(),
     surplusVoters: doc(v.number(), 'The number of brokers that stop voting on the metadata.'),
-    absentBrokers: doc(v.array(v.number()), 'The brokers that are down, and neither get nor lose replicas.')
+    absentBrokers: doc(v.array(v.number()), 'The unavailable brokers, which neither get nor lose replicas.')
   })
 })
 

@@ -62,7 +62,7 @@ export function Rebalance ({ replicas }: { replicas?: number }): VNode {
     showPreview={({ moves, surplusVoters, absentBrokers }) =>
       <>
         {surplusVoters > 0 && <p>The metadata gives up {plural(surplusVoters, 'surplus voter')}.</p>}
-        {absentBrokers.length > 0 && <p>Brokers that are down keep their replicas: {absentBrokers.join(', ')}.</p>}
+        {absentBrokers.length > 0 && <p>Unavailable brokers keep their replicas: {absentBrokers.join(', ')}.</p>}
         <PlannedMoves moves={moves} />
       </>}
     done={({ moves }) => `${plural(moves.length, 'partition')} will move.`}>
