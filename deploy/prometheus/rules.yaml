@@ -18,7 +18,30 @@ groups:
           severity: critical
         annotations:
           summary: A broker is down
-          description: Start the broker, or replace it. Its log says why it stopped.
+          description: Start the broker, or replace it. Its log says why it stopped. If its process still runs, it is frozen or
+            cut off from the other brokers.
+      - alert: RingMQBrokerUnfit
+        expr: max by (job, broker, cause) (ringmq_broker_unfit) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker is unfit to lead, because of its disk or its links to other brokers
+          description: Other brokers lead in its place. Repair the disk or the network. For a link, the log names both ends.
+      - alert: RingMQDiskStalled
+        expr: ringmq_disk_wait_seconds >= 10
+        labels:
+          severity: critical
+        annotations:
+          summary: A disk operation has not finished for 10 s
+          description: Check the volume of the data folder, and the kernel's log. A restart of the broker does not help.
+      - alert: RingMQActorsCrashing
+        expr: ringmq_crashing_actors > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A part of a broker crashes again after each restart
+          description: The line "actor crashed" in the broker's log has the error.
       - alert: RingMQNoController
         expr: ringmq_controller_known == 0
         for: 1m
@@ -43,6 +66,22 @@ groups:
         annotations:
           summary: A broker has replicas that are out of sync
           description: Check the broker's disk and network, and the replication throttle.
+      - alert: RingMQPartitionsDependOnRack
+        expr: max by (job, topic) (ringmq_topic_rack_exposed_partitions) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The loss of one rack would stop a partition, although the cluster has racks enough
+          description: '"ringmq cluster status" names the partitions, and "ringmq cluster rebalance --execute" spreads them.'
+      - alert: RingMQVotersDependOnRack
+        expr: max by (job, broker) (ringmq_voter_rack_exposed) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The loss of one rack would leave no controller, although the cluster has racks enough
+          description: Start or drain the brokers that are down. The controller then spreads the voters by itself.
       - alert: RingMQQuarantinedPartitions
         expr: ringmq_quarantined_partitions > 0
         for: 1m
