@@ -14,7 +14,9 @@ export const roles = {
   metadata: { victim: 0, coordinators: 1, data: 2, jobs: 1 },
   coordinator: { victim: 1, coordinators: 1, data: 2, jobs: 2 },
   jobs: { victim: 1, coordinators: 0, data: 2, jobs: 1 },
-  all: { victim: 0, coordinators: 0, data: 0, jobs: 0 }
+  all: { victim: 0, coordinators: 0, data: 0, jobs: 0 },
+  // The usual placement, in which clients are connected to every broker: the victim leads a third of the data.
+  spread: { victim: 0, coordinators: 0, data: undefined, jobs: 0 }
 }
 export type Role = keyof typeof roles
 
@@ -44,7 +46,11 @@ export async function failOneBroker (
     note(`${ledger.name} (goal ${seconds(ledger.goalMs)}): ${times.join(', ')}`)
   }
   for (const line of stage.errors) note(line)
-  note(`leader epochs rose by ${epochs - epochsBefore}, last after ${seconds(changedAtMs - beganMs)}`)
+  note(
+    `watched for ${seconds(performance.now() - beganMs)}; leader epochs rose by ${epochs - epochsBefore}, last after ${
+      seconds(changedAtMs - beganMs)
+    }`
+  )
   assert.ok(late.length === 0, `beside ${cluster.nodes[victim]!.name}, ${late.join(', ')} did not resume in time`)
   assert.ok(isAtRest, 'the leaders did not come to rest')
   const suspects = (fault.isBetween === true ? [victim, peer] : [victim]).map(index => cluster.nodes[index]!.name)
@@ -60,7 +66,7 @@ async function arrange (stage: Stage, role: Role): Promise<number> {
   for (let attempt = 0, placedFor = -1; attempt < 6; attempt++) {
     await stage.cluster.isWhole()
     const controller = await stage.cluster.controller() ?? 0
-    await stage.place(topic => (controller + (places[topic] ?? data)) % 3)
+    await stage.place((topic, partition) => (controller + (places[topic] ?? data ?? partition)) % 3)
     if (controller === placedFor) return (controller + victim) % 3
     if (attempt === 0) await stage.startLoad((controller + victim) % 3)
     placedFor = controller

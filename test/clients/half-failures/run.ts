@@ -4,7 +4,7 @@
  *
  *   --fault A,B    only these: stalled-disk, slow-syncs, frozen, cut-inbound, cut-outbound, firewall-inbound,
  *                  firewall-outbound, cut-from-one, flapping, all-disks-slow
- *   --role A,B     what the failing broker leads: data, metadata, coordinator, jobs, all
+ *   --role A,B     what the failing broker leads: data, metadata, coordinator, jobs, all, spread
  *   --client A,B   sdk, which always runs, java, librdkafka, franz-go
  *   --rate N       messages of 1 kB a second, of all clients together; default 1000
  *   --gap-ms N     the time without a success that counts as an interruption; default 2000

@@ -91,8 +91,8 @@ export class Stage {
     }
   }
 
-  /** Makes the broker with the index `leaderOf(topic)` the preferred and actual leader of all of a topic. */
-  async place (leaderOf: (topic: string) => number): Promise<void> {
+  /** Makes the broker whose index `leaderOf` returns the preferred and actual leader of each partition. */
+  async place (leaderOf: (topic: string, partition: number) => number): Promise<void> {
     const connections = new Connections(clusterAt({ brokers: this.cluster.addresses }))
     this.atEnd(() => connections.close())
     const admin = new ClusterAdmin(connections)
@@ -103,7 +103,7 @@ export class Stage {
       const brokers = await connections.brokers()
       const ids = this.cluster.nodes.map(({ place }) => brokers.find(({ port }) => port === place.clientPort)!.id)
       const moves = (await admin.placed([])).flatMap(({ topic, partition, leader, replicas }) => {
-        const first = ids[leaderOf(topic)]!
+        const first = ids[leaderOf(topic, partition)]!
         if (leader === first && replicas[0] === first) return []
         return { topic, partition, replicas: [first, ...ids.filter(id => id !== first)] }
       })
