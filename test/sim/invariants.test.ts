@@ -106,6 +106,22 @@ t.test('a sound run says nothing', async t => {
   t.same(stage.said, [])
 })
 
+t.test('a replica that joins the in-sync set without what was committed at its return', async t => {
+  for (const [durableEnd, said] of [[1, ['InSyncIsTrue']], [2, []]] as const) {
+    const stage = new Stage()
+    const leader = stage.replica(1, two)
+    stage.replica(2, two)
+    stage.replica(3, two, durableEnd)
+    stage.move(leader, { role: 'leader', term: 1 })
+    stage.tell(invariant => invariant.memberSeen?.(leader, 3, false))
+    stage.tell(invariant => invariant.inSyncTold?.(stage.group, leader, [1, 2]))
+    stage.move(leader, { highWatermark: 2 })
+    stage.tell(invariant => invariant.memberSeen?.(leader, 3, true))
+    stage.tell(invariant => invariant.inSyncTold?.(stage.group, leader, [1, 2, 3]))
+    t.same(stage.said, said)
+  }
+})
+
 t.test('two leaders of one term', async t => {
   const { stage, replicas } = committed(two)
   stage.move(replicas[1]!, { role: 'leader', term: 1 })

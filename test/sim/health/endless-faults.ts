@@ -21,11 +21,18 @@ const cutBothWays: Passing = ({ peers, peer }, { number }) => {
   }
 }
 
-/** Repeats a fault for 0.3 to 4 s at a time, with breaks of the same range. Each seed has its own rhythm. */
-const flapping = (begin: Passing): Begin => (field, broker) => {
+const slowSyncs: Passing = (_, { faults }) => {
+  faults.stallMs = 5000
+  return () => {
+    faults.stallMs = 0
+  }
+}
+
+/** Repeats a fault. Without a rhythm, the seed draws 0.4 to 3.3 s for the fault, and again for the breaks. */
+const flapping = (begin: Passing, rhythm?: readonly [badMs: number, goodMs: number]): Begin => (field, broker) => {
   const { world, random } = field
   const drawMs = (): number => 400 + 2900 * random.next() ** 2
-  const [badMs, goodMs] = [drawMs(), drawMs()]
+  const [badMs, goodMs] = rhythm ?? [drawMs(), drawMs()]
   const after = (ms: number, work: () => void) => world.plan(ms * (0.8 + 0.4 * random.next()), 'flap', undefined, work)
   const flap = (): void => {
     world.note('flap', broker.number, () => `for about ${Math.round(badMs)} of ${Math.round(badMs + goodMs)} ms`)
@@ -41,7 +48,7 @@ const flapping = (begin: Passing): Begin => (field, broker) => {
 export const endlessFaults = {
   'hung-disk': (_, { faults }) => (faults.hangMs = foreverMs),
   'hung-syncs': (_, { faults }) => (faults.stallMs = foreverMs),
-  'slow-syncs': (_, { faults }) => (faults.stallMs = 5000),
+  'slow-syncs': slowSyncs,
   'write-errors': ordinary('write-errors'),
   'full-disk': ordinary('full-disk'),
   crash: ordinary('crash'),
@@ -60,7 +67,9 @@ export const endlessFaults = {
   'dead-bulk-connection': ({ peers, peer, random }, { number }) =>
     random.next() < 0.5 ? peers.silenceBulk(number, peer!) : peers.silenceBulk(peer!, number),
   // To its peers, this looks like a frozen thread beside one that still answers beats.
-  'only-beats': ({ peers }, { number }) => peers.withoutBulk.add(number)
+  'only-beats': ({ peers }, { number }) => peers.withoutBulk.add(number),
+  // The breaks are long enough for a preferred leader to return.
+  'relapsing-disk': flapping(slowSyncs, [5000, 25_000])
 } as const satisfies Record<string, Begin>
 
 export type EndlessFault = keyof typeof endlessFaults

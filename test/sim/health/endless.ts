@@ -2,13 +2,15 @@
  * Chooses a healthy core that holds a majority of every Raft group, and gives the other brokers faults that never end.
  *
  * CoreServes: from then on, every errand ends within 15 s and one request timeout.
+ * ClaimWithdrawn: after that time, no broker names itself as the leader of a term that had ended by then.
  * LeadersRest: after that time, no group changes its leader twice. One change may bring back a preferred leader.
  */
+import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { hasQuorum } from '../../../src/raft/configuration.ts'
 import { requestMs } from '../clients/sim-client.ts'
 import type { GroupView } from '../group-view.ts'
 import type { SimBroker } from '../sim-broker.ts'
-import type { Cluster } from './cluster.ts'
+import { type Cluster, connect } from './cluster.ts'
 import { type EndlessFault, endlessFaults } from './endless-faults.ts'
 import type { EndlessShape } from './endless-shape.ts'
 import { type Errand, prepareErrands, useNewTopic } from './errands.ts'
@@ -74,6 +76,7 @@ export class Endless {
     const { world } = this.#cluster
     world.run(this.#struckMs + this.#shape.watchMs)
     this.#isOver = true
+    world.complete('all brokers were asked who leads', resumeMsMax, () => this.#checkClaims())
     world.await('the last errands have ended', 2 * resumeMsMax, () => this.#open.size === 0)
     for (const [{ name, leaders }, before] of this.#leadersBefore) {
       const later = [...leaders].slice(before).map(([term, broker]) => `${broker} in term ${term}`)
@@ -131,6 +134,24 @@ export class Endless {
       this.#violate('CoreServes', `errand-${name} from ${Math.round(beganMs)} ms has not ended`)
     }
     world.plan(250, 'errands-checked', undefined, () => this.#checkErrands())
+  }
+
+  /** The errands would not notice a false claim, as long as the broker also sends its clients away. */
+  async #checkClaims (): Promise<void> {
+    const { brokers, watch } = this.#cluster
+    const caller = connect(this.#cluster, 'claims', '')
+    for (const broker of brokers) {
+      const response = await caller.send(broker, metadata, 12, { topics: null, allowAutoTopicCreation: false })
+      for (const { topicId, partitions } of response?.topics ?? []) {
+        for (const [index, { leaderId, leaderEpoch }] of partitions.entries()) {
+          const group = watch.groupIn(`${topicId}-${index}`)
+          if (group === undefined || leaderId !== broker.number) continue
+          const terms = group.leaders.keys().take(this.#leadersBefore.get(group) ?? 0)
+          if (terms.every(term => term <= leaderEpoch)) continue
+          this.#violate('ClaimWithdrawn', `broker ${leaderId} still claims ${group.name} in term ${leaderEpoch}`)
+        }
+      }
+    }
   }
 
   #violate (invariant: string, what: string): void {

@@ -18,6 +18,7 @@ import { endReservationsEarly, forgetNumbers } from './jobs.ts'
 import { diskFailures } from './disk-failures.ts'
 import { groups } from './groups.ts'
 import { journal } from './journal.ts'
+import { health } from './health.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
 import { normalOperation } from './normal-operation.ts'
@@ -110,7 +111,8 @@ export const mutations: readonly Mutation[] = [
   ...offsets,
   ...workflows,
   ...backups,
-  ...groups
+  ...groups,
+  ...health
 ]
 
 /** @throws Error  there is none of that name */

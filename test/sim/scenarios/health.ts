@@ -5,12 +5,12 @@ import type { Shape } from '../swarm.ts'
 import { producers, quiet } from './clients.ts'
 import type { Scenario, Step } from './scenario.ts'
 
-const forEver = (fault: EndlessFault): Partial<Shape> => ({
+const forEver = (fault: EndlessFault, watchMs = shortWatchMs): Partial<Shape> => ({
   ...quiet,
   pingMs: 100,
   insyncMin: 2,
   config: { logSegmentBytes: 32_768 },
-  endless: { faults: [fault], afterMs: 0, watchMs: shortWatchMs }
+  endless: { faults: [fault], afterMs: 0, watchMs }
 })
 
 const burst = (hasKill: boolean): Partial<Shape> => ({
@@ -22,7 +22,7 @@ const burst = (hasKill: boolean): Partial<Shape> => ({
 
 export const health = {
   'hung-leader': { story: "a leader's syncs never return", shape: forEver('hung-syncs'), script: [] },
-  'slow-leader': { story: "a leader's syncs take five seconds for ever", shape: forEver('slow-syncs'), script: [] },
+  'relapsing-leader': { story: "a leader's disk stalls twice a minute", shape: forEver('relapsing-disk', 70_000), script: [] },
   'broken-leader': {
     story: "all writes of a leader fail for ever, so that its replicas crash and cannot restart",
     shape: forEver('write-errors'),
