@@ -1631,7 +1631,8 @@ export const responses: readonly GoldenResponse[] = [
         replicas: 6,
         leaders: 2,
         behind: 0,
-        silentMs: -1
+        silentMs: -1,
+        unfit: null
       }]
     },
     frame: frame(`

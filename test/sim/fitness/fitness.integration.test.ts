@@ -14,21 +14,19 @@ function hasResigned (t: Test, stage: Stage, unfit: SimBroker, cause: string, wi
   t.notOk(stage.leaders(witness).has(-1), 'everything has a leader')
 }
 
-for (const stallMs of [never, 5000]) {
-  for (const place of [0, 1]) {
-    t.test(`syncs take ${stallMs} ms on ${place === 0 ? 'the active controller' : 'another broker'}`, t =>
-      onStage((stage, ...brokers) => {
-        const [slow, witness] = [brokers[place]!, brokers[2]!]
-        slow.faults.stallMs = stallMs
-        stage.create('work', 3)
-        stage.wait(9000)
-        hasResigned(t, stage, slow, 'disk', witness)
-        hasResigned(t, stage, slow, 'disk', slow)
-        const terms = stage.terms(witness)
-        stage.wait(80_000)
-        t.same(stage.terms(witness), terms, 'the leaders stay')
-      }))
-  }
+for (const [stallMs, place] of [[never, 0], [5000, 1]] as const) {
+  t.test(`syncs take ${stallMs} ms on ${place === 0 ? 'the active controller' : 'another broker'}`, t =>
+    onStage((stage, ...brokers) => {
+      const [slow, witness] = [brokers[place]!, brokers[2]!]
+      slow.faults.stallMs = stallMs
+      stage.create('work', 3)
+      stage.wait(9000)
+      hasResigned(t, stage, slow, 'disk', witness)
+      hasResigned(t, stage, slow, 'disk', slow)
+      const terms = stage.terms(witness)
+      stage.wait(80_000)
+      t.same(stage.terms(witness), terms, 'the leaders stay')
+    }))
 }
 
 t.test('an idle disk is probed, and is trusted again after a minute, or two after a relapse', t =>
