@@ -42,12 +42,14 @@ export function gaugesOf (
   const sampled = [...own, ...isController ? ofCluster : []].map(([signal, name, label, help]) => {
     return { name, label, help, values: [...sample?.signals.get(signal) ?? []].filter(([, value]) => value >= 0) }
   })
-  const unfit = [...sample?.signals.get('unfit.broker') ?? []].filter(([, value]) => isController && value > 0)
+  const unfit = isController ? [...sample?.signals.get('unfit.broker') ?? []] : []
   return [...sampled, {
     name: 'broker_unfit',
-    help: '1 for a broker that is unfit to lead, with the cause; only the active controller reports it',
+    help: 'Whether a broker is unfit to lead, for each cause',
     label: 'broker',
-    values: unfit.map(([broker, value]) => [broker, 1, { cause: unfitCauses[value - 1]! }])
+    values: unfit.flatMap(([broker, value]) =>
+      unfitCauses.map((cause, index) => [broker, Number(value === index + 1), { cause }] as const)
+    )
   }, {
     name: 'consumergroup_blocked_offset',
     help: 'Offset of the message for which a share group raises KeyBlocked, with its topic and partition',
