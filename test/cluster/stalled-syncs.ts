@@ -11,5 +11,6 @@ for (const name of ['write', 'writev', 'fsync', 'fdatasync']) {
     if (!isLogLine && fs.existsSync(process.env.STALL_FILE!)) setTimeout(delayed, 100, ...parameters)
     else original(...parameters)
   }
-  operations[name] = delayed
+  // The logger needs the symbol that `promisify` looks for.
+  operations[name] = Object.setPrototypeOf(delayed, original)
 }
