@@ -270,7 +270,7 @@ export class PartitionFactory {
     if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await notes.write('surely')
     // A lost log is fetched again only if there are other replicas. A partition with one replica restarts empty.
     const hasOthers = [...spec.initial, ...spec.voters].some(voter => voter !== context.init.membership.member)
-    if (hasOthers && await notes.read() !== 'surely' && await logs.isLost(topicId, partition, fresh)) {
+    if (hasOthers && await logs.isLost(topicId, partition, fresh) && await notes.read() !== 'surely') {
       logger.error(
         { topic, partition },
         'log is missing; fetching it again from the other replicas, and not voting until it is complete'

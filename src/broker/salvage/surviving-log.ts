@@ -51,7 +51,7 @@ export async function openSurvivingFiles (
   directory: string,
   journals: JournalReplay
 ): Promise<SurvivingFiles> {
-  await new SegmentSyncs(disk, directory).replaceSuspects()
+  await new SegmentSyncs(disk, directory).replaceSuspects(await disk.list(directory))
   const hasLostJournal = await journals.replay(directory) !== undefined
   await finishRestart(disk, directory, 0, visibleStartIn)
   const epochs = await readChecked(disk, epochsPath(directory), epochsFormatVersion)

@@ -27,9 +27,9 @@ export class JournalReplay {
    *
    * @throws if I/O fails. The replay can then be repeated.
    */
-  async replay (directory: string): Promise<LogDamage | undefined> {
+  async replay (directory: string, listed?: readonly string[]): Promise<LogDamage | undefined> {
     const disk = this.#disk
-    const names = await disk.list(directory)
+    const names = listed ?? await disk.list(directory)
     const tickets = ticketsOf(names)
     for (const ticket of tickets) {
       const found = await this.#find(ticket)

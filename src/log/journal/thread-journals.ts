@@ -75,8 +75,8 @@ export class ThreadJournals {
   }
 
   /** Restores the writes of the log in `directory` from its journal; see {@link JournalReplay.replay}. */
-  async replay (directory: string): Promise<LogDamage | undefined> {
-    return await this.#replay.replay(directory)
+  async replay (directory: string, listed?: readonly string[]): Promise<LogDamage | undefined> {
+    return await this.#replay.replay(directory, listed)
   }
 
   /**

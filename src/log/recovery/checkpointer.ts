@@ -69,6 +69,11 @@ export class Checkpointer {
     return saved
   }
 
+  /** For a new log, which needs no epoch file until it has a term. Recovery takes a missing one for an empty list. */
+  omitEmptyEpochs (): void {
+    this.#epochsSaved = 0
+  }
+
   async #write (state: CheckpointState, sync: boolean): Promise<void> {
     this.#onDisk = undefined
     await this.#checkpoint.write(state, sync)

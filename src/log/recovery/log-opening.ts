@@ -1,4 +1,5 @@
 /** Opens a log's folder: recovers the files, syncs any unsynced data, and replays the log to its owner. */
+import { ticketsOf } from '../journal/journal-format.ts'
 import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { BlockPool } from '../writing/block-pool.ts'
@@ -11,7 +12,7 @@ import type { ThreadJournals } from '../journal/thread-journals.ts'
 import type { LogConfig } from '../log-config.ts'
 import { LogFiles } from '../log-files.ts'
 import type { OnLoss } from './log-loss.ts'
-import { finishRestart, type VisibleStartIn } from './log-restart.ts'
+import { finishRestart, restartName, type VisibleStartIn } from './log-restart.ts'
 import { StateSnapshots } from './state-snapshots.ts'
 import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
 import { type LogReplay, replayLog } from './replay.ts'
@@ -86,12 +87,19 @@ export async function salvageFiles (options: LogOptions): Promise<void> {
 async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: LogReplay): Promise<OpenedFiles> {
   const { disk, directory, config } = options
   const boot = bootHash(options.bootId)
-  const markedEnd = await syncs.replaceSuspects()
+  // A broker opens thousands of logs, so all steps share one listing, unless a repair changes the folder.
+  let names = await disk.list(directory)
+  const isNew = names.length === 0
+  const markedEnd = await syncs.replaceSuspects(names)
   const wasSuspect = markedEnd !== undefined
-  const damage = await options.journals?.replay(directory)
+  const damage = await options.journals?.replay(directory, names)
   if (damage !== undefined) return { damage }
-  await finishRestart(disk, directory, boot, options.visibleStartIn)
+  if (wasSuspect || ticketsOf(names).length > 0 || names.includes(restartName)) {
+    await finishRestart(disk, directory, boot, options.visibleStartIn)
+    names = await disk.list(directory)
+  }
   const recovered = await recoverLog({
+    names,
     disk,
     directory,
     indexIntervalBytes: config.indexIntervalBytes,
@@ -105,12 +113,15 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   })
   if ('damage' in recovered) return recovered
   const { checkpoint, segments, logEndOffset } = recovered
-  const snapshots = await StateSnapshots.open(disk, directory, logEndOffset)
-  const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows')
+  // Recovery writes the first snapshot of a log that it creates.
+  if (logEndOffset === 0) names = await disk.list(directory)
+  const snapshots = await StateSnapshots.open(disk, directory, logEndOffset, 'snapshot', names)
+  const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows', names)
   if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
   await visibility.load(recovered)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares)
+  if (isNew) checkpoints.omitEmptyEpochs()
   const files = new LogFiles(
     directory,
     disk,
@@ -127,7 +138,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   try {
     await openSegment(disk, directory, files.writing)
     // The previous process may have left data unsynced, if it was killed or used flush mode `os`. Sync that data now.
-    if (!wasSuspect) await syncSegments(disk, directory, segments, checkpoint, logEndOffset)
+    if (!wasSuspect && !isNew) await syncSegments(disk, directory, segments, checkpoint, logEndOffset)
     const isOutdated = checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')
     if (isOutdated || wasSuspect || recovered.loss !== undefined) await files.saveState()
     if (wasSuspect) {

@@ -23,7 +23,7 @@ import { type FoundCheckpoint, type LogPoint, readCheckpoint } from './checkpoin
 import { type Cleaned, cleanedName, neverCleaned, readCleaned } from '../compaction/cleaned-file.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
 import { type LogLoss, type LossOptions, reportLoss } from './log-loss.ts'
-import { offsetEntryBytes } from '../segments/offset-index.ts'
+import { OffsetIndex, offsetEntryBytes } from '../segments/offset-index.ts'
 import { StateSnapshots } from './state-snapshots.ts'
 import type { LogReplay } from './replay.ts'
 import { type Scan, type ScanResult, walkBatches } from './scan.ts'
@@ -37,7 +37,7 @@ import {
 } from '../segments/segment-files.ts'
 import { finishSwaps } from '../compaction/segment-swap.ts'
 import { Segment, segmentPath } from '../segments/segment.ts'
-import { timeEntryBytes } from '../segments/time-index.ts'
+import { TimeIndex, timeEntryBytes } from '../segments/time-index.ts'
 
 export const epochsFormatVersion = 1
 
@@ -69,6 +69,8 @@ export interface RecoveredLog {
 }
 
 export interface RecoveryOptions extends LossOptions {
+  /** The files in the log's folder. */
+  readonly names: readonly string[]
   readonly indexIntervalBytes: number
   readonly boot: number
   readonly scan: Scan
@@ -100,8 +102,7 @@ export async function recoverLog (options: RecoveryOptions): Promise<RecoveredLo
 }
 
 async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
-  const { disk, directory } = options
-  const names = await disk.list(directory)
+  const { disk, directory, names } = options
   for (const name of names) if (name.endsWith('.new')) await disk.remove(join(directory, name))
   const bases = await finishSwaps(options, names)
   if (bases.length === 0) {
@@ -161,7 +162,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
     if (found.isTorn && loss === undefined) cutBytes = tailBytes
     for (const one of later.toReversed()) await removeSegments(disk, directory, [new Segment(one, 0)])
     // Trim the index files, because they may describe lost batches whose positions new batches will take.
-    if (found.wasScanned) await cutIndexes(disk, directory, segment, segment.indexSaved)
+    if (found.wasScanned && hasAnyIndex(names)) await cutIndexes(disk, directory, segment, segment.indexSaved)
     if (tailBytes > 0) await cutFile(disk, segmentPath(directory, base, 'log'), segment.size)
     break
   }
@@ -296,7 +297,12 @@ async function createLog (options: RecoveryOptions, checkpoint: FoundCheckpoint 
   }
   await disk.makeFolder(directory)
   // Save the initial snapshot before the segment file, whose existence marks the log as created.
-  if (first !== undefined) await (await StateSnapshots.open(disk, directory, 0 as Offset)).save(0 as Offset, first())
+  if (first !== undefined) {
+    await (await StateSnapshots.open(disk, directory, 0 as Offset, 'snapshot', options.names)).save(
+      0 as Offset,
+      first()
+    )
+  }
   const segment = new Segment(0 as Offset, options.wallMs)
   const file = await disk.open(segmentPath(directory, 0, 'log'), 'write')
   segment.fileId = (await file.stat()).id
@@ -327,6 +333,8 @@ async function hasIndexes (disk: Disk, directory: string, base: Offset): Promise
   )
   return times !== undefined && times.size / timeEntryBytes === (offsets?.size ?? 0) / offsetEntryBytes + 1
 }
+
+const hasAnyIndex = (names: readonly string[]): boolean => names.some(name => name.endsWith('index'))
 
 interface SegmentEnd extends Pick<ScanResult, 'endOffset' | 'terms'> {
   readonly wasScanned: boolean
@@ -371,8 +379,9 @@ async function recoverSegment (
     })
   }
   if (here) {
-    const index = await readOffsetIndex(disk, directory, base, trusted.segmentSize)
-    const timeIndex = await readTimeIndex(disk, directory, base, trusted.offset)
+    const isSmall = !hasAnyIndex(options.names)
+    const index = isSmall ? new OffsetIndex(base) : await readOffsetIndex(disk, directory, base, trusted.segmentSize)
+    const timeIndex = isSmall ? new TimeIndex(base) : await readTimeIndex(disk, directory, base, trusted.offset)
     segment.adopt(index, timeIndex)
     if (
       trusted.offset === checkpoint.state.written.offset && fileSize === checkpoint.state.written.segmentSize &&

@@ -60,7 +60,7 @@ export async function walkLog (
     if (segment.base >= to) return
     const next = segments[index + 1]
     if (next !== undefined && next.base <= from) continue
-    const start = (await findBatch(disk, directory, segment, from)).position
+    const start = from <= segment.base ? 0 : (await findBatch(disk, directory, segment, from)).position
     await walkBatches(disk, segmentPath(directory, segment.base, 'log'), start, segment.size, (bytes, at, position) => {
       visit(bytes.subarray(at, at + batchBytesOf(bytes, at)), position)
       return nextOffsetOf(bytes, at) < to

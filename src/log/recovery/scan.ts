@@ -281,6 +281,7 @@ export async function walkBatches (
   to: number,
   visit: (bytes: Uint8Array, at: number, position: number) => boolean
 ): Promise<void> {
+  if (from >= to) return
   const file = await disk.open(path, 'read')
   try {
     const window = new Window(file, from, to)

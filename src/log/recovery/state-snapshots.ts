@@ -32,9 +32,10 @@ export class StateSnapshots {
     disk: Disk,
     directory: string,
     logEndOffset: Offset,
-    ending: SnapshotEnding = 'snapshot'
+    ending: SnapshotEnding = 'snapshot',
+    listed?: readonly string[]
   ): Promise<StateSnapshots> {
-    const names = await disk.list(directory)
+    const names = listed ?? await disk.list(directory)
     const offsets = names.map(name => offsetOfName(name, ending)).filter(offset => offset !== undefined)
     const snapshots = new StateSnapshots(disk, directory, ending, offsets)
     await snapshots.truncate(logEndOffset)

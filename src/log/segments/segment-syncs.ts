@@ -76,9 +76,8 @@ export class SegmentSyncs {
    *
    * @returns the end of the acknowledged batches at the failure (0 if unknown); undefined if no sync has failed
    */
-  async replaceSuspects (): Promise<number | undefined> {
+  async replaceSuspects (names: readonly string[]): Promise<number | undefined> {
     const [disk, directory] = [this.#disk, this.#directory]
-    const names = await disk.list(directory)
     const marks = offsetsIn(names, 'suspect')
     const tails = names.filter(isTailName)
     if (marks.length + tails.length === 0 && !this.#unmarked.has(directory)) return undefined
