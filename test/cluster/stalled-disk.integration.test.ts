@@ -36,7 +36,9 @@ t.test('a leader with a stalled disk hands over, and says so', async t => {
   await send()
   let delivered = 0
   const reading = (async () => {
-    for await (const _ of client.reader({ topic, onError: () => {} })) if (++delivered === 6) break
+    for await (const { value } of client.reader({ topic, onError: () => {} })) {
+      if (String(value) === 'x' && ++delivered === 6) break
+    }
   })()
   await until(() => delivered === 3)
 

@@ -247,6 +247,11 @@ export const metrics = {
   ),
   crashingActors: gauge('crashing_actors', 'Parts of the broker that crash again after each restart'),
   diskWaitSeconds: gauge('disk_wait_seconds', 'Age of the oldest unfinished disk operation', { isMax: true }),
+  diskNeededBytes: gauge(
+    'disk_needed_bytes',
+    'Free space that delayed messages and jobs need, while the disk has less',
+    { isMax: true }
+  ),
   diskBlockingOperations: counter('disk_blocking_operations_total', 'Reads and writes for which a thread has waited'),
   diskBlockedThreads: gauge('disk_blocked_threads', 'Threads that are waiting for a read or write'),
   elections: counter('elections_total', 'Raft elections started by replicas on this broker'),

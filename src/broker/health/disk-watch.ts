@@ -36,6 +36,8 @@ export class DiskWatch implements DiskHealth {
   #isStalled = false
   #probing: Promise<void> | undefined
   #probedAt = -Infinity
+  #isMeasuring = false
+  #space = { freeBytes: 0, measuredAt: 0 }
 
   constructor (options: DiskWatchOptions) {
     const { disk: { operations }, row, rows } = this.#options = options
@@ -64,6 +66,23 @@ export class DiskWatch implements DiskHealth {
 
   get isQuick (): boolean {
     return this.#checks - this.#probedAt < recentChecks && this.#ages.every(age => age === 0)
+  }
+
+  get neededBytes (): number {
+    return Math.max(...this.#options.rows.map(row => row.at(metrics.diskNeededBytes)))
+  }
+
+  get freeBytes (): number {
+    return this.#checks - this.#space.measuredAt < recentChecks ? this.#space.freeBytes : 0
+  }
+
+  measureSpace (): void {
+    if (this.#isMeasuring) return
+    this.#isMeasuring = true
+    this.#options.disk.freeBytes(this.#options.dataDir).catch(() => 0).then(freeBytes => {
+      this.#isMeasuring = false
+      this.#space = { freeBytes, measuredAt: this.#checks }
+    })
   }
 
   /** Call it once a second. */

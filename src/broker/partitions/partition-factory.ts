@@ -137,6 +137,7 @@ export class PartitionFactory {
     const conditions = { held: 0, signals: 0 }
     const dateMs = this.date.at(this.#options.clock.monotonicMs())
     let overdueMs = 0
+    let neededBytes = 0
     for (const [{ log, undecided }, { counts, actor }] of this.#open) {
       const size = actor instanceof Partition ? actor.pendingSize : nothingPending
       const { messages, inDoubt, bytes, keptBytes } = size
@@ -152,6 +153,7 @@ export class PartitionFactory {
       sum.keptBytes += keptBytes
       if (undecided) sum.leaderless++
       if (!(actor instanceof Partition)) continue
+      neededBytes = Math.max(neededBytes, actor.neededBytes)
       sum.hanging += actor.hangingTransactions
       overdueMs = Math.max(overdueMs, actor.measureOverdueMs(dateMs))
     }
@@ -181,6 +183,7 @@ export class PartitionFactory {
     row.set(metrics.pendingHeld, conditions.held)
     row.set(metrics.signalsWaiting, conditions.signals)
     row.set(metrics.pendingOverdueSeconds, overdueMs / 1000)
+    row.set(metrics.diskNeededBytes, neededBytes)
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)

@@ -137,7 +137,7 @@ export class BrokerNode {
       controllerVoters: 3,
       partitionsMax: 1000,
       timing,
-      disk: { slowestMs: 0, isQuick: true, probe: () => {} },
+      disk: { slowestMs: 0, isQuick: true, neededBytes: 0, freeBytes: 0, measureSpace: () => {}, probe: () => {} },
       warn: () => {},
       usedBytes: () => this.usedBytes,
       note: (_fields, text) => {

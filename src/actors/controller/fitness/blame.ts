@@ -24,6 +24,7 @@ export function blame ({ faults, suspected, unfitBefore, controller, brokers }: 
     const acute = own.filter(({ quietMs }) => quietMs < acuteMs)
     return [
       Number(acute.some(({ cause }) => cause === 'disk')),
+      Number(acute.some(({ cause }) => cause !== 'space')),
       acute.length === 0 ? 0 : own.length + suspected.filter(isOwn).length,
       Number(unfitBefore.includes(member)),
       // The broker that reports a flapping link has shown that its other links are steady.

@@ -77,6 +77,7 @@ export class Fitness {
     this.#reports.set(from, { ...report, heardAt: this.#now })
     if (report.isStarting) this.#links.restarted(from)
     if (report.slowestMs > 0) this.#parts.options.disk.probe()
+    if (report.neededBytes > 0) this.#parts.options.disk.measureSpace()
     this.#adopt(report.verdict)
     this.#update()
     this.#report()
@@ -119,10 +120,12 @@ export class Fitness {
   }
 
   #observe (peers: readonly MemberId[]): Observation {
-    const { slowestMs, isQuick } = this.#parts.options.disk
+    const { slowestMs, isQuick, neededBytes, freeBytes } = this.#parts.options.disk
     return {
       slowestMs,
       isQuick,
+      neededBytes,
+      freeBytes,
       isStarting: this.#isStarting,
       down: peers.filter(peer => !this.#links.isUp(peer)),
       flapping: this.#links.flapping(peers, this.#now),
@@ -137,7 +140,7 @@ export class Fitness {
     const peers = others()
     const own = this.#observe(peers)
     const isTroubled = own.isStarting || own.slowestMs > 0 || own.down.length + own.flapping.length > 0 ||
-      replica.leader === 0 || this.#causes.size > 0
+      own.neededBytes > 0 || replica.leader === 0 || this.#causes.size > 0
     if (!isTroubled && !this.#reports.values().some(report => report.isTroubled)) return
     this.#sentAt = this.#now
     for (const peer of peers) send(peer, { kind: 'fitness-report', ...own, isTroubled, verdict: this.#verdict })

@@ -14,7 +14,8 @@ const holdMsMax = 15 * 60_000
 
 export type Observations = ReadonlyMap<MemberId, Observation>
 
-const keyOf = ({ members }: Fault): string => members.toSorted((a, b) => a - b).join()
+const keyOf = ({ cause, members }: Fault): string =>
+  members.length === 1 ? `${cause} ${members[0]}` : members.toSorted((a, b) => a - b).join()
 
 export class Judge {
   readonly #self: MemberId
@@ -57,7 +58,8 @@ export class Judge {
       if (!isOver) faults.set(keyOf(fault), { ...fault, quietMs })
     }
     const lasting = cuts.filter(cut => now - this.#cutSince.get(keyOf(cut))! >= faultMs)
-    for (const fault of [...this.#slowDisks(observations, now), ...lasting, ...linkFaults('flapping', observations)]) {
+    const disks = [...this.#slowDisks(observations, now), ...fullDisks(observations)]
+    for (const fault of [...disks, ...lasting, ...linkFaults('flapping', observations)]) {
       faults.set(keyOf(fault), { ...faults.get(keyOf(fault)) ?? fault, quietMs: 0 })
     }
     return blame({
@@ -80,6 +82,17 @@ export class Judge {
       return { cause: 'disk', members: [member], quietMs: 0, holdMs: ms }
     })
   }
+}
+
+/**
+ * A leader stops deliveries and rejects jobs before any write fails, so Raft's rule for full disks never moves it. Most
+ * disks must have clearly more space, because replicas usually fill at the same pace.
+ */
+function fullDisks (observations: Observations): Fault[] {
+  const all = [...observations]
+  const mostHave = (bytes: number): boolean => 2 * all.filter(([, one]) => one.freeBytes >= bytes).length > all.length
+  return all.filter(([, { neededBytes }]) => neededBytes > 0 && mostHave(2 * neededBytes))
+    .map(([member]) => ({ cause: 'space', members: [member], quietMs: 0, holdMs }))
 }
 
 /** A link to a broker that is down or starting is no cut, so a cut needs a witness that both of its ends run. */

@@ -8,12 +8,17 @@ export interface DiskHealth {
   readonly slowestMs: number
   /** Whether a probe has just succeeded, and no operation was slow lately. An idle disk proves nothing without one. */
   readonly isQuick: boolean
+  /** The free space that delayed messages and jobs need, if the disk has less; otherwise 0. */
+  readonly neededBytes: number
+  /** The result of a recent {@link measureSpace}, or else 0. */
+  readonly freeBytes: number
+  measureSpace(): void
   /** Starts a small synced write, unless one is in flight. */
   probe(): void
 }
 
 /** What one broker sees of its own disk and links. */
-export interface Observation extends Omit<DiskHealth, 'probe'> {
+export interface Observation extends Omit<DiskHealth, 'probe' | 'measureSpace'> {
   /** Whether the broker has just started, which explains the failures of its links so far. */
   readonly isStarting: boolean
   readonly down: readonly MemberId[]

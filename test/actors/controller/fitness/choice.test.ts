@@ -5,7 +5,16 @@ import type { Blamed, Observation } from '../../../../src/actors/controller/fitn
 import type { MemberId } from '../../../../src/base/ids.ts'
 
 const ids = (...numbers: number[]) => numbers as MemberId[]
-const well: Observation = { slowestMs: 0, isQuick: true, isStarting: false, down: [], flapping: [], reached: [] }
+const well: Observation = {
+  slowestMs: 0,
+  isQuick: true,
+  neededBytes: 0,
+  freeBytes: 200,
+  isStarting: false,
+  down: [],
+  flapping: [],
+  reached: []
+}
 const stalled = { slowestMs: 3000, isQuick: false }
 
 /** Returns a function that has broker 1 judge the same observations for some seconds, and returns the unfit brokers. */
@@ -50,6 +59,14 @@ t.test('the wait after a stall doubles up to 15 minutes, and a restart ends it',
   }
   t.same(judge(2, {}, { ...stalled, isStarting: true }, {}), [2])
   t.same(judge(1, {}, { isStarting: true }, {}), [])
+})
+
+t.test('a lack of space counts only if most disks have clearly more, and gives way to a cut', async t => {
+  const short = { neededBytes: 100, freeBytes: 0 }
+  const judge = judging()
+  t.same(judge(5, {}, { freeBytes: 150 }, short), [])
+  t.same(judge(1, {}, {}, short), [3])
+  t.same(judge(4, { down: ids(2) }, {}, short), [1])
 })
 
 t.test('a link flaps only while the others are steady', async t => {
