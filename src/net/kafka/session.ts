@@ -102,6 +102,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   comparesBrokers = false
   /** When the client began to look up leaders or coordinators here although this broker's metadata is in doubt. */
   doubtedSince: number | undefined
+  /** Whether this broker has since left itself out of a list of brokers for this client. */
+  wasSentAway = false
   hasFetchedInternal = false
   #speaksHttp = false
   /**
@@ -234,6 +236,10 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   /** Adds a request to the queue that keeps responses in order. It may already have its response. */
   begin (exchange: Exchange): void {
+    // A client that produces or fetches here is not sent away, because only this broker may have its partitions.
+    if (this.doubtedSince !== undefined && ['produce', 'fetch'].includes(exchange.api.name)) {
+      this.doubtedSince = undefined
+    }
     this.#exchanges.push(exchange)
     this.advance()
   }

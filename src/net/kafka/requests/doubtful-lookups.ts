@@ -1,25 +1,61 @@
 /**
  * Gets clients to look up leaders and coordinators elsewhere while this broker's knowledge is in doubt. Kafka's
  * protocol has no way to say so, and most clients keep asking on a connection for as long as it works. So the broker
- * responds as well as it can, and then closes the connection of a client that keeps asking. A client that finds no
- * other broker comes back, and is served again.
+ * responds as well as it can. If a client keeps asking, it leaves itself out of the list of brokers, and later closes
+ * the connection. A client that finds no other broker comes back, and is served again.
  */
+import { brokerIdOf } from '../../../domain/thread-node.ts'
+import type { ResponseOf } from '../../../protocol/api.ts'
+import type { metadata } from '../../../protocol/apis/metadata.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 
 /** How long a connection may repeat its lookups, so that a client can finish what it began with the first one. */
 const lookupsMsMax = 1000
 
-/** Call it after the response to Metadata or FindCoordinator. */
-export function sendElsewhere ({ session, startedAt }: Exchange, { metadata }: RequestContext): void {
+/** Responds to Metadata. */
+export function respondWithBrokers (
+  exchange: Exchange,
+  response: ResponseOf<typeof metadata>,
+  context: RequestContext
+): void {
+  const { session } = exchange
+  const { self } = context.metadata.cluster
+  // librdkafka reconnects at once to repeat its request, and leaves only a broker that is not listed. Java's client
+  // needs no such help, and before version 4 it would never come back.
+  if (!session.isJava && !session.wasSentAway && keepsAsking(exchange, context) && needsOthers(response, self)) {
+    const brokers = response.brokers.filter(({ nodeId }) => brokerIdOf(nodeId) !== self)
+    if (brokers.length > 0) {
+      session.wasSentAway = true
+      session.doubtedSince = exchange.startedAt
+      const controllerId = response.controllerId === self ? brokers[0]!.nodeId : response.controllerId
+      return exchange.respond({ ...response, brokers, controllerId })
+    }
+  }
+  exchange.respond(response)
+  sendElsewhere(exchange, context)
+}
+
+/** Call it after the response to a lookup. */
+export function sendElsewhere (exchange: Exchange, context: RequestContext): void {
+  const { session } = exchange
+  if (keepsAsking(exchange, context) && session.exchanges().every(({ done }) => done)) {
+    session.end("this broker's metadata is in doubt, so the client should ask another broker")
+  }
+}
+
+function keepsAsking ({ session, startedAt }: Exchange, { metadata }: RequestContext): boolean {
   const { isInDoubt, live, cluster: { self } } = metadata
   if (!isInDoubt || session.comparesBrokers || live.every(({ nodeId }) => nodeId === self)) {
     session.doubtedSince = undefined
-    return
+    session.wasSentAway = false
+    return false
   }
-  session.doubtedSince ??= startedAt
-  // Another request in flight may be a write to a partition that only this broker can lead.
-  if (startedAt - session.doubtedSince >= lookupsMsMax && session.exchanges().every(({ done }) => done)) {
-    session.end("this broker's metadata is in doubt, so the client should ask another broker")
-  }
+  return startedAt - (session.doubtedSince ??= startedAt) >= lookupsMsMax
+}
+
+/** Whether the response lacks a topic or a leader, and names this broker as no partition's leader. */
+function needsOthers ({ topics }: ResponseOf<typeof metadata>, self: number): boolean {
+  const leaders = new Set(topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => brokerIdOf(leaderId))))
+  return !leaders.has(self) && (leaders.has(-1) || topics.some(({ partitions }) => partitions.length === 0))
 }

@@ -26,14 +26,19 @@ for (const [state, cluster] of Object.entries(doubtful)) {
         sdk.call(metadata, 12, { ...lookup, comparesBrokers: true }),
         withoutChoice.call(metadata, 12, lookup)
       ])
+    const lists: string[] = []
     await until(async () => {
       await askKept()
       await Promise.allSettled([
-        forLeaders.isClosed || forLeaders.call(metadata, 12, lookup),
+        forLeaders.isClosed ||
+        forLeaders.call(metadata, 12, lookup).then(({ brokers }) =>
+          lists.push(brokers.map(({ nodeId }) => nodeId).join())
+        ),
         forCoordinator.isClosed || forCoordinator.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })
       ])
       return forLeaders.isClosed && forCoordinator.isClosed
     })
+    t.ok(lists.includes('2'), 'it first lists only the other broker')
     await askKept()
     t.match(await askKept(), [{ isInDoubt: true }, { isInDoubt: false }], 'the other connections stay open')
     const { topics } = await (await kit.connect(t)).call(metadata, 12, lookup)

@@ -20,7 +20,7 @@ import { callForClient } from '../ask-one.ts'
 import { clusterOperations, operationsNotRequested, topicOperations } from '../authorized-operations.ts'
 import { controllerOf, liveBrokers } from './cluster.ts'
 import { distinctBy } from '../distinct.ts'
-import { sendElsewhere } from '../doubtful-lookups.ts'
+import { respondWithBrokers } from '../doubtful-lookups.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { topicDefaults } from './topic-defaults.ts'
 
@@ -58,8 +58,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
     if (response.topics.reduce((sum, topic) => sum + topic.partitions.length, 0) > largePartitions) {
       exchange.session.holdForLargeResponse()
     }
-    exchange.respond(response)
-    sendElsewhere(exchange, context)
+    respondWithBrokers(exchange, response, context)
     return true
   }
   const creation = {
@@ -83,8 +82,7 @@ export function handleMetadata (exchange: Exchange, requested: MetadataRequest, 
     }
     const response = describe(exchange, request, context)
     const topics = response.topics.map(topic => ({ ...topic, errorCode: errors.get(topic.name) ?? topic.errorCode }))
-    exchange.respond({ ...response, topics })
-    sendElsewhere(exchange, context)
+    respondWithBrokers(exchange, { ...response, topics }, context)
   })
   return true
 }
