@@ -72,7 +72,7 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   admin: {
     title: 'Administration',
-    about: '`client.admin()` manages topics, consumer groups, users, ACLs, quotas and alerts.',
+    about: '`client.admin()` manages topics, consumer groups, users, ACLs, quotas, alerts and rebalances.',
     types: ['Admin', 'Alert']
   },
   diagnostics: {

@@ -29,7 +29,7 @@ export type {
   RebalancePlan,
   RebalanceProgress
 } from './admin/rebalancer.ts'
-export type { ExposedPartition, PlacementRisks } from '../domain/placement/risks.ts'
+export type { ExposedPartition } from '../domain/placement/risks.ts'
 export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
 export type { WorkContext } from './consumer/consumer-loop.ts'
