@@ -53,7 +53,7 @@ export const endlessFaults = {
   'full-disk': ordinary('full-disk'),
   crash: ordinary('crash'),
   pause: ordinary('pause'),
-  'repeated-kills': flapping(ordinary('kill')),
+  'repeated-kills': flapping(ordinary('kill'), [100, 4000]),
   'repeated-pauses': flapping(ordinary('pause')),
   isolated: ordinary('isolated'),
   mute: ordinary('mute'),

@@ -1,4 +1,5 @@
 /** Bugs in the handling of brokers that half fail, return with old data, or are busy. */
+import { LeaderBalance } from '../../../src/actors/controller/active/leader-balance.ts'
 import { Judge } from '../../../src/actors/controller/fitness/judge.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Standing } from '../../../src/raft/in-sync.ts'
@@ -24,6 +25,12 @@ export const health: readonly Mutation[] = [
       function (this: Judge, _before, ...rest) {
         return truth.call(this, [], ...rest)
       })
+  },
+  {
+    name: 'overlook-restarts',
+    bug: "a preferred leader's grace period outlasts a quick restart",
+    scenario: 'restarting-leader',
+    inject: () => override(LeaderBalance.prototype, 'wentDown', () => () => {})
   },
   {
     name: 'claim-stays',

@@ -28,6 +28,7 @@ export const health = {
     shape: forEver('write-errors'),
     script: []
   },
+  'restarting-leader': { story: 'a leader is killed every few seconds', shape: forEver('repeated-kills'), script: [] },
   'cut-off-leader': {
     story: 'a leader never reaches its peers again, while clients reach it',
     shape: forEver('isolated'),

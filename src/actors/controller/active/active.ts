@@ -398,6 +398,7 @@ export class Active {
   /** Records that the link to a broker went down or came up. */
   link (nodeId: NodeId, up: boolean): void {
     this.sessions.link(nodeId, up)
+    if (!up) this.#balance.wentDown(this.state.memberOf(nodeId)!)
   }
 
   /**

@@ -22,9 +22,15 @@ export class LeaderBalance {
   readonly #limits: BalanceLimits
   /** For each partition not led by its preferred leader, the time since which that replica has been fit to lead. */
   #since = new Map<string, number>()
+  /** The members that have been down since the last check. A quick restart fits between two checks. */
+  readonly #interrupted = new Set<MemberId>()
 
   constructor (limits: BalanceLimits) {
     this.#limits = limits
+  }
+
+  wentDown (member: MemberId): void {
+    this.#interrupted.add(member)
   }
 
   /** Returns the leadership transfers that are due. A failed transfer is retried after another grace period. */
@@ -36,7 +42,7 @@ export class LeaderBalance {
       for (const [index, assignment] of topic.partitions.entries()) {
         const leadership = leaders.get(topic.id, index)
         const choice = choosePreferred(assignment, leadership, context)
-        if (choice.to === undefined) continue
+        if (choice.to === undefined || this.#interrupted.has(choice.to)) continue
         const key = `${topic.id}-${index}`
         const start = this.#since.get(key) ?? now
         const due = now - start >= this.#limits.graceMs && handOvers.length < this.#limits.handOversMax
@@ -52,6 +58,7 @@ export class LeaderBalance {
       }
     }
     this.#since = since
+    this.#interrupted.clear()
     return handOvers
   }
 }
