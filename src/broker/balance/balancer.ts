@@ -110,7 +110,7 @@ export class Balancer {
     for (const resident of this.#residents.values()) {
       const { partition, wanted } = resident
       resident.work = partition.takeWork()
-      resident.mayLeave = now >= resident.stayUntil && partition.canMove()
+      resident.mayLeave = (shouldShed || wanted !== undefined) && now >= resident.stayUntil && partition.canMove()
       resident.wanted = undefined
       const isCalm = wanted !== undefined && load + board.loadOf(wanted, now) <= calmLoadMax
       resident.calmSamples = isCalm ? resident.calmSamples + 1 : 0

@@ -65,6 +65,9 @@ export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), process.constr
  * first scrape, so a counter would show no increase.
  */
 const missedTicksShownMs = 15 * 60_000
+/** A thread with more partitions updates their gauges less often, or that would be most of its work at rest. */
+const measuredPerSecond = 500
+const unmeasuredSecondsMax = 10
 
 export interface PartitionFactoryOptions extends RetentionReportOptions, ShareSupportOptions {
   readonly context: ThreadContext<ReactorInit>
@@ -115,6 +118,7 @@ export class PartitionFactory {
   #begun = 0
   /** The number of partitions that could not reopen their logs, at the last measurement. */
   #unrecovered = 0
+  #unmeasuredSeconds = 0
 
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
@@ -129,8 +133,18 @@ export class PartitionFactory {
     this.#shareGroups = new ShareSupport(options)
   }
 
-  /** Updates the gauges of the partitions. */
+  /** Updates the gauges of the partitions. Call it once a second. */
   measure (): void {
+    const { context: { system: { unrecoveredCount } }, metrics: row } = this.#options
+    row.set(metrics.stalledPartitions, this.#stalls.check())
+    row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
+    this.#unrecovered = unrecoveredCount
+    if (++this.#unmeasuredSeconds < Math.min(unmeasuredSecondsMax, this.#count / measuredPerSecond)) return
+    this.#unmeasuredSeconds = 0
+    this.#measureAll()
+  }
+
+  #measureAll (): void {
     const { metrics: row } = this.#options
     const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
     const sum = { logBytes: 0, leaderless: 0, messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0, hanging: 0 }
@@ -177,7 +191,6 @@ export class PartitionFactory {
     row.set(metrics.jobResultsEvicted, jobs?.evictedResults ?? 0)
     row.set(metrics.logBytes, sum.logBytes)
     row.set(metrics.leaderlessReplicas, sum.leaderless)
-    row.set(metrics.stalledPartitions, this.#stalls.check())
     row.set(metrics.pendingMessages, sum.messages)
     row.set(metrics.halfMessagesInDoubt, sum.inDoubt)
     row.set(metrics.pendingHeld, conditions.held)
@@ -187,9 +200,6 @@ export class PartitionFactory {
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)
-    const { unrecoveredCount } = this.#options.context.system
-    row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
-    this.#unrecovered = unrecoveredCount
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
     this.#shareGroups.measure(this.#open.values().map(({ actor }) => actor))

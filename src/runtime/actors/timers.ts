@@ -61,9 +61,8 @@ export class Timers<Owner> {
 
   /** Cancels all timers of an owner. It scans every slot, so it is meant only for crashes and stops. */
   cancelAll (owner: Owner): void {
-    for (let slot = 0; slot < this.#owners.length; slot++) {
-      if (this.#owners[slot] === owner) this.#release(slot)
-    }
+    // `indexOf` is many times faster than a loop, which matters when thousands of partitions stop.
+    for (let slot = 0; (slot = this.#owners.indexOf(owner, slot)) >= 0;) this.#release(slot)
   }
 
   /** Removes and delivers due timers, earliest first. It fires at most as many as existed when the call began. */

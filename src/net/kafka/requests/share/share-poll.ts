@@ -130,9 +130,10 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     return this.#context.gateway.now >= this.#endsAt
   }
 
-  /** Whether a fetch that does not wait has found nothing, but its limits have kept it from asking every partition. */
+  /** Whether a fetch that cannot wait has found nothing, but its limits have kept it from asking every partition. */
   get #searches (): boolean {
-    return this.#request.maxWaitMs <= 0 && this.#mayAcquire && this.#acquired.isEmpty &&
+    const cannotWait = this.#request.maxWaitMs <= 0 || this.#context.gateway.pollBudget <= 0
+    return cannotWait && this.#mayAcquire && this.#acquired.isEmpty &&
       this.#context.gateway.now < this.#endsAt + searchMsMax && this.#parts.some(isPromising)
   }
 
