@@ -68,7 +68,7 @@ export interface OpenOptions {
   readonly isDirect?: boolean
   /**
    * For a file that is closed again after a few operations. Only a few of these are open at a time, so that thousands
-   * of logs cannot use up the descriptors together. Until it is closed, its user must open no other, and sync no folder.
+   * of logs cannot use up the descriptors together. Meanwhile its user must open no other, and sync no folder.
    */
   readonly isBrief?: boolean
   /** For a file that stays open between reads: called when it must be closed soon. See {@link KeptFiles}. */

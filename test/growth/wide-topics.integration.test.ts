@@ -23,7 +23,7 @@ t.test('a creation that times out says that the topic may exist', async t => {
   const { address } = await openBroker(t)
   const gate = new EventTarget()
   t.capture(Openings.prototype, 'run', async (_: boolean, open: () => unknown) => await once(gate, 'open').then(open))
-  const result = await runHere(['topic', 'create', 'slow', '--broker', address, '--timeout', '5s'])
+  const result = await runHere(t, ['topic', 'create', 'slow', '--broker', address, '--timeout', '5s'])
   gate.dispatchEvent(new Event('open'))
   t.match(result, { code: 6, stderr: /it may exist.*topic describe slow/ })
 })

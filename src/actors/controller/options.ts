@@ -1,5 +1,5 @@
 /** The options of a controller. */
-import type { Capacities } from './active/capacities.ts'
+import type { Capacities } from './capacities.ts'
 import type { DiskHealth } from './fitness/messages.ts'
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'

@@ -1,5 +1,5 @@
 /** Works out how many replicas a broker has files and memory for. docs/operations/sizing.md states the rules. */
-import type { Capacity } from '../../actors/controller/active/capacities.ts'
+import type { Capacity } from '../../actors/controller/capacities.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Descriptors } from '../../disk/descriptors.ts'

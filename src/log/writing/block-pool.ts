@@ -91,7 +91,7 @@ export class BlockPool {
 
   /**
    * Returns an empty block, even if the pool is at its limit. The holder keeps it at least until it is written out.
-   * @param neededBytes  what would do for now. A block beyond the limit is no larger, although it counts as a whole one,
+   * @param neededBytes  what would do for now. A block beyond the limit is no larger, though it counts in full,
    *   because a small write to thousands of logs would otherwise take gigabytes.
    */
   take (holder: BlockHolder, neededBytes = this.blockBytes): Block {

@@ -5,8 +5,7 @@
  */
 import type { Fetch, Unwatch } from '../../actors/partition/messages.ts'
 import type { ActorId } from '../../base/ids.ts'
-import type { Reply, RequestBody } from '../../runtime/actor.ts'
-import type { Gateway } from './gateway.ts'
+import type { Message, Reply, RequestBody } from '../../runtime/actor.ts'
 import type { Requester } from './requests-in-flight.ts'
 
 /** The longest time for which a fetch may wait. */
@@ -27,11 +26,20 @@ interface Watch {
   correlation: number
 }
 
+/** The part of the gateway that this file needs. */
+interface Sender {
+  readonly self: ActorId
+  readonly now: number
+  call(target: ActorId, request: RequestBody<Fetch>, deadlineMs: number, callback: (reply: Reply) => void): number
+  forget(correlation: number): void
+  tell<M extends Message>(target: ActorId, message: NoInfer<M>): void
+}
+
 export class SharedWatches {
-  readonly #gateway: Pick<Gateway, 'self' | 'now' | 'call' | 'forget' | 'tell'>
+  readonly #gateway: Sender
   readonly #watches = new Map<string, Watch>()
 
-  constructor (gateway: Pick<Gateway, 'self' | 'now' | 'call' | 'forget' | 'tell'>) {
+  constructor (gateway: Sender) {
     this.#gateway = gateway
   }
 
@@ -39,7 +47,7 @@ export class SharedWatches {
     return this.#watches.size >= sharedWatchesMax
   }
 
-  /** Like {@link Gateway.request}. Returns undefined if the response has already been delivered. */
+  /** Like `Gateway.request`. Returns undefined if the response has already been delivered. */
   join (requester: Requester, part: number, actor: ActorId, fetch: RequestBody<Fetch>): Watcher | undefined {
     const { offset, beyond, bytesMax, leaderEpoch, lastFetchedEpoch, committedOnly, replicaOk } = fetch
     // Fetches join a request only for one period, so that its deadline comes after the end of all their waits.

@@ -1,6 +1,6 @@
 /** The controller's part in placement: the pace of a rebalance, the metadata's voters, and the default replicas. */
 import t from 'tap'
-import { Capacities } from '../../../src/actors/controller/active/capacities.ts'
+import { Capacities } from '../../../src/actors/controller/capacities.ts'
 import { decideRebalance } from '../../../src/actors/controller/active/rebalance.ts'
 import { movesMax } from '../../../src/actors/controller/active/mover.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'

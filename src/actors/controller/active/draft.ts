@@ -3,7 +3,7 @@
  * takes into account the load that the earlier ones add.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import type { Capacities } from './capacities.ts'
+import type { Capacities } from '../capacities.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../domain/internal-topics.ts'
 import type { RandomSource } from '../../../base/prng.ts'

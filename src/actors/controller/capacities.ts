@@ -6,9 +6,9 @@
  * whether a request is refused, and nothing that is stored. Older versions ignore the report and send none, so they are
  * not checked.
  */
-import type { MemberId } from '../../../base/ids.ts'
-import type { MetadataState } from '../metadata/state.ts'
-import type { CapacityReport } from '../peer-messages.ts'
+import type { MemberId } from '../../base/ids.ts'
+import type { MetadataState } from './metadata/state.ts'
+import type { CapacityReport } from './peer-messages.ts'
 
 export type Capacity = Omit<CapacityReport, 'kind'>
 type Send = (to: MemberId, report: CapacityReport) => void
