@@ -392,14 +392,19 @@ export class ProducerState {
 
   /** Evicts the least recently active tenth of the producers, so that many new ones share the cost of the search. */
   #forgetOldest (): void {
-    const [ids, timestamps]: [number[], number[]] = [[], []]
+    const [ids, timestamps] = [new Float64Array(this.size), new Float64Array(this.size)]
+    let count = 0
     this.#producers.forEach(({ lastTimestamp }, id) => {
       if (this.#isOpen(id)) return
-      ids.push(id)
-      timestamps.push(lastTimestamp)
+      ids[count] = id
+      timestamps[count++] = lastTimestamp
     })
-    // Equal timestamps go by id, because the order of the map may differ between replicas.
-    const byAge = ids.map((_, at) => at).sort((a, b) => timestamps[a]! - timestamps[b]! || ids[a]! - ids[b]!)
-    for (const at of byAge.slice(0, Math.ceil(this.#producersMax / 10))) this.#forget(ids[at]!)
+    const evicted = timestamps.slice(0, count).sort().subarray(0, Math.ceil(this.#producersMax / 10))
+    const newest = evicted.at(-1)!
+    // Many producers may share that timestamp. Those that came first go.
+    let ties = evicted.length - evicted.indexOf(newest)
+    for (let at = 0; at < count; at++) {
+      if (timestamps[at]! < newest || (timestamps[at] === newest && ties-- > 0)) this.#forget(ids[at]!)
+    }
   }
 }
