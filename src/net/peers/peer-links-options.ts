@@ -1,11 +1,10 @@
 /** The options and limits of a thread's peer links. */
 import type { Message } from '../../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import type { ActorId, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
-import type { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import type { Identity, ReceptionHost } from './reception.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { ListenAt, Transport } from './transport.ts'
@@ -64,7 +63,7 @@ export interface PeerLinksParts {
   readonly self: ActorId
   readonly runtime: PeerRuntime
   /** What this thread's replicas know about the links. */
-  readonly shared?: Pick<ThreadLinks, 'down' | 'allRely'>
+  readonly shared?: { readonly down: Set<MemberId>, readonly allRely: boolean }
   readonly transport: Transport
   readonly random: RandomSource
   readonly metrics: MetricRow

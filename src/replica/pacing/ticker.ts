@@ -1,5 +1,5 @@
 /**
- * Drives the clock of one Raft member. A sleeping member gets no ticks. Thousands of members can be awake on one thread,
+ * Drives the clock of one Raft member. A sleeping member gets no ticks. Thousands can be awake on one thread,
  * so a follower that only waits for its backstop gets ten ticks at a time, and in a crowd the others get several too.
  */
 import type { Message } from '../../base/effect.ts'
