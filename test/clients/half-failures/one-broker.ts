@@ -35,7 +35,9 @@ export async function failOneBroker (
   const epochsBefore = await stage.epochs()
   const beganMs = performance.now()
   await fault.begin(stage, victim, peer)
-  const { epochs, changedAtMs, isAtRest } = await awaitRest(stage, epochsBefore)
+  const suspects = (fault.isBetween === true ? [victim, peer] : [victim]).map(index => cluster.nodes[index]!.name)
+  const alert = awaitAlert(stage, suspects, fault.cause)
+  const { epochs, changedAtMs, isAtRest } = await awaitRest(stage, epochsBefore, alert)
   const late: string[] = []
   for (const ledger of ledgers) {
     const times = ledger.kinds.map(kind => {
@@ -53,9 +55,8 @@ export async function failOneBroker (
   )
   assert.ok(late.length === 0, `beside ${cluster.nodes[victim]!.name}, ${late.join(', ')} did not resume in time`)
   assert.ok(isAtRest, 'the leaders did not come to rest')
-  const suspects = (fault.isBetween === true ? [victim, peer] : [victim]).map(index => cluster.nodes[index]!.name)
-  const [alert, count] = await Promise.all([awaitAlert(stage, suspects, fault.cause), stage.checkNothingIsLost()])
-  note(`all ${count} acknowledged messages are there; alert: ${alert}`)
+  note(`alert: ${await alert}`)
+  note(`all ${await stage.checkNothingIsLost()} acknowledged messages are there`)
 }
 
 /** Places the leaders, starts the load, and returns the victim. */
@@ -77,11 +78,15 @@ async function arrange (stage: Stage, role: Role): Promise<number> {
 /** Waits until all work is steady and no leader changes, or until a client has missed its goal. */
 async function awaitRest (
   stage: Stage,
-  epochs: number
+  epochs: number,
+  alert: Promise<unknown>
 ): Promise<{ epochs: number, changedAtMs: number, isAtRest: boolean }> {
   const { ledgers, settings: { restMs, gapMs } } = stage
   const beganMs = performance.now()
   const endMs = beganMs + Math.max(...ledgers.map(({ goalMs }) => goalMs)) + 2 * restMs
+  // Leaders may begin to move only when the cluster has noticed the fault.
+  let noticedAtMs = Infinity
+  alert.catch(() => {}).then(() => (noticedAtMs = performance.now()))
   for (let changedAtMs = beganMs;; await sleep(500)) {
     const latest = await stage.epochs().catch(() => epochs)
     const nowMs = performance.now()
@@ -90,7 +95,9 @@ async function awaitRest (
     const isDecided = ledgers.every(({ unsteady, goalMs }) =>
       unsteady.length === 0 || nowMs - beganMs > goalMs + restMs
     )
-    if ((isAtRest && isDecided) || nowMs > endMs) return { epochs, changedAtMs, isAtRest }
+    if ((isAtRest && isDecided && nowMs - noticedAtMs > gapMs) || nowMs > endMs) {
+      return { epochs, changedAtMs, isAtRest }
+    }
   }
 }
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { Cluster as Connections } from '../../../src/client/cluster/cluster.ts'
@@ -96,7 +97,9 @@ export class Stage {
     const connections = new Connections(clusterAt({ brokers: this.cluster.addresses }))
     this.atEnd(() => connections.close())
     const admin = new ClusterAdmin(connections)
-    await this.cluster.eventually('the leaders are in their places', stepMsMax, async () => {
+    let refusal = ''
+    // A broker that a busy machine has made unfit leads nothing for a minute or more.
+    await this.cluster.eventually(() => `the leaders are in their places ${refusal}`, 2 * stepMsMax, async () => {
       // The first use creates each internal topic.
       await this.client.jobs().stats('mail')
       for (const kind of ['group', 'transaction'] as const) await coordinatorOf(connections, kind, 'sdk')
@@ -108,7 +111,10 @@ export class Stage {
         return { topic, partition, replicas: [first, ...ids.filter(id => id !== first)] }
       })
       await admin.reassign(moves)
-      await Promise.all(moves.map(move => admin.electPreferred(move)))
+      await Promise.all(moves.map(move => admin.electPreferred(move))).catch(async error => {
+        refusal = String(error)
+        await sleep(1000)
+      })
       return moves.length === 0
     })
   }
