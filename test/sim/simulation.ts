@@ -179,9 +179,10 @@ export class Simulation {
   }
 
   #runWatched (): Outcome {
+    const isEager = this.#scenario === undefined || this.#endless !== undefined
     const restorePace = undoAll(
       pace(this.world, this.brokers, this.shape),
-      paceJournals(this.world, this.#journalCounts, this.#scenario === undefined && this.shape.isBrief !== true)
+      paceJournals(this.world, this.#journalCounts, isEager && this.shape.isBrief !== true)
     )
     this.#watch.begin()
     try {
