@@ -40,7 +40,7 @@ async function partitions (broker: MeasuredBroker, count: number): Promise<void>
   await broker.rest(2)
   const { residentKiB, openFiles } = broker
   await broker.measure('creating one', count, async () => {
-    await withClient(client => client.admin().createTopic({ name: 'wide', partitions: count }))
+    await withClient(client => client.admin().ensureTopic({ name: 'wide', partitions: count }))
   })
   await broker.measure('its first write and checkpoint', count, writeAll)
   await broker.measure('a later write and checkpoint', count, writeAll)

@@ -98,6 +98,7 @@ export class MeasuredBroker {
   }
 
   #record (what: string, count: number, seconds: number): void {
+    if (seconds > 5) console.error(`${what}: ${seconds.toFixed(0)} s of CPU in all`)
     this.figures.set(`${what}, µs`, seconds * 1e6 / count)
   }
 }

@@ -38,9 +38,7 @@ export class FileTree<File> {
 
   hasFolder (path: string): boolean {
     path = withSlashes(path)
-    if (this.#folders.has(path)) return true
-    for (const name of this.#files.keys()) if (isIn(name, path)) return true
-    return false
+    return this.#folders.has(path) || this.#below(path).some(name => this.#files.has(name))
   }
 
   list (path: string): string[] {
@@ -49,23 +47,33 @@ export class FileTree<File> {
 
   moveFolder (from: string, to: string): void {
     from = withSlashes(from)
-    for (const [name, file] of [...this.#files]) {
-      if (!isIn(name, from)) continue
-      this.delete(name)
-      this.set(movedPath(name, from, to), file)
-    }
-    for (const name of [...this.#folders]) {
-      const moved = movedPath(name, from, to)
-      if (moved === name) continue
-      this.#forgetFolder(name)
-      this.makeFolder(moved)
+    for (const name of [from, ...this.#below(from)]) {
+      const file = name === from ? undefined : this.#files.get(name)
+      if (file !== undefined) {
+        this.delete(name)
+        this.set(movedPath(name, from, to), file)
+      } else if (this.#folders.has(name)) {
+        this.#forgetFolder(name)
+        this.makeFolder(movedPath(name, from, to))
+      }
     }
   }
 
   removeFolder (path: string): void {
     path = withSlashes(path)
-    for (const name of [...this.#files.keys()]) if (isIn(name, path)) this.delete(name)
-    for (const name of [...this.#folders]) if (name === path || isIn(name, path)) this.#forgetFolder(name)
+    for (const name of [...this.#below(path)]) {
+      this.delete(name)
+      this.#forgetFolder(name)
+    }
+    this.#forgetFolder(path)
+  }
+
+  /** Yields the paths of all files and folders inside a folder. */
+  *#below (folder: string): Generator<string> {
+    for (const name of this.#names.get(folder)?.keys() ?? []) {
+      yield `${folder}/${name}`
+      yield* this.#below(`${folder}/${name}`)
+    }
   }
 
   #forgetFolder (path: string): void {

@@ -1,5 +1,6 @@
 /** The bytes of an in-memory file, in chunks that are allocated only where something was written. */
 const chunkBytes = 4096
+const zeros = Buffer.alloc(chunkBytes)
 
 export class SparseBytes {
   #chunks: (Uint8Array | undefined)[] = []
@@ -10,8 +11,10 @@ export class SparseBytes {
       const index = Math.floor((position + at) / chunkBytes)
       const from = (position + at) % chunkBytes
       const piece = Math.min(bytes.length - at, chunkBytes - from)
-      const chunk = this.#chunks[index] ??= new Uint8Array(chunkBytes)
-      chunk.set(bytes.subarray(at, at + piece), from)
+      const part = bytes.subarray(at, at + piece)
+      // The zeros that a log preallocates would be most of the memory of a small partition.
+      if (this.#chunks[index] === undefined && !zeros.equals(part)) this.#chunks[index] = new Uint8Array(chunkBytes)
+      this.#chunks[index]?.set(part, from)
       at += piece
     }
     this.size = Math.max(this.size, position + bytes.length)
