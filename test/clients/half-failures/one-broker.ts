@@ -20,7 +20,7 @@ export const roles = {
 }
 export type Role = keyof typeof roles
 
-export const seconds = (ms: number): string => ms === Infinity ? 'never' : `${(ms / 1000).toFixed(1)} s`
+export const seconds = (ms: number): string => ms === Infinity ? 'not yet' : `${(ms / 1000).toFixed(1)} s`
 
 export async function failOneBroker (
   stage: Stage,
@@ -53,10 +53,10 @@ export async function failOneBroker (
       seconds(changedAtMs - beganMs)
     }`
   )
-  assert.ok(late.length === 0, `beside ${cluster.nodes[victim]!.name}, ${late.join(', ')} did not resume in time`)
-  assert.ok(isAtRest, 'the leaders did not come to rest')
   note(`alert: ${await alert}`)
   note(`all ${await stage.checkNothingIsLost()} acknowledged messages are there`)
+  assert.ok(late.length === 0, `beside ${cluster.nodes[victim]!.name}, ${late.join(', ')} did not resume in time`)
+  assert.ok(isAtRest, 'the leaders did not come to rest')
 }
 
 /** Places the leaders, starts the load, and returns the victim. */

@@ -34,7 +34,7 @@ export interface Settings {
 
 export const stepMsMax = 90_000
 /** Alerts wait minutes by default, so that a restart raises none. */
-const quickAlerts = ['--alerts-broker-for', '3s']
+const quickAlerts = ['--alerts-broker-for', '0s']
 
 export class Stage {
   readonly settings: Settings
@@ -76,7 +76,7 @@ export class Stage {
     const network = this.network = await ProxyNetwork.open(3)
     this.atEnd(() => network.close())
     this.disks = [1, 2, 3].map(number => new SlowDisk(join(folder, `disk-${number}`), join(folder, `broker-${number}`)))
-    const flags = ['--threads', String(threads), ...quickAlerts]
+    const flags = ['--threads', String(threads), '--jobs-port', '0', ...quickAlerts]
     this.cluster = await Cluster.start({
       network,
       folder,

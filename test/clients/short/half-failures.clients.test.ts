@@ -15,5 +15,5 @@ const settings: Settings = {
 }
 
 await results.run('all work resumes beside a broker that leads everything and is cut off', async () => {
-  await Stage.use(settings, stage => failOneBroker(stage, 'cut-inbound', 'all', line => results.note(line)))
+  await Stage.use(settings, stage => failOneBroker(stage, 'firewall-inbound', 'all', line => results.note(line)))
 })
