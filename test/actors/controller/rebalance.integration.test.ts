@@ -60,7 +60,8 @@ t.test('moves start as earlier ones end, also under the next controller', async 
   const total = movesMax + 20
   const cluster = heldCluster(total)
   const request = { moves: movesTo(total, [1, 2, 4]), bytesPerSecond: 5000 }
-  for (const _ of ['sent', 'duplicated']) rebalance(cluster, request)
+  rebalance(cluster, request)
+  t.match(rebalance(cluster, request), { errorCode: ErrorCode.NONE }, 'a request may be doubled')
   t.equal(stateOf(cluster).movingCount, movesMax)
   cluster.elect(2)
   allow(cluster, 10)

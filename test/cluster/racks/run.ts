@@ -121,7 +121,7 @@ class Round {
   async #json (line: string) {
     const { code, stdout, stderr } = await this.#command(`${line} --json`)
     assert.equal(code, 0, stderr)
-    return JSON.parse(stdout)
+    return JSON.parse(String(stdout))
   }
 }
 
