@@ -237,7 +237,8 @@ class End implements FrameConnection {
   /** Number of the broker on the other side. */
   readonly #other: number
   #lastAtMs = 0
-  #isStuck = false
+  /** Since when its frames have waited for a cut way. */
+  #stuckAt: number | undefined
 
   constructor (line: Line, incarnation: Incarnation, other: number, handler: FrameHandler | undefined) {
     this.#line = line
@@ -304,7 +305,7 @@ class End implements FrameConnection {
     const { net } = this.#line
     if (net.isCut(this.incarnation.broker, this.#other)) return this.#stuck(frames)
     if (other.closed) return this.#unknown()
-    this.#isStuck = false
+    this.#stuckAt = undefined
     for (let at = 0; at < frames.length && !other.closed;) {
       const end = frameEnd(frames, at)
       if (end - at - lengthBytes > other.frameBytesMax) return other.destroy('a frame that is too large')
@@ -335,10 +336,10 @@ class End implements FrameConnection {
     net.whenMended(this.incarnation.broker, this.#other, () => {
       if (!this.closed) this.#send(frames)
     })
-    if (this.#isStuck) return
-    this.#isStuck = true
+    if (this.#stuckAt !== undefined) return
+    const stuckAt = this.#stuckAt = net.world.now
     net.world.plan(givenUpMs * (1 + net.random.next()), 'peer-patience', undefined, () => {
-      if (!this.#isStuck || this.closed) return
+      if (this.#stuckAt !== stuckAt || this.closed) return
       this.lose({ text: 'ETIMEDOUT', refused: false, malformed: false })
       this.#line.ended(this)
     })

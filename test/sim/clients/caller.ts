@@ -80,6 +80,10 @@ export class Caller {
   async attempt<A extends AnyApi> (to: Target, api: A, version: number, request: RequestToWrite<A>) {
     const { client } = this
     if (client.topicId === '') await this.refresh()
+    // Kafka's clients send these only to a known leader, and a broker does not send away a client that uses it.
+    if (client.contact !== undefined && typeof to === 'number' && ['produce', 'fetch'].includes(api.name)) {
+      while (client.leaderOf(to) === undefined) await this.refresh()
+    }
     for (;;) {
       const response = await this.send(to, api, version, request)
       const errorCode = response === undefined ? ErrorCode.REQUEST_TIMED_OUT : errorIn(response)

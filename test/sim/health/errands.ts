@@ -121,7 +121,6 @@ class Reader {
   async awaitText (index: number, text: string): Promise<void> {
     const { client } = this.#caller
     for (;;) {
-      while (client.leaderOf(index) === undefined) await this.#caller.refresh()
       const fetchOffset = this.#positions[index]!
       const topics = [{ name: client.topic, partitions: [{ index, fetchOffset, partitionMaxBytes: maxBytes }] }]
       const request = { maxWaitMs, minBytes: 1, maxBytes, isolationLevel: this.#isolationLevel, topics }
