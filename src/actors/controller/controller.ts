@@ -303,6 +303,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   crashed (out: Outbox): void {
     this.#options.replica.crashed(out)
+    this.#publisher.crashed(out)
   }
 
   async close (): Promise<void> {

@@ -112,6 +112,15 @@ export class Publisher {
     return ids
   }
 
+  /** Marks the copies as outdated until the controller runs again, which a broken disk can prevent for ever. */
+  crashed (out: Outbox): void {
+    if (!this.#begun) return
+    const cluster: ClusterImage = { ...this.#options.cluster(), isBehind: true }
+    for (const gateway of this.#options.gateways) {
+      out.tell<MetadataChanged>(gateway, { kind: 'metadata-changed', topics: [], deleted: [], cluster })
+    }
+  }
+
   #forgetChanges (): void {
     this.#changed.clear()
     this.#changedPartitions.clear()

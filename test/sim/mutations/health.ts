@@ -1,6 +1,7 @@
 /** Bugs in the handling of brokers that half fail, return with old data, or are busy. */
 import { LeaderBalance } from '../../../src/actors/controller/active/leader-balance.ts'
 import { Judge } from '../../../src/actors/controller/fitness/judge.ts'
+import { Publisher } from '../../../src/actors/controller/publisher.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Standing } from '../../../src/raft/in-sync.ts'
 import { Raft } from '../../../src/raft/raft.ts'
@@ -51,6 +52,12 @@ export const health: readonly Mutation[] = [
     inject: () => override(Replica.prototype, 'crashed', () => () => {})
   },
   {
+    name: 'trust-crashed-controller',
+    bug: 'a broker whose controller cannot restart serves its last metadata as if that were current',
+    scenario: 'broken-leader',
+    inject: () => override(Publisher.prototype, 'crashed', () => () => {})
+  },
+  {
     name: 'sleep-hides-lag',
     bug: 'a follower is in sync as soon as it responds, since no lag was counted while its group slept',
     scenario: 'return-behind',
@@ -63,9 +70,10 @@ export const health: readonly Mutation[] = [
     name: 'keep-short-timers',
     bug: 'each partition keeps its own short election timer, and the heartbeats that it needs',
     scenario: 'burst',
-    inject: () => undoAll(
-      overrideGetter(Raft.prototype, 'reliesOnLinks', () => () => false),
-      overrideGetter(ThreadLinks.prototype, 'allRely', () => () => false)
-    )
+    inject: () =>
+      undoAll(
+        overrideGetter(Raft.prototype, 'reliesOnLinks', () => () => false),
+        overrideGetter(ThreadLinks.prototype, 'allRely', () => () => false)
+      )
   }
 ]

@@ -22,9 +22,13 @@ const burst = (hasKill: boolean): Partial<Shape> => ({
 
 export const health = {
   'hung-leader': { story: "a leader's syncs never return", shape: forEver('hung-syncs'), script: [] },
-  'relapsing-leader': { story: "a leader's disk stalls twice a minute", shape: forEver('relapsing-disk', 70_000), script: [] },
+  'relapsing-leader': {
+    story: "a leader's disk stalls twice a minute",
+    shape: forEver('relapsing-disk', 70_000),
+    script: []
+  },
   'broken-leader': {
-    story: "all writes of a leader fail for ever, so that its replicas crash and cannot restart",
+    story: 'all writes of a leader fail for ever, so that its replicas crash and cannot restart',
     shape: forEver('write-errors'),
     script: []
   },
