@@ -416,8 +416,10 @@ export class Active {
     const candidates: Candidate[] = []
     for (const broker of this.state.brokers.values()) {
       const { nodeId, member, rack, fenced, draining } = broker
-      const there = !fenced && this.#isAlive(broker) && !this.sessions.isLeaving(nodeId) &&
-        this.#parts.unfitCause(member) !== 'disk'
+      // A new partition with two replicas would get no leader if one of them could not store or receive a vote.
+      const cause = this.#parts.unfitCause(member)
+      const there = !fenced && this.#isAlive(broker) && !this.sessions.isLeaving(nodeId) && cause !== 'disk' &&
+        cause !== 'cut'
       if (draining || there !== live) continue
       candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId) })
     }

@@ -46,11 +46,15 @@ const plan = {
   memory
 }
 
-async function openKit (t: Test, enableFollowerRead: boolean): Promise<{ kit: NetworkKit, requested: AnyMessage[] }> {
+async function openKit (
+  t: Test,
+  enableFollowerRead: boolean,
+  cluster = clusterImage(brokers)
+): Promise<{ kit: NetworkKit, requested: AnyMessage[] }> {
   const requested: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
     images,
-    cluster: clusterImage(brokers),
+    cluster,
     network: { enableFollowerRead },
     react: (message, out) => {
       if (message.kind !== 'fetch') return
@@ -108,6 +112,12 @@ t.test('a client that is back soon could not read there: it reads here', async t
     }
   }
   t.match(await read(await kit.connect(t), 'b'), { preferredReadReplica: 2 }, 'another client is not concerned')
+})
+
+t.test('the followers of an unfit broker serve no reads', async t => {
+  const { kit, requested } = await openKit(t, true, clusterImage(brokers.with(0, brokerImage(1, { unfit: 'disk' }))))
+  await read(await kit.connect(t), 'a', { index: 2 })
+  t.match(requested, [{ replicaOk: false }])
 })
 
 t.test('after a minute it is sent again', async t => {

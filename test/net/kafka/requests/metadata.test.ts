@@ -267,7 +267,8 @@ t.test('Metadata: a slow automatic creation gives an error that clients retry', 
   const replies = [{ kind: 'topics-created', results }, { kind: 'undeliverable', reason: 'expired' }]
   const kit = await NetworkKit.open(t, {
     network: { autoCreateTopics: true },
-    controller: ({ replyTo, correlation }, out) => out.tell(replyTo, { correlation, ...replies.shift()! } as Message)
+    controller: ({ replyTo, correlation }, out) =>
+      out.tell(replyTo, { correlation, ...replies.shift()! } as unknown as Message)
   })
   const client = await kit.connect(t)
   const codes = async (): Promise<number[]> =>

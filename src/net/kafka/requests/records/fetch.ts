@@ -235,7 +235,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     part.beyond = beyond
     const bytesMax = Math.min(Math.max(0, part.target.bytesMax), this.#bytesMax)
     const { offset, leaderEpoch, lastFetchedEpoch } = part.target
-    const replicaOk = this.#rack !== ''
+    // A follower whose disk or link has failed would look to the client like a partition without new messages.
+    const replicaOk = this.#rack !== '' && !this.#context.metadata.isInDoubt
     const { gateway } = this.#context
     const request = {
       kind: 'fetch',
