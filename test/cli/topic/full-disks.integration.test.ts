@@ -57,7 +57,8 @@ async function fillAndFree (t: Test, replicas: number): Promise<void> {
     return health.filter(({ refusingPartitions }) => refusingPartitions! > 0).length >= replicas
   }, 'all replicas reject writes')
 
-  t.ok((await run('topic describe logs')).partitions[0].endOffset >= 31)
+  // The partition has no leader for a moment, because full replicas campaign last.
+  await until(async () => (await run('topic describe logs')).partitions[0].endOffset >= 31, 'a full leader responds')
   await t.rejects(hasty.admin().deleteRecords('logs', { 0: 1_000_000 }), 'an offset beyond the end deletes nothing')
   t.match(await run(`topic delete-records logs --before ${new Date(firstMs + 26).toISOString()}`), {
     partitions: [{ firstOffset: 0, newFirstOffset: sent[25]!.offset + 1 }]
