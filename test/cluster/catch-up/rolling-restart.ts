@@ -24,6 +24,7 @@ export interface RestartOptions {
   /** The next broker stops after this many successes of `/ready` in a row. */
   readonly probe: { readonly periodMs: number, readonly successes: number }
   readonly restarts: number
+  readonly log?: (step: string) => void
   readonly flags?: readonly string[]
   /** The checkouts whose brokers run before and after their restart; this one by default. */
   readonly before?: string | undefined
@@ -80,16 +81,25 @@ export async function rollingRestart (options: RestartOptions): Promise<RestartR
   const load = closing(await startLoad(client, options))
   const levels: Array<number | undefined> = []
   const level = async (): Promise<number | undefined> => (await levelsOf(raw, cluster.addresses))[0]
+  const log = (step: string): void => {
+    options.log?.(`${step}; the slowest send since the last step took ${Math.round(load.stepMsMax)} ms`)
+    load.stepMsMax = 0
+  }
+  await cluster.eventually('the load runs', waitMsMax, async () => load.acknowledged.size > options.messagesPerSecond)
   let copy: Copy | undefined
   for (const node of cluster.nodes.slice(0, options.restarts)) {
     levels.push(await level())
+    log(`${node.name} stops`)
     await cluster.stop(node.index)
+    log(`${node.name} has stopped`)
     roots[node.index] = options.after
     if (copy === undefined) {
       await writeBacklog(client, options)
+      log('the backlog is written')
       if (limit === 'link') network.rates[node.index] = bytesPerSecond
       copy = await watchCopy(cluster, node)
     } else await cluster.start(node.index)
+    log(`${node.name} is back`)
     let successes = 0
     await cluster.eventually(`the probe of ${node.name} passes`, waitMsMax, async () => {
       if (successes > 0) await sleep(probe.periodMs)
@@ -104,6 +114,7 @@ export async function rollingRestart (options: RestartOptions): Promise<RestartR
   }
   levels.push(await level())
   await load.close()
+  log('the load has ended')
   const { sendMsMax, failures, acknowledged } = load
   return { ...copy!, sendMsMax, failures, levels, lost: await countLost(client, acknowledged, partitions) }
 }
@@ -172,7 +183,8 @@ async function startLoad (client: RingMQ, { messagesPerSecond, partitions }: Res
       const sending: Promise<unknown> = producer.send({ topic, partition: count % partitions, key, value })
         .then(() => load.acknowledged.add(key), error => load.failures.push(String(error)))
         .finally(() => {
-          load.sendMsMax = Math.max(load.sendMsMax, performance.now() - now)
+          load.stepMsMax = Math.max(load.stepMsMax, performance.now() - now)
+          load.sendMsMax = Math.max(load.sendMsMax, load.stepMsMax)
           open.delete(sending)
         })
       open.add(sending)
@@ -180,6 +192,7 @@ async function startLoad (client: RingMQ, { messagesPerSecond, partitions }: Res
   }, 20)
   const load = {
     sendMsMax: 0,
+    stepMsMax: 0,
     failures: [] as string[],
     acknowledged: new Set<string>(),
     close: async () => {

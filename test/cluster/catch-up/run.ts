@@ -38,6 +38,7 @@ for (const name of values.limits.split(',')) {
     messagesPerSecond: Number(values.load),
     probe: { periodMs: 1000 * Number(period), successes: Number(successes) },
     restarts: Number(values.restarts),
+    log: step => console.log(`${Math.round(performance.now() / 1000)} s: ${step}`),
     before: values.root,
     after: values.root
   })
