@@ -3,7 +3,7 @@
  * numbers are in shared memory. The window is what the link carries in its shortest round trip plus {@link queueMs}.
  * That fills a fast or distant link, and keeps the queue short on a slow one.
  *
- * There is no lock. Each thread writes only its own row, apart from the estimates, where a lost update costs one sample.
+ * There is no lock. A thread writes only its own row and the estimates, where a lost update costs one sample.
  */
 import type { Clock } from '../../base/clock.ts'
 

@@ -1,4 +1,4 @@
-/** Restarts three brokers in turn under load, as the Helm chart does. The first misses a backlog, and copies it slowly. */
+/** Restarts three brokers in turn under load, as the Helm chart does. The first has a backlog to copy. */
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -94,7 +94,7 @@ export async function rollingRestart (options: RestartOptions): Promise<RestartR
     log(`${node.name} has stopped`)
     roots[node.index] = options.after
     if (copy === undefined) {
-      await writeBacklog(client, options)
+      await writeBacklog(cluster.addresses, options)
       log('the backlog is written')
       if (limit === 'link') network.rates[node.index] = bytesPerSecond
       copy = await watchCopy(cluster, node)
@@ -154,12 +154,17 @@ async function setQuota (raw: ClusterClient, bytesPerSecond: number): Promise<vo
   await raw.ask(
     incrementalAlterConfigs,
     1,
-    { resources: [{ resourceType: 4, resourceName: '', configs }] },
+    { resources: [{ resourceType: 4, resourceName: '', configs }], validateOnly: false },
     ({ resources }) => resources[0]!.errorCode === 0 ? true : undefined
   )
 }
 
-async function writeBacklog (client: RingMQ, { backlogBytes, partitions }: RestartOptions): Promise<void> {
+/**
+ * Uses a client of its own, so that the load's sends do not queue behind the backlog in one connection. Closing it also
+ * makes the brokers count its bytes at once, which {@link fileBytesOf} relies on.
+ */
+async function writeBacklog (brokers: string[], { backlogBytes, partitions }: RestartOptions): Promise<void> {
+  await using client = new RingMQ({ brokers, timeout: '2m' })
   const producer = client.producer()
   const value = Buffer.alloc(100_000, 1)
   for (let sent = 0; sent < backlogBytes / value.length;) {
