@@ -3,8 +3,10 @@ import t from 'tap'
 import type { MemberId } from '../../src/base/ids.ts'
 import { Urgency } from '../../src/replica/catch-up/borrower.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
-import type { ClusterOptions } from './kit.ts'
-import { ValuesCluster } from './values.ts'
+import { healthLevel } from '../../src/base/versions.ts'
+import { ThreadLinks } from '../../src/replica/pacing/thread-links.ts'
+import { Cluster, type ClusterOptions } from './kit.ts'
+import { Values, ValuesCluster } from './values.ts'
 
 t.setTimeout(600_000)
 
@@ -74,6 +76,43 @@ for (const isAnnounced of [false, true]) {
     await cluster.close()
   })
 }
+
+t.test("a peer's return counts even if it is reported before the replica has read its vote", async t => {
+  const member = 3 as MemberId
+  const links = new ThreadLinks({ monotonicMs: () => 0, wallMs: () => 0 }, 50, () => healthLevel)
+  links.down.add(member)
+  const cluster = new Cluster(
+    {
+      state: () => new Values(),
+      actor: ({ replica }) => ({
+        started: out => {
+          replica.start(out)
+          replica.receive({ kind: 'peer-status', member, up: true }, out)
+        },
+        receive: (message, out) => replica.receive(message as never, out)
+      })
+    },
+    { links }
+  )
+  const { replica } = await cluster.elected()
+  await cluster.run(1000)
+  t.same(replica.inSync(), [1, 2, 3])
+  await cluster.close()
+})
+
+t.test('an empty replica is ready after a restart, although a silent follower keeps the group awake', async t => {
+  const cluster = new ValuesCluster()
+  await cluster.until(() => cluster.leader?.replica.quiescent === true, 'the group sleeps')
+  const [restarted, silent] = [cluster.followers[0]!, cluster.followers[1]!]
+  await silent.stop()
+  await restarted.stop()
+  cluster.tellPeers(restarted.member, false)
+  restarted.start()
+  cluster.tellPeers(restarted.member, true)
+  await cluster.run(3000)
+  t.same([cluster.leader!.replica.quiescent, restarted.isBehind], [false, false])
+  await cluster.close()
+})
 
 t.test('a restarted replica that finds no leader stops waiting for one', async t => {
   const { cluster, leader, late, other, comeBack } = await withAbsent()

@@ -21,6 +21,7 @@ import type { PeersMessage } from '../../src/replica/link-messages.ts'
 import { entriesReader } from '../../src/replica/entries.ts'
 import type { QuotaOf } from '../../src/replica/catch-up/throttle.ts'
 import { Replica, type ReplicaTiming } from '../../src/replica/replica.ts'
+import type { ThreadLinks } from '../../src/replica/pacing/thread-links.ts'
 import { Votes } from '../../src/replica/votes.ts'
 import { type Configuration, votersOnly } from '../../src/raft/configuration.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
@@ -56,6 +57,7 @@ export interface ClusterOptions {
   readonly throttle?: number
   readonly quotaOf?: QuotaOf
   readonly isInternal?: boolean
+  readonly links?: ThreadLinks
   readonly amnesia?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
 
@@ -245,6 +247,7 @@ export class Node<State extends DerivedState = DerivedState> {
         },
         quotaOf: options.quotaOf,
         creditTo,
+        links: options.links,
         isInternal: options.isInternal === true,
         wasAway: own > 1,
         onBehind: isBehind => {

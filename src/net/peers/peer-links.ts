@@ -297,7 +297,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     for (const group of removed) this.#groups.delete(group)
     for (const { group, actor } of placed) {
       this.#groups.set(group, actor)
-      for (const status of this.#peers.statuses()) if (!status.up) out.tell(actor, status)
+      // The replica already runs, and may have begun while a peer that is up now was down.
+      for (const status of this.#peers.statuses()) out.tell(actor, status)
     }
   }
 

@@ -136,6 +136,14 @@ t.test('groups that come later are told who is down', async t => {
   t.same(statuses(a, controllerId), ['2 down'], 'and so is a controller that begins anew')
 })
 
+t.test('a group that began while a peer was down is told that it has returned meanwhile', async t => {
+  const { a } = await setUp(t)
+  a.received.length = 0
+  const placed = [{ group: `${'d'.repeat(32)}-4`, actor: groupIds[1] }]
+  a.tell({ kind: 'raft-groups-changed', placed, removed: [] } as unknown as Message)
+  t.same(statuses(a, groupIds[1]!), ['2 up'])
+})
+
 t.test('after a silence the links of all threads make their connections anew: what was there before may lead nowhere', async t => {
   const { scheduler, network, a, b } = await setUp(t, { threads: 3 })
   const before = new Set(network.sides)
