@@ -559,6 +559,8 @@ export interface ClusterImage {
   readonly self: NodeId
   /** Set while this broker's metadata does not follow the cluster's. */
   readonly isBehind?: true
+  /** Set while this broker is unfit only for faults that hide no news from it: past ones, or a lack of space. */
+  readonly isInformed?: true
   /** The feature level that all brokers of the cluster work at; see docs/internals/controller.md. */
   readonly featureLevel: number
   /** The broker settings that the metadata stores. Omitted if there are none. */

@@ -58,6 +58,7 @@ export class BrokerNode {
   image: ClusterImage | undefined
   notes: string[] = []
   /** The size of the broker's partitions. */
+  readonly disk = { slowestMs: 0, isQuick: true, neededBytes: 0, freeBytes: 0, measureSpace: () => {}, probe: () => {} }
   usedBytes = 0
   change: Parameters<typeof registration>[1]
   /** Those that it knows of when it looks for the others, besides its peers: `discovery.endpoints`. */
@@ -137,7 +138,7 @@ export class BrokerNode {
       controllerVoters: 3,
       partitionsMax: 1000,
       timing,
-      disk: { slowestMs: 0, isQuick: true, neededBytes: 0, freeBytes: 0, measureSpace: () => {}, probe: () => {} },
+      disk: this.disk,
       warn: () => {},
       usedBytes: () => this.usedBytes,
       note: (_fields, text) => {

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { healthLevel } from '../../../src/base/versions.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 
 const allocation = { kind: 'allocate-producer-id' }
@@ -115,4 +116,34 @@ t.test('spare ids are renewed after the deletion of a topic', async t => {
   cluster.advance(2000)
   cluster.depose()
   t.ok(ask(cluster, cluster.node(2), allocation).producerId > before)
+})
+
+/** Returns why a broker calls itself unfit, and whether it sends its clients away. */
+function standingOf ({ image }: BrokerNode): unknown[] {
+  const cache = new MetadataCache()
+  cache.change({ kind: 'metadata-changed', topics: [], deleted: [], cluster: image! })
+  return [cache.broker(image!.self)!.unfit, cache.isInDoubt]
+}
+
+t.test('a broker that is unfit for a stall that has ended serves lookups, and completes a majority', async t => {
+  const { cluster } = withTopic()
+  const node = cluster.node(2)
+  for (const slowestMs of [3000, 0, 3000, 0]) {
+    node.disk.slowestMs = slowestMs
+    cluster.advance(8000)
+    t.same(standingOf(node), ['disk', slowestMs > 0])
+  }
+  cluster.stop(3)
+  cluster.advance(10_000)
+  const topics = [{ name: 'more', partitions: 1, replicas: 3, config: {} }]
+  const { results } = ask(cluster, node, { kind: 'create-topics', topics, validateOnly: false, timeoutMs: 5000 })
+  t.equal(results[0].errorMessage, null)
+})
+
+t.test('a broker that is short of space serves lookups', async t => {
+  const { cluster } = withTopic()
+  cluster.node(2).disk.neededBytes = 100
+  for (const id of [1, 3]) cluster.node(id).disk.freeBytes = 1000
+  cluster.advance(5000)
+  t.same(standingOf(cluster.node(2)), ['space', false])
 })

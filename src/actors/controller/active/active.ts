@@ -414,13 +414,13 @@ export class Active {
   /** Returns the brokers that may be assigned partitions: the live ones if `live`, else the unavailable ones. */
   #candidates (live: boolean): Candidate[] {
     const candidates: Candidate[] = []
-    for (const broker of this.state.brokers.values()) {
-      const { nodeId, member, rack, fenced, draining } = broker
-      // A new partition with two replicas would get no leader if one of them could not store or receive a vote.
-      const cause = this.#parts.unfitCause(member)
-      const there = !fenced && this.#isAlive(broker) && !this.sessions.isLeaving(nodeId) && cause !== 'disk' &&
-        cause !== 'cut'
-      if (draining || there !== live) continue
+    const brokers = [...this.state.brokers.values()].filter(({ draining }) => !draining)
+    const running = brokers.filter(one => !one.fenced && this.#isAlive(one) && !this.sessions.isLeaving(one.nodeId))
+    // A new partition with two replicas would get no leader if one of them could not store or receive a vote.
+    const sound = running.filter(({ member }) => !['disk', 'cut'].includes(this.#parts.unfitCause(member) ?? ''))
+    // A broker stays unfit for minutes after its fault. If another stops meanwhile, new topics need it for a majority.
+    const available = 2 * sound.length > brokers.length ? sound : running
+    for (const { nodeId, member, rack } of brokers.filter(broker => available.includes(broker) === live)) {
       candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId) })
     }
     const { nodeId, member, registration: { rack } } = this.#options

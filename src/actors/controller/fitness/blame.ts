@@ -3,7 +3,7 @@ import type { MemberId } from '../../../base/ids.ts'
 import type { Blamed, Fault } from './messages.ts'
 
 /** A fault that was observed within this time goes before one whose broker only waits to be trusted again. */
-const acuteMs = 5000
+export const acuteMs = 5000
 
 export interface BlameOptions {
   readonly faults: readonly Fault[]

@@ -11,6 +11,7 @@ import { type UnfitCause, unfitReasons } from '../../../domain/unfitness.ts'
 import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ControllerOptions } from '../options.ts'
+import { acuteMs } from './blame.ts'
 import { Judge } from './judge.ts'
 import { LinkHistory } from './link-history.ts'
 import type { FitnessReport, Observation, Verdict } from './messages.ts'
@@ -30,7 +31,7 @@ export interface FitnessParts {
   readonly isReady: () => boolean
   readonly others: () => MemberId[]
   readonly send: (to: MemberId, report: FitnessReport) => void
-  /** Called when a broker has become fit or unfit. */
+  /** Called when the result of {@link Fitness.mark} has changed. */
   readonly changed: () => void
 }
 
@@ -41,6 +42,8 @@ export class Fitness {
   readonly #reports = new Map<MemberId, FitnessReport & { readonly heardAt: number }>()
   #verdict: Verdict = { term: 0, number: 0, faults: [] }
   #causes = new Map<MemberId, UnfitCause>()
+  /** See {@link ClusterImage.isInformed}. */
+  #isInformed = false
   /** All times count beats, so that a pause of this process does not make its peers look silent. */
   #now = 0
   #verdictAt = 0
@@ -61,7 +64,7 @@ export class Fitness {
       const unfit = this.causeOf(broker.member)
       return unfit === undefined ? broker : { ...broker, unfit }
     })
-    return { ...cluster, brokers }
+    return { ...cluster, brokers, ...this.#isInformed && { isInformed: true } }
   }
 
   link (member: MemberId, isUp: boolean): void {
@@ -161,6 +164,10 @@ export class Fitness {
     const causes = this.#causes = new Map<MemberId, UnfitCause>()
     for (const { unfit, cause } of faults) if (cause === 'disk' || !causes.has(unfit)) causes.set(unfit, cause)
     if (this.#now - this.#oneWaySince >= oneWayMs && !causes.has(self)) causes.set(self, 'cut')
+    const own = faults.filter(({ unfit }) => unfit === self)
+    const wasInformed = this.#isInformed
+    this.#isInformed = own.length > 0 && own.every(({ cause, quietMs }) => cause === 'space' || quietMs >= acuteMs)
+    if (this.#isInformed !== wasInformed) changed()
     const nameOf = (member: MemberId): string | undefined => state.brokers.get(state.nodeOf(member)!)?.name
     for (const member of new Set([...before.keys(), ...causes.keys()])) {
       const cause = causes.get(member)

@@ -236,8 +236,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const bytesMax = Math.min(Math.max(0, part.target.bytesMax), this.#bytesMax)
     const { offset, leaderEpoch, lastFetchedEpoch } = part.target
     // A follower whose disk or link has failed would look to the client like a partition without new messages.
-    const replicaOk = this.#rack !== '' && !this.#context.metadata.isInDoubt
-    const { gateway } = this.#context
+    const { gateway, metadata } = this.#context
+    const replicaOk = this.#rack !== '' && !metadata.isInDoubt && !metadata.broker(metadata.cluster.self)?.unfit
     const request = {
       kind: 'fetch',
       offset,
