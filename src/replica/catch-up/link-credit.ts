@@ -48,7 +48,7 @@ export interface Loan {
 /** Returns a function that finds this thread's credit for the link to a member. */
 export function linkCredits (options: LinkCreditOptions): (member: MemberId) => LinkCredit {
   const links = new Array<LinkCredit | undefined>(linkCount)
-  return member => links[member % linkCount] ??= new LinkCredit(options, member % linkCount)
+  return member => (links[member % linkCount] ??= new LinkCredit(options, member % linkCount))
 }
 
 export class LinkCredit {
