@@ -66,7 +66,8 @@ export class Endless {
     world.plan(resumeMsMax, 'resumed', undefined, () => {
       this.#leadersBefore = new Map(watch.groups.map(group => [group, group.leaders.size]))
       // With two faulty brokers, a new partition need not have its majority in the core.
-      if (this.#struck.length === 1) world.spawn(() => this.#time('topic', useNewTopic(this.#cluster)))
+      const faulty = brokers.filter(broker => !this.core.includes(broker))
+      if (faulty.length === 1) world.spawn(() => this.#time('topic', useNewTopic(this.#cluster, faulty[0]!)))
     })
     world.run(world.nowMs + effectMs)
   }

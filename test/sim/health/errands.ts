@@ -13,6 +13,7 @@ import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import { beginningMs } from '../broker-clock.ts'
+import type { Server } from '../client-network.ts'
 import type { Caller } from '../clients/caller.ts'
 import { readTexts } from '../clients/fetched.ts'
 import { to } from '../clients/job-calls.ts'
@@ -47,9 +48,10 @@ export async function prepareErrands (cluster: Cluster): Promise<Map<string, Err
   return errands
 }
 
-/** Creates a topic, and sends a message through it. */
-export async function useNewTopic (cluster: Cluster): Promise<void> {
+/** Creates a topic, and sends a message through it, with a client that asks `first` before any other broker. */
+export async function useNewTopic (cluster: Cluster, first: Server): Promise<void> {
   const caller = connect(cluster, 'errand-topic', 'newcomer')
+  caller.client.contact!.server = first
   await createTopic(cluster, caller, 1)
   await send(caller, new Reader(caller, 0), [0])(0)
 }
