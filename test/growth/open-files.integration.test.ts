@@ -35,7 +35,7 @@ t.test('the largest topic that a broker accepts can be written, also after a res
   t.ok(partitions > 70, 'three files for each would not fit')
   await admin.createTopic({ name: 'wide', partitions })
   const messages = range(partitions).map(partition => ({ topic: 'wide', partition, value: Buffer.alloc(5000) }))
-  for (const _ of range(3)) await clientOf(t, address).producer().sendBatch(messages)
+  for (let round = 0; round < 3; round++) await clientOf(t, address).producer().sendBatch(messages)
 
   const raw = await RawClient.connect(address)
   const topics = [{ name: 'wide', count: partitions + 10, assignments: null }]
