@@ -22,9 +22,12 @@ export const retentionCheckMs = 3000
 /** @returns a function that restores the product's values */
 export function pace (world: World, brokers: readonly SimBroker[], shape: Shape): () => void {
   const runs = shape.sparse?.keptRuns ?? 2
+  // Once false alarms have extended the links' timeout, the short faults of a run no longer depose any leader.
+  const extendsTimeouts = (shape.endless ?? shape.burst) !== undefined ||
+    (shape.faultCount > 0 && world.random('patience').next() < 0.5)
   return undoAll(
     adjust(featureRange, { max: shape.level }),
-    adjust(livenessPace, { beatMs: shape.pingMs }),
+    adjust(livenessPace, { beatMs: shape.pingMs, ...!extendsTimeouts && { extendedMsMax: 0 } }),
     adjust(groupsTopic, { partitions: shape.internalPartitions }),
     adjust(transactionsTopic, { partitions: shape.internalPartitions }),
     adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),

@@ -20,14 +20,14 @@
  */
 import type { MemberId } from '../../base/ids.ts'
 
-/** The heartbeat interval. It is mutable so that simulations can vary it. */
-export const livenessPace = { beatMs: 100 }
 /** A peer always gets this long to respond, however short the election timeout is. */
 export const responseMs = 500
 /** If the periodic check is later than this, the thread has stalled, so peers' responses may still be unread. */
 const lateMsMax = 300
 /** False alarms extend the permitted silence up to this time. It is also what each of a peer's threads is permitted. */
 export const patienceMsMax = 3000
+/** The heartbeat interval, and how far false alarms extend the timeout. Simulations vary them. */
+export const livenessPace = { beatMs: 100, extendedMsMax: patienceMsMax }
 /** The permitted silence halves after this long without a late response. */
 const shrinkMs = 30_000
 /** How often each thread probes its connections, and reports which of the peers' threads it has heard. */
@@ -145,7 +145,7 @@ export class Liveness {
     // A much longer silence was an outage, for which the alarm was right.
     if (silentMs <= peer.silentMsMax / 2 || silentMs > 2 * patienceMsMax) return
     const wantedMs = 2 * Math.max(peer.silentMsMax, silentMs)
-    peer.silentMsMax = Math.max(this.#silentMsMax, Math.min(wantedMs, patienceMsMax))
+    peer.silentMsMax = Math.max(this.#silentMsMax, Math.min(wantedMs, livenessPace.extendedMsMax))
     peer.adjustedAt = this.#tickedAt
   }
 

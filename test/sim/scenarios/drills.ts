@@ -24,7 +24,7 @@ export const drills = {
     shape: { producers: producers(3, 60), valueBytesMax: 400, config: { performanceMaxBatchBytes: 1024 } },
     script: times(
       2,
-      { fault: 'kill', on: 'follower', meanwhile: [{ waitMs: 500 }, { fault: 'deaf', on: 'leader', forMs: 1000 }] },
+      { fault: 'kill', on: 'follower', meanwhile: [{ waitMs: 500 }, { fault: 'deaf', on: 'leader', forMs: 1800 }] },
       { waitMs: 2000 }
     )
   },
