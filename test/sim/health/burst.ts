@@ -47,6 +47,7 @@ export function runBurst (cluster: Cluster): void {
     if (hasKill) world.plan(1000 * random.next(), 'fault', undefined, () => caller.client.pick(...brokers).kill())
     world.spawn(async () => {
       await writeAndRest()
+      await writeToAll(caller, partitions)
       await writeAndRest()
       isAtRest = true
     })
@@ -58,7 +59,7 @@ export function runBurst (cluster: Cluster): void {
   const result = `${elections} elections in ${Math.round(world.nowMs - startMs)} ms`
   world.tell('burst', 0, () => result)
   if (!isAtRest) world.violate('ElectionsEnd', `${partitions} partitions are not at rest after ${result}`)
-  if (elections > partitions * (hasKill ? 1 : 0.05)) world.violate('ElectionsEnd', `two bursts caused ${result}`)
+  if (elections > partitions * (hasKill ? 1 : 0.05)) world.violate('ElectionsEnd', `the bursts caused ${result}`)
   world.run(world.nowMs)
 }
 

@@ -37,7 +37,10 @@ export const drills = {
     story: 'a follower does not hear a leader that the other follower hears',
     subject: 'metadata',
     shape: { ...quiet, leadersStay: true },
-    script: [{ waitMs: 4000 }, ...times(6, { fault: 'isolated', on: 'second', forMs: 1500 }, { waitMs: 300 })]
+    script: [
+      { waitMs: 4000 },
+      ...times(2, { fault: 'link-cut', on: 'second', to: 'first', forMs: 2500 }, { waitMs: 1500 })
+    ]
   },
   moves: {
     story: 'a partition is moved back and forth while the disks of the brokers that it leaves are slow',
@@ -141,7 +144,7 @@ export const drills = {
   'transactions-without-coordinator': {
     story: 'coordinators are cut off while they give out identities and end transactions',
     subject: 'transactions',
-    shape: { ...quiet, transactions: { ...transactions, changePauseMs: 700, timeoutMs: 2000 } },
+    shape: { ...quiet, diskMs: 5, transactions: { ...transactions, ids: 6, changePauseMs: 700, timeoutMs: 2000 } },
     script: [...times(3, ...isolateLeader), ...times(2, ...deafenLeader)]
   },
   chain: {

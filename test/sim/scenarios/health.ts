@@ -17,7 +17,7 @@ const burst = (hasKill: boolean): Partial<Shape> => ({
   partitions: 150,
   pingMs: 100,
   config: { logSegmentBytes: 32_768 },
-  burst: { messageMs: 2, hasKill }
+  burst: { messageMs: 2.5, hasKill }
 })
 
 export const health = {
