@@ -32,6 +32,8 @@ export const livenessPace = { beatMs: 100, extendedMsMax: patienceMsMax }
 const shrinkMs = 30_000
 /** How often each thread probes its connections, and reports which of the peers' threads it has heard. */
 export const sweepMs = 1000
+/** A thread is watched only after more reports than this, since late ones may be about a process with more threads. */
+const lateReportsMax = 2
 
 interface Peer {
   up: boolean | undefined
@@ -51,6 +53,8 @@ interface Peer {
   isSilent: boolean
   /** For each of the peer's threads, the sweeps since anything arrived from it. */
   readonly threads: Map<number, number>
+  /** How often each thread has been heard, until it is among `threads`. */
+  readonly newThreads: Map<number, number>
 }
 
 type Changed = (member: MemberId, up: boolean, wasFalseAlarm: boolean) => void
@@ -109,7 +113,8 @@ export class Liveness {
       silentMsMax: this.#silentMsMax,
       adjustedAt: now,
       isSilent: false,
-      threads: new Map()
+      threads: new Map(),
+      newThreads: new Map()
     })
   }
 
@@ -130,6 +135,7 @@ export class Liveness {
       if (peer.up === true) this.#set(member, peer, false)
       peer.incarnation = incarnation
       peer.threads.clear()
+      peer.newThreads.clear()
       peer.threads.set(0, 0)
     } else if (!peer.heard) this.#learn(member, peer)
     if (peer.isSilent) { for (const thread of peer.threads.keys()) peer.threads.set(thread, 0) }
@@ -151,7 +157,11 @@ export class Liveness {
 
   /** Records that something has arrived from one of a peer's threads. */
   heardThread (member: MemberId, thread: number): void {
-    this.#peers.get(member)?.threads.set(thread, 0)
+    const peer = this.#peers.get(member)
+    if (peer === undefined) return
+    const count = (peer.newThreads.get(thread) ?? 0) + 1
+    if (peer.threads.has(thread) || count > lateReportsMax) peer.threads.set(thread, 0)
+    else peer.newThreads.set(thread, count)
   }
 
   /** Marks a peer as down without waiting for the timeout. Called when a connection attempt finds the peer absent. */

@@ -142,4 +142,6 @@ t.test('a peer is down while one of its threads is silent, and may restart with 
   }
   t.same([isUpAfter(9, [0, 1]), isUpAfter(3, [0]), isUpAfter(9, [0]), isUpAfter(1, [0, 1])], [true, true, false, true])
   t.ok(isUpAfter(9, [0], 8))
+  liveness.heardThread(one, 1)
+  t.ok(isUpAfter(9, [0], 8), 'also after a late report about its former self')
 })

@@ -67,10 +67,11 @@ t.test('the partition is asked, and its answer comes back to whoever asked, betw
 t.test('frames are lost, doubled and overtaken, connections end: no question is given to a partition twice, and each ends once', async t => {
   const { scheduler, network, a, b } = await setUp(t)
   const random = seededRandom(5)
-  network.loss = 0.1
   network.twice = 0.2
   const requested: number[] = []
   for (let i = 0; i < 2000; i++) {
+    // A lost handshake would keep the link closed for most of its 500 requests.
+    network.loss = i % 500 < 20 ? 0 : 0.1
     network.delayMs = random.next() < 0.1 ? 20 : 1
     requested.push(a.ask(b.member, put(`tube-${i}`), { waitMs: 2000 }))
     if (i % 500 === 499) { for (const side of network.sides) side.close('reset') }
