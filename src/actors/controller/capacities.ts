@@ -3,16 +3,14 @@
  * every few seconds, so a newly elected controller already knows it, even of a broker that has stopped since.
  *
  * A report that is lost, late or doubled leaves an older figure in force until the next one. That can change only
- * whether a request is refused, and nothing that is stored. Older versions ignore the report and send none, so they are
- * not checked.
+ * whether a request is refused, and nothing that is stored. An upgraded cluster sends no reports before feature level
+ * 15, so only the active controller's own broker is checked there.
  */
 import type { MemberId } from '../../base/ids.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { CapacityReport } from './peer-messages.ts'
 
 export type Capacity = Omit<CapacityReport, 'kind'>
-type Send = (to: MemberId, report: CapacityReport) => void
-
 const ticksPerReport = 5
 
 export class Capacities {
@@ -30,9 +28,9 @@ export class Capacities {
     return { kind: 'capacity-report', ...this.#own() }
   }
 
-  tick (others: Iterable<MemberId>, send: Send): void {
-    if (this.#ticks++ % ticksPerReport !== 0) return
-    for (const member of others) send(member, this.report())
+  /** @returns whether it is time to repeat the report */
+  tick (): boolean {
+    return this.#ticks++ % ticksPerReport === 0
   }
 
   learn (from: MemberId, capacity: Capacity): void {

@@ -5,7 +5,7 @@ import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messag
 import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../replica/placement-messages.ts'
 import type { ControllerIn, MemberPaused, MemberStatus } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
-import type { ClaimExpired } from './own-claims.ts'
+import type { ClaimExpired } from './degraded/own-claims.ts'
 import type { JoinAttempted } from './rejoin.ts'
 import type { ShutdownHandoverStep } from './shutdown-handover.ts'
 import type { RetryPlacement } from './local-replicas.ts'

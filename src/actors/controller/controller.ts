@@ -9,25 +9,19 @@
  *                 +--no--> forward to the active controller --- its reply, once replayed on this broker <-----+
  * ```
  */
+import { healthLevel } from '../../base/versions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { internalTopicsLevel } from '../../domain/internal-topics.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
-import type { LeaderElected, TakeLead, TransferLeader } from '../../replica/placement-messages.ts'
+import type { LeaderElected } from '../../replica/placement-messages.ts'
 import type { ControllerOut, MemberStatus, RaftGroupsChanged } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
 import { StateMachineHost } from '../../replica/state-machine.ts'
 import { Active } from './active/active.ts'
 import { rejection, type ActiveRequest, type Respond } from './replies.ts'
-import type {
-  BetweenMessage,
-  BrokerBeat,
-  Forward,
-  HandOver,
-  LeadersAnnounced,
-  TakeOverRequest
-} from './peer-messages.ts'
+import type { BetweenMessage, BrokerBeat, Forward, LeadersAnnounced } from './peer-messages.ts'
 import { Rejoin, type JoinAttempted } from './rejoin.ts'
 import { controllerTick, type LeaderRequest, type ControllerMessage } from './controller-message.ts'
 import { awaitLeaders, Creations } from './creations.ts'
@@ -36,12 +30,13 @@ import { tellDeleted, tellNames } from './group-topics.ts'
 import { ShutdownHandover } from './shutdown-handover.ts'
 import { MetadataLag } from './degraded/metadata-lag.ts'
 import { SpareProducerIds } from './degraded/spare-producer-ids.ts'
-import { OwnClaims } from './own-claims.ts'
+import { OwnClaims } from './degraded/own-claims.ts'
 import { Fitness } from './fitness/fitness.ts'
 import { Forwards } from './forwards.ts'
 import { Gossip } from './gossip.ts'
 import { GroupHandover } from './group-handover.ts'
 import { clusterImage } from './image.ts'
+import { passOnOrder } from './leader-orders.ts'
 import { LeadersTable, type LeaderReport } from './leaders-table.ts'
 import { LocalReplicas, type RetryPlacement } from './local-replicas.ts'
 import { noActor, type BrokerLeaving, type BrokerRegistration, type SubscribePeers } from './messages.ts'
@@ -371,6 +366,7 @@ export class Controller implements Actor<ControllerMessage> {
   #brokersChanged (record: MetadataRecord): void {
     this.#publisher.cluster(this.#out)
     this.#peers.tell(this.#out)
+    this.#tellCapacity([...this.#present])
     if (!('nodeId' in record) || !this.#publisher.begun) return
     // The published metadata of a partition shows which of its brokers are live, so republish every topic that has a
     // replica on the changed broker.
@@ -535,10 +531,8 @@ export class Controller implements Actor<ControllerMessage> {
       case 'capacity-report':
         return this.#options.capacities?.learn(from, body)
       case 'hand-over':
-        this.#handOver(body)
-        break
       case 'take-over':
-        this.#takeOver(body)
+        passOnOrder(body, this.#replicas, this.#out)
         break
       default: // Ignore a message from a newer version, whose sender expects that older brokers do so.
     }
@@ -573,21 +567,11 @@ export class Controller implements Actor<ControllerMessage> {
     if (nodeId !== undefined && !this.#state.isRetired(from)) this.#active?.beat(nodeId, beat, this.#out, this.#now)
   }
 
-  #handOver ({ partitions }: HandOver): void {
-    for (const { topicId, partition, to } of partitions) {
-      this.#tellPartition(topicId, partition, { kind: 'transfer-leader', to })
-    }
-  }
-
-  #takeOver ({ partitions }: TakeOverRequest): void {
-    for (const { topicId, partition, term } of partitions) {
-      this.#tellPartition(topicId, partition, { kind: 'take-lead', term })
-    }
-  }
-
-  #tellPartition (topicId: TopicId, partition: number, message: TransferLeader | TakeLead): void {
-    const actor = this.#replicas.actorOf(topicId, partition)
-    if (actor !== noActor) this.#out.tell<TransferLeader | TakeLead>(actor, message)
+  /** A cluster that this version has founded does not wait for the level, or its first topic would go unchecked. */
+  #tellCapacity (members: readonly MemberId[]): void {
+    const { capacities } = this.#options
+    if (capacities === undefined || (this.#state.featureLevel < healthLevel && !this.#state.replicatesByDefault)) return
+    for (const member of members) this.#send(member, capacities.report())
   }
 
   #linkChanged ({ member, up }: MemberStatus): void {
@@ -596,7 +580,7 @@ export class Controller implements Actor<ControllerMessage> {
     else this.#present.delete(member)
     const nodeId = this.#state.nodeOf(member)
     if (nodeId !== undefined && !this.#state.isRetired(member)) this.#active?.link(nodeId, up)
-    if (up && this.#options.capacities !== undefined) this.#send(member, this.#options.capacities.report())
+    if (up) this.#tellCapacity([member])
     if (up) this.#gossip.sendAllTo(member, this.#out)
     else this.#forwards.lost(member, this.#out)
     if (up && member === this.#leader) this.#report()
@@ -674,7 +658,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#fitness.tick()
     const cause = this.#fitness.causeOf(this.#options.member)
     this.#shutdownHandover.resign(cause, this.#out, this.#now)
-    this.#options.capacities?.tick(this.#others(), (to, report) => this.#send(to, report))
+    if (this.#options.capacities?.tick() === true) this.#tellCapacity(this.#others())
     this.#gossip.refresh(this.#out)
     if (this.#lag.check()) this.#publisher.cluster(this.#out)
     this.#spareIds.tick(this.#out, this.#now)

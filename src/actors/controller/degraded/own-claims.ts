@@ -2,14 +2,14 @@
  * Turns what this broker's replicas say about their leadership into reports for the table of leaders and the other
  * brokers. A replica that steps down withdraws its claim, because a broker that is cut off never hears of a successor.
  */
-import type { Message } from '../../base/effect.ts'
-import type { ActorId, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
-import { healthLevel } from '../../base/versions.ts'
-import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../replica/placement-messages.ts'
-import type { Outbox } from '../../runtime/actor.ts'
-import type { Gossip } from './gossip.ts'
-import type { LeaderReport, LeadersTable } from './leaders-table.ts'
-import type { ControllerOptions } from './options.ts'
+import type { Message } from '../../../base/effect.ts'
+import type { ActorId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
+import { healthLevel } from '../../../base/versions.ts'
+import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../../replica/placement-messages.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Gossip } from '../gossip.ts'
+import type { LeaderReport, LeadersTable } from '../leaders-table.ts'
+import type { ControllerOptions } from '../options.ts'
 
 /** How long a claim outlives the leadership, so that clients see no gap when a successor takes over at once. */
 const graceMs = 250
