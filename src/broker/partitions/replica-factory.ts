@@ -4,7 +4,7 @@ import { ThreadLinks } from '../../replica/pacing/thread-links.ts'
 import { ReplicaState, type DerivedState } from '../../replica/replica-state.ts'
 import { metadataGroupKey } from '../../actors/controller/options.ts'
 import { entriesReader } from '../../replica/entries.ts'
-import { type BrokerConfig, electionTimeoutMs } from '../../config/config.ts'
+import type { BrokerConfig } from '../../config/config.ts'
 import { Replica, type ReplicaOptions, type ReplicaTiming } from '../../replica/replica.ts'
 import type { RaftGroupKey, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -104,7 +104,9 @@ export class ReplicaFactory {
       peers: peersId(init.threads, thread),
       // The metadata keeps its own short timers, and its elections wait for no others. The links cannot keep an
       // election timeout that is shorter than their own.
-      links: group === metadataGroupKey || electionTimeoutMs(init.config) < responseMs ? undefined : this.links,
+      links: group === metadataGroupKey || this.#timing.electionTicks * this.#timing.tickMs < responseMs
+        ? undefined
+        : this.links,
       random,
       timing: this.#timing,
       limits: this.#limits,
