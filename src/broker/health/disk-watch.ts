@@ -14,6 +14,8 @@ const probeEveryChecks = 10
 const recentChecks = 3
 /** A disk is not called quick until this many checks after its last slow operation. */
 const calmChecks = 10
+/** Only leaders notice that space is short, so the last need is watched for this many checks after they have left. */
+const needChecks = 15 * 60
 const probeBytes = new Uint8Array(1)
 
 export interface DiskWatchOptions {
@@ -38,6 +40,7 @@ export class DiskWatch implements DiskHealth {
   #probedAt = -Infinity
   #isMeasuring = false
   #space = { freeBytes: 0, measuredAt: 0 }
+  #lastNeed = { bytes: 0, seenAt: 0 }
 
   constructor (options: DiskWatchOptions) {
     const { disk: { operations }, row, rows } = this.#options = options
@@ -69,7 +72,8 @@ export class DiskWatch implements DiskHealth {
   }
 
   get neededBytes (): number {
-    return Math.max(...this.#options.rows.map(row => row.at(metrics.diskNeededBytes)))
+    const { bytes, seenAt } = this.#lastNeed
+    return seenAt === this.#checks || this.#space.freeBytes < bytes ? bytes : 0
   }
 
   get freeBytes (): number {
@@ -99,6 +103,7 @@ export class DiskWatch implements DiskHealth {
     if (!isStalled && this.#isStalled) logger.info({ path }, 'the disk responds again')
     this.#isStalled = isStalled
     if (this.#checks % probeEveryChecks === 0) this.probe()
+    this.#checkSpace()
   }
 
   probe (): void {
@@ -110,6 +115,12 @@ export class DiskWatch implements DiskHealth {
 
   async close (): Promise<void> {
     await this.#probing
+  }
+
+  #checkSpace (): void {
+    const bytes = Math.max(...this.#options.rows.map(row => row.at(metrics.diskNeededBytes)))
+    if (bytes > 0 || this.#checks - this.#lastNeed.seenAt > needChecks) this.#lastNeed = { bytes, seenAt: this.#checks }
+    if (this.#lastNeed.bytes > 0) this.measureSpace()
   }
 
   async #writeProbe (): Promise<void> {

@@ -7,6 +7,7 @@ import { DiskWatch } from '../../../src/broker/health/disk-watch.ts'
 import { abandonedMax, StalledReads } from '../../../src/broker/health/stalled-reads.ts'
 import { type DiskDone, RealDisk } from '../../../src/disk/disk.ts'
 import type { FetchReader } from '../../../src/net/kafka/fetch-reader.ts'
+import { until } from '../../until.ts'
 
 const times = <T>(length: number, step: () => T): T[] => Array.from({ length }, step)
 
@@ -110,4 +111,20 @@ t.test('an actor counts as crashing from its third crash until it has run for a 
   })
   t.same(counts, [0, 0, 1, 1])
   t.same(times(recoveryChecks, () => watch.check()).slice(-2), [1, 0])
+})
+
+t.test('a lack of space outlasts the leader that reported it, until there is room or it is forgotten', async t => {
+  for (const [bytes, remembered] of [[1, 0], [2 ** 52, 2 ** 52]] as const) {
+    const { watch, other } = twoThreads(t.testdir({ meta: {} }))
+    other.row.set(metrics.diskNeededBytes, bytes)
+    watch.check()
+    t.equal(watch.neededBytes, bytes)
+    await until(() => watch.freeBytes > 0)
+    other.row.set(metrics.diskNeededBytes, 0)
+    watch.check()
+    t.equal(watch.neededBytes, remembered)
+    times(15 * 60, () => watch.check())
+    t.equal(watch.neededBytes, 0)
+    await watch.close()
+  }
 })
