@@ -3,7 +3,7 @@ import type { Capacity } from '../../actors/controller/capacities.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Descriptors } from '../../disk/descriptors.ts'
-import { processBytes, threadBytes } from './sizing.ts'
+import { processBytes, threadBytes } from '../reactor/thread-budgets.ts'
 
 /** The resident memory of a replica, and the heap limit that it needs; `npm run bench growth` measures the former. */
 const replicaBytes = 100 * 1024

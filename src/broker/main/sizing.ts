@@ -7,14 +7,11 @@ import { type BrokerConfig, brokerConfig, type SettingName, settings } from '../
 import { formatBytes } from '../../base/text/units.ts'
 import { isSoftMemoryLimit } from '../../linux/soft-memory-limit.ts'
 import { threadsMax } from '../../runtime/actors/placement.ts'
-import { usualHeapBytes } from '../reactor/thread-budgets.ts'
+import { processBytes, threadBytes, usualHeapBytes } from '../reactor/thread-budgets.ts'
 
 const mib = 2 ** 20
 /** The default thread count assumes this much memory per thread, and the same again for the rest of the process. */
 const allowanceBytes = 128 * mib
-/** What the process and each of its threads need under load, without caches and state. */
-export const processBytes = 112 * mib
-export const threadBytes = 48 * mib
 /** The smallest cache sizes per thread at which one thread can carry the broker's whole load without slowing down. */
 const threadWriteCacheBytes = 4 * mib
 const threadReadCacheBytes = 16 * mib
