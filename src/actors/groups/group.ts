@@ -83,6 +83,7 @@ export class Group {
     for (const saved of members) {
       const member = this.#newMember(saved)
       member.isNew = false
+      member.isRestored = true
       this.members.add(member)
       this.#deadlines.set(member.session, now + member.sessionTimeoutMs)
     }
@@ -456,7 +457,19 @@ export class Group {
     if (member !== undefined && !member.isNew) this.#renew(member, now)
   }
 
+  /**
+   * After a whole session without a response from the previous coordinator, librdkafka repeats its last commit, and
+   * then joins under a new id. That join waits until the old id expires. So if a commit is the first sign of a restored
+   * member, it only ensures time for a heartbeat, of which clients send at least three per session.
+   */
+  #keepSessionForCommit (member: Member, now: number): void {
+    if (!member.isRestored) return this.#keepSession(member.memberId, now)
+    member.isRestored = false
+    this.#deadlines.set(member.session, Math.max(member.session.dueMs, now + Math.ceil(member.sessionTimeoutMs / 3)))
+  }
+
   #renew (member: Member, now: number): void {
+    member.isRestored = false
     this.#deadlines.set(member.session, now + member.sessionTimeoutMs)
   }
 
@@ -524,7 +537,7 @@ export class Group {
     // safe: the partitions' next owner has yet to fetch their offsets, and that fetch waits until the transaction has
     // ended.
     if (this.state === 'CompletingRebalance' && !isTransactional) return ErrorCode.REBALANCE_IN_PROGRESS
-    this.#keepSession(memberId, now)
+    this.#keepSessionForCommit(this.members.get(memberId)!, now)
     return ErrorCode.NONE
   }
 

@@ -43,6 +43,8 @@ export class Member {
    * is the timeout of that request.
    */
   isNew = true
+  /** Whether the member was taken over from an earlier coordinator, and has not renewed its session since. */
+  isRestored = false
 
   constructor (saved: SavedMember, session: Deadline) {
     this.memberId = saved.memberId

@@ -367,3 +367,28 @@ t.test('names count for the size of a partition, and its members still rebalance
   }
   t.end()
 })
+
+t.test('a member that repeats its commit and joins under a new id does not wait another whole session', t => {
+  const { kit, a, b } = pair()
+  kit.takeOver()
+  kit.advance(9_000)
+  t.equal(kit.commit({ memberId: b.memberId, generation: b.generation }), 0)
+  const { joining } = kit.enter()
+  kit.sendJoin({ memberId: a.memberId })
+  kit.advance(3_000)
+  t.ok(kit.waits(joining), 'the old id still has time for a heartbeat')
+  kit.advance(500)
+  t.match(kit.respond('joined', joining), { errorCode: 0, generation: b.generation + 1 })
+  t.end()
+})
+
+t.test('after a take-over, a first commit shortens no session, and later commits renew it in full', t => {
+  const { kit, a, b } = pair()
+  kit.takeOver()
+  for (let round = 0; round < 4; round++) {
+    for (const { memberId, generation } of [a, b]) t.equal(kit.commit({ memberId, generation }), 0)
+    kit.advance(9_000)
+  }
+  t.equal(kit.state(), 'Stable')
+  t.end()
+})
