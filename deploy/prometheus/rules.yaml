@@ -26,7 +26,7 @@ groups:
           severity: critical
         annotations:
           summary: A broker is unfit to lead, because of its disk or its links to other brokers
-          description: Other brokers lead in its place. Repair the disk or the network. For a link, the log names both ends.
+          description: Repair the disk or the network. For a link, the log names both ends.
       - alert: RingMQDiskStalled
         expr: ringmq_disk_wait_seconds >= 10
         labels:

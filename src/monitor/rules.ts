@@ -71,7 +71,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       resource: 'broker',
       reporter: 'controller',
       condition: 'A broker is unfit to lead, because of its disk or its links to other brokers',
-      remedy: 'Other brokers lead in its place. Repair the disk or the network. For a link, the log names both ends.',
+      remedy: 'Repair the disk or the network. For a link, the log names both ends.',
       forMs: 0,
       promql: 'max by (job, broker, cause) (ringmq_broker_unfit) > 0',
       check: above('unfit.broker', 0),

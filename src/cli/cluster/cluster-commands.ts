@@ -11,6 +11,8 @@ import { printLine, printResult } from '../terminal/output.ts'
 import { Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
+import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import { formatAddress } from '../../base/address.ts'
 import { waitUntilNone } from './wait.ts'
 
 export { rebalance } from './rebalance-command.ts'
@@ -33,7 +35,7 @@ const joinMsMax = 30_000
 
 export async function showStatus ({ cluster, config }: Session, flags: ClusterFlags): Promise<void> {
   const admin = new ClusterAdmin(cluster)
-  const status = await admin.status()
+  const status = await admin.status().catch(error => failWithUnreachable(cluster, error))
   const moving = await admin.moving()
   const placed = await admin.placed(moving)
   const placement = await new Rebalancer(cluster, status).placement(placed)
@@ -42,6 +44,17 @@ export async function showStatus ({ cluster, config }: Session, flags: ClusterFl
       ? JSON.stringify({ ...statusAsJson(status, placed, moving), ...placement }, undefined, 2)
       : [statusAsText(status, placed, moving, flags.internal), ...placementLines(placement, config)].join('\n')
   )
+}
+
+/** Without a controller, nobody marks brokers as down. So this tries each of them, and adds the result to the error. */
+async function failWithUnreachable (cluster: Session['cluster'], error: unknown): Promise<never> {
+  if (!(error instanceof BrokerError) || error.code !== 'NOT_CONTROLLER') throw error
+  const brokers = await cluster.brokers().catch(() => [])
+  const results = await Promise.allSettled(brokers.map(({ id }) => cluster.requestSlow(apiVersions, 0, {}, id)))
+  const names = brokers.filter((_, index) => results[index]!.status === 'rejected')
+    .map(broker => `broker ${broker.id} at ${formatAddress(broker)}`)
+  if (names.length === 0) throw error
+  throw new CliError(`${error.message} (${error.code}); cannot reach ${names.join(', ')}`, exitCode.timedOut)
 }
 
 /**

@@ -37,6 +37,13 @@ async function create ({ config, given, cluster }: Session, flags: TopicFlags): 
   // messages being in order. The broker's default is only mentioned in a note below.
   await suggesting(settings, settingNames, () => cluster.createTopic(topic, config.partitions, replicas, settings))
     .catch((error: unknown) => {
+      if (error instanceof BrokerError && error.code === 'NOT_CONTROLLER') {
+        throw new CliError(
+          `topic ${topic} may or may not have been created: ${error.message} (${error.code}); ` +
+            'it is safe to repeat the command with --if-not-exists',
+          exitCode.timedOut
+        )
+      }
       if (!(error instanceof RingMQError) || !['TIMEOUT', 'REQUEST_TIMED_OUT'].includes(error.code)) throw error
       throw new CliError(
         `topic ${topic} was not ready within ${cluster.timeoutMs} ms (${error.message}); it may exist and still be ` +
