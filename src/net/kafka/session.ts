@@ -98,10 +98,13 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Whether the client has named its software, and can parse the response fields that point to a new leader. */
   takesHints = false
   isJava = false
+  isLibrdkafka = false
   /** Whether the client asks another broker by itself when Metadata says `isInDoubt`. */
   comparesBrokers = false
   /** When the client began to look up leaders or coordinators here although this broker's metadata is in doubt. */
   doubtedSince: number | undefined
+  /** When the latest of those lookups began. */
+  doubtedAt = 0
   /** Whether this broker has since left itself out of a list of brokers for this client. */
   wasSentAway = false
   hasFetchedInternal = false
@@ -137,6 +140,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   introduce (software: string): void {
     this.takesHints = software !== '' && software !== softwareWithoutTags
     this.isJava = software === javaSoftware
+    this.isLibrdkafka = /rdkafka|^confluent-kafka/.test(software)
   }
 
   handleFrame (_connection: Connection, bytes: Uint8Array, start: number, end: number): boolean {

@@ -21,6 +21,7 @@ export interface MovedSession {
   readonly clientId: string | null
   readonly takesHints: boolean
   readonly isJava: boolean
+  readonly isLibrdkafka: boolean
   readonly hasFetchedInternal: boolean
   readonly redirects: Map<string, number>
   readonly shareSession: ShareSession | undefined
@@ -44,6 +45,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
     clientId: session.clientId,
     takesHints: session.takesHints,
     isJava: session.isJava,
+    isLibrdkafka: session.isLibrdkafka,
     hasFetchedInternal: session.hasFetchedInternal,
     redirects: session.redirectedFetches.sentAt,
     shareSession: session.shareSession,
@@ -61,6 +63,7 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.clientId = moved.clientId
   session.takesHints = moved.takesHints
   session.isJava = moved.isJava
+  session.isLibrdkafka = moved.isLibrdkafka
   session.shareSession = moved.shareSession
   session.hasFetchedInternal = moved.hasFetchedInternal
   session.redirectedFetches = new RedirectedFetches(moved.redirects)

@@ -12,6 +12,8 @@ import type { Exchange } from '../session.ts'
 
 /** How long a connection may repeat its lookups, so that a client can finish what it began with the first one. */
 const lookupsMsMax = 1000
+/** A lookup after a longer pause is no retry. Clients back off for about a second at most. */
+const pauseMsMax = 3000
 
 /** Responds to Metadata. */
 export function respondWithBrokers (
@@ -39,7 +41,10 @@ export function respondWithBrokers (
 /** Call it after the response to a lookup. */
 export function sendElsewhere (exchange: Exchange, context: RequestContext): void {
   const { session } = exchange
-  if (keepsAsking(exchange, context) && session.exchanges().every(({ done }) => done)) {
+  if (!keepsAsking(exchange, context)) return
+  // librdkafka would only reconnect. If this is the last broker, it would also report all as down, which ends kcat.
+  if (session.isLibrdkafka) session.wasSentAway = false
+  else if (session.exchanges().every(({ done }) => done)) {
     session.end("this broker's metadata is in doubt, so the client should ask another broker")
   }
 }
@@ -51,6 +56,8 @@ function keepsAsking ({ session, startedAt }: Exchange, { metadata }: RequestCon
     session.wasSentAway = false
     return false
   }
+  if (startedAt - session.doubtedAt > pauseMsMax) session.doubtedSince = undefined
+  session.doubtedAt = startedAt
   return startedAt - (session.doubtedSince ??= startedAt) >= lookupsMsMax
 }
 

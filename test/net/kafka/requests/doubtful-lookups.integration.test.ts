@@ -1,6 +1,8 @@
 /** How a broker whose metadata is in doubt gets clients to ask another. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
 import { until } from '../../../until.ts'
@@ -45,3 +47,13 @@ for (const [state, cluster] of Object.entries(doubtful)) {
     t.equal(topics[0]!.errorCode, ErrorCode.LEADER_NOT_AVAILABLE, 'a client that returns is told to keep trying')
   })
 }
+
+t.test('librdkafka and a client that seldom asks keep their connections', async t => {
+  const kit = await NetworkKit.open(t, { cluster: doubtful.behind })
+  const [kcat, seldom] = [await kit.connect(t), await kit.connect(t)]
+  await kcat.call(apiVersions, 3, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2.0.2' })
+  await seldom.call(metadata, 12, { topics: [] })
+  for (let count = 0; count < 9; count++) await sleep(400).then(() => kcat.call(metadata, 12, lookup))
+  await seldom.call(metadata, 12, { topics: [] })
+  for (const client of [kcat, seldom]) await t.resolves(client.call(metadata, 12, lookup))
+})
