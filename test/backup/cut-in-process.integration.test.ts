@@ -3,7 +3,7 @@ import t from 'tap'
 import { type Cut, TopicDeleted } from '../../src/backup/source.ts'
 import { decode } from '../../src/base/encoding/msgpack.ts'
 import type { Offset } from '../../src/base/ids.ts'
-import { backupLevel } from '../../src/base/versions.ts'
+import { featureRange } from '../../src/base/versions.ts'
 import { cutLimits } from '../../src/domain/cut-steps.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { apis } from '../../src/protocol/apis.ts'
@@ -24,7 +24,7 @@ t.test('a broker with three threads', async t => {
   await t.test('an empty cluster has only metadata, which is read in pieces', async t => {
     t.intercept(cutLimits, 'pieceBytesMax', { value: 7 })
     const cut = await cutterOf(t, broker).source.withCut([], async cut => cut)
-    t.match(cut, { featureLevel: backupLevel, securityMode: 'off', pauseMs: 0, partitions: { length: 0 } })
+    t.match(cut, { featureLevel: featureRange.max, securityMode: 'off', pauseMs: 0, partitions: { length: 0 } })
     t.same(decode<unknown[]>(cut.metadata.state).slice(0, 2), ['metadata-1', cut.metadata.end])
   })
 

@@ -42,6 +42,7 @@ type InputProps = FieldProps & {
   readonly placeholder?: string
   readonly pattern?: string
   readonly min?: number
+  readonly max?: number
   readonly step?: number | 'any'
   readonly autocomplete?: string
   readonly autofocus?: boolean

@@ -390,6 +390,8 @@ t.test('a cluster without transactions says what to do', async t => {
           errorMessage: 'this broker has no transactions'
         }]
       }
+      : api === 'metadata'
+      ? leaderResponse(api, { host, port }, () => 1)!
       : 'end')
   const client = new RingMQ({ brokers: `${host}:${port}` })
   t.teardown(async () => await client.close())

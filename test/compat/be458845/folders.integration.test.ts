@@ -80,7 +80,8 @@ t.test('what one broker stored', async t => {
   })
 })
 
-t.test('what three secured brokers stored; one then goes back to the release', { skip: withoutRelease }, async t => {
+t.test('two of three secured brokers are upgraded; one of them goes back', { skip: withoutRelease }, async t => {
+  const { root } = openRelease()
   const brokers = await install(t, 3, security)
   archive.unpack('three', brokers.folder)
   await checkCopies<Handles>(t, brokers, {
@@ -89,7 +90,7 @@ t.test('what three secured brokers stored; one then goes back to the release', {
     first: extendStore,
     atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
     twoDaysLater,
-    roots: [[], [openRelease().root]]
+    roots: [[root], [root, root]]
   })
 })
 

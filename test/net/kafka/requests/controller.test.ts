@@ -462,7 +462,7 @@ t.test('ClusterStatus', async t => {
     silentMs: 250
   }])
   t.strictSame(result.brokers[1], {
-      unfit: null,
+    unfit: null,
     nodeId: 2,
     memberId: 102,
     name: 'broker-2',
