@@ -297,6 +297,7 @@ class Reactor {
         this.#reader.closeUnused()
         this.#ports.descriptors?.spares.closeUnused()
       }
+      disk.followTurns?.(load.turnMs)
       this.#openings.tick()
       this.#logs.trimCache()
       if (this.#partitions.count >= manyPartitions && this.#context.init.ownsProcess === true) limitGarbage()

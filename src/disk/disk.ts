@@ -71,6 +71,8 @@ export interface OpenOptions {
    * of logs cannot use up the descriptors together. Meanwhile its user must open no other, and sync no folder.
    */
   readonly isBrief?: boolean
+  /** For the few files that many partitions wait for: their writes do not queue behind those of single logs. */
+  readonly isUrgent?: boolean
   /** For a file that stays open between reads: called when it must be closed soon. See {@link KeptFiles}. */
   readonly onWanted?: () => void
 }
@@ -83,6 +85,11 @@ export interface Disk {
    * of quick operations means a busy broker, not a broken disk.
    */
   readonly operations?: OpenOperations | undefined
+  /**
+   * Tells the disk how long this thread's event loop turns take. A slot completes only one operation in a turn, however
+   * quick the disk is, so a thread with long turns gets more slots.
+   */
+  followTurns?(turnMs: number): void
   /** Opens a file. Mode 'read' throws ENOENT if the file is missing. Mode 'write' creates it, and also allows reads. */
   open(path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile>
   /** Creates a folder and any missing parents. Only the creation of the parents is synced to disk. */
@@ -214,6 +221,10 @@ export function diskQuotas (poolSize: number, threads: number): DiskQuotas {
   }
 }
 
+/** The quotas suit turns up to this length, and are multiplied for longer ones. */
+const slotTurnMs = 4
+const slotFactorMax = 8
+
 interface Quotas {
   readonly syncs: IoQuota
   readonly reads: IoQuota
@@ -280,6 +291,7 @@ class RealFile implements DiskFile, IoJob, SpareHolder {
   readonly path: string
   readonly fd: number
   readonly quotas: Quotas
+  readonly isUrgent: boolean
   readonly #descriptors: Descriptors
   /** A second descriptor, opened with O_DSYNC, so that a write and its sync take one thread pool task, not two. */
   #syncFd = -1
@@ -308,8 +320,9 @@ class RealFile implements DiskFile, IoJob, SpareHolder {
     fd: number,
     quotas: Quotas,
     descriptors: Descriptors,
-    { isDirect = false, isBrief = false }
+    { isDirect = false, isBrief = false, isUrgent = false }
   ) {
+    this.isUrgent = isUrgent
     this.#mayOpenSyncFd = isLinux && !isBrief
     this.#isDirect = isDirect
     this.path = path
@@ -513,6 +526,12 @@ export class RealDisk implements Disk {
     }
   }
 
+  followTurns (turnMs: number): void {
+    const factor = Math.min(1 + Math.floor(turnMs / slotTurnMs), slotFactorMax)
+    const { syncs, reads, rest } = this.#quotas
+    for (const quota of [syncs, reads, rest]) quota.scale(factor)
+  }
+
   async open (path: string, mode: 'read' | 'write', options?: OpenOptions): Promise<DiskFile> {
     const flags = mode === 'read' ? fs.constants.O_RDONLY : fs.constants.O_RDWR | fs.constants.O_CREAT
     const isDirect = this.#allowsDirect && options?.isDirect === true
@@ -522,8 +541,8 @@ export class RealDisk implements Disk {
       : options?.onWanted && await keptFiles.keep(path, options.onWanted)
     try {
       const file = new RealFile(path, await this.#open(path, flags), this.#quotas, this.#descriptors, {
-        isDirect,
-        isBrief
+        ...options,
+        isDirect
       })
       if (isBrief) file.onClosed = onClose
       else file.onClose = onClose

@@ -129,7 +129,7 @@ export class HardStateStore {
     // failed sync no later sync would write it. So replace the file, or rewrite it in place if the disk is full.
     const content = [bytes.subarray(0, size)]
     const isDurable = size === 0 || await replaceWhole(disk, path, content).then(() => true, ignoreDiskFull) === true
-    const file = await disk.open(path, 'write')
+    const file = await disk.open(path, 'write', { isUrgent: true })
     try {
       if (size < bytes.length) await file.truncate(size)
       if (!isDurable) await writeAt(file, content, 0, true)
@@ -234,7 +234,7 @@ export class HardStateStore {
     this.#file = undefined
     await before?.close()
     await replaceWhole(this.#disk, this.#path, [bytes])
-    this.#file = await this.#disk.open(this.#path, 'write')
+    this.#file = await this.#disk.open(this.#path, 'write', { isUrgent: true })
     this.#size = bytes.length
     this.#mustRewrite = false
   }

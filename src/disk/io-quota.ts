@@ -5,20 +5,24 @@ import { assert } from '../base/assert.ts'
 export interface IoJob {
   /** Whether the operation may take long even on a healthy disk, so that its age means nothing. */
   readonly isLong?: boolean
+  /** Whether the operation starts even if no slot is free. */
+  readonly isUrgent?: boolean
   /** Starts the operation. Its completion must pass `cohort` to {@link IoQuota.release}. */
   start(cohort: Cohort | undefined): void
 }
 
 export class IoQuota {
   readonly #operations: OpenOperations | undefined
-  #free: number
+  readonly #slots: number
+  #runningMax: number
+  #running = 0
   /** A FIFO queue that starts at `#head`. The array is compacted when it is empty or half consumed. */
   #waiting: IoJob[] = []
   #head = 0
 
   constructor (slots: number, operations?: OpenOperations) {
     assert(slots >= 1, 'a quota needs a slot')
-    this.#free = slots
+    this.#slots = this.#runningMax = slots
     this.#operations = operations
   }
 
@@ -26,22 +30,29 @@ export class IoQuota {
     return this.#waiting.length - this.#head
   }
 
+  /** Admits this many operations for each slot from now on. */
+  scale (factor: number): void {
+    this.#runningMax = factor * this.#slots
+    this.#admit()
+  }
+
   run (job: IoJob): void {
-    if (this.#free === 0) this.#waiting.push(job)
-    else {
-      this.#free--
-      this.#start(job)
-    }
+    if (this.#running < this.#runningMax || job.isUrgent === true) this.#start(job)
+    else this.#waiting.push(job)
   }
 
   release (cohort?: Cohort): void {
     if (cohort !== undefined) cohort.count--
-    const next = this.#waiting[this.#head]
-    if (next === undefined) {
-      this.#free++
-      return
-    }
-    this.#head++
+    this.#running--
+    this.#admit()
+  }
+
+  #admit (): void {
+    while (this.#running < this.#runningMax && this.waiting > 0) this.#startNext()
+  }
+
+  #startNext (): void {
+    const next = this.#waiting[this.#head++]!
     if (this.#head === this.#waiting.length) {
       this.#waiting = []
       this.#head = 0
@@ -53,6 +64,7 @@ export class IoQuota {
   }
 
   #start (job: IoJob): void {
+    this.#running++
     job.start(job.isLong === true ? undefined : this.#operations?.begin())
   }
 }

@@ -21,6 +21,7 @@ function reported<T> (logger: ErrorLogger, operation: string, path: string, work
 export function reportingDisk (disk: Disk, logger: ErrorLogger): Disk {
   return {
     operations: disk.operations,
+    followTurns: turnMs => disk.followTurns?.(turnMs),
     open: (path, mode, options) => {
       const opened = disk.open(path, mode, options)
       if (mode === 'read') return opened

@@ -38,7 +38,7 @@ export class Progress {
   active = true
   /** Whether the follower has responded since the leader last had a reason to doubt that it follows. */
   heard = false
-  /** Whether the connections between brokers report the follower's broker as down. */
+  /** Whether the follower's broker is reported down, or has restarted and the follower has not responded since. */
   down = false
   /** The ticks since the follower was last caught up. */
   behindTicks = 0

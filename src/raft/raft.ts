@@ -156,9 +156,9 @@ export class Raft implements Member {
 
   // ---- events
 
-  /** Advances the Raft clock by one tick. */
+  /** Advances the Raft clock by one tick. A sleeping member needs a rare one while {@link Leader.awaitsReturn}. */
   tick (): void {
-    if (this.quiescent) return
+    if (this.quiescent) return this.#leading?.callReturning()
     this.#amnesia.tick(this.configurations.current, this.intendedMembers, this.log)
     if (this.#leading !== undefined) {
       this.#leading.tick()
@@ -299,10 +299,8 @@ export class Raft implements Member {
     else this.#down.add(member)
     if (!up) this.inSync.wentDown(member)
     if (!membersOf(this.configurations.current).includes(member)) return
-    if (this.#leading !== undefined) {
-      this.wake()
-      this.#leading.peerStatus(member, up)
-    } else if (!up && (member === this.leader || member === this.#founder)) {
+    if (this.#leading !== undefined) this.#leading.peerStatus(member, up, wasFalseAlarm)
+    else if (!up && (member === this.leader || member === this.#founder)) {
       if (this.port.links !== undefined) this.#suspect = this.leader
       this.#forgetLeader(this.#drawShortTimeout())
     } else if (up && member === this.#suspect) {

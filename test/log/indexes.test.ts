@@ -158,3 +158,15 @@ t.test('a quota starts so many at once, the others in order', async t => {
   t.same(started, Array.from({ length: 3000 }, (_, i) => i))
   t.equal(quota.waiting, 0)
 })
+
+t.test('a quota starts urgent jobs at once, and can grow and shrink', async t => {
+  const quota = new IoQuota(2)
+  let started = 0
+  for (let i = 0; i < 10; i++) quota.run({ isUrgent: i === 9, start: () => started++ })
+  t.equal(started, 3)
+  quota.scale(3)
+  t.equal(started, 6)
+  quota.scale(1)
+  for (let i = 0; i < 5; i++) quota.release()
+  t.equal(started, 7)
+})

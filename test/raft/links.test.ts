@@ -116,6 +116,24 @@ t.test('a queued campaign is cancelled by the return of the same process, but no
   }
 })
 
+t.test('a leader sleeps until a restarted follower has opened, and finds one that does not ask', async t => {
+  const group = written()
+  const { raft } = group.at(1)
+  group.at(3).crash()
+  raft.peerStatus(three, false)
+  group.run(10)
+  raft.peerStatus(three, true)
+  t.ok(raft.quiescent)
+  group.at(1).propose('b')
+  group.run(5)
+  t.ok(raft.quiescent && raft.leading!.awaitsReturn)
+  group.at(3).restart()
+  group.run(30, ({ kind }) => kind !== 'pre-vote')
+  t.same(textsOf(group.at(3)), ['a', 'b'])
+  t.ok(raft.leading!.progress.get(three)!.standing.isInSync && isAsleep(group))
+  t.notOk(raft.leading!.awaitsReturn)
+})
+
 t.test('a new group waits for its preferred leader, unless that is down', async t => {
   for (const down of [[], [one]]) {
     const group = new Group([1, 2, 3], { links: { ...unlimitedLinks, down: new Set(down) } })

@@ -8,6 +8,7 @@
  * Segments that were kept only for undelivered (pending) messages are removed by the maintenance that runs each second,
  * so that they cannot pile up between two retention checks.
  */
+import type { CheckpointPace } from './checkpoint-pace.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Log } from '../../log/log.ts'
@@ -23,6 +24,8 @@ import type { PartitionState } from './partition-state.ts'
 
 /** The interval of checkpoints, and of syncs in flush mode `interval`, while a partition is being written to. */
 const maintenanceMs = 1000
+/** A checkpoint that would spare recovery this many bytes does not wait for its place in the {@link CheckpointPace}. */
+const promptCheckpointBytes = 1024 * 1024
 /** The number of appended bytes after which a snapshot is taken. It roughly bounds the replay after a crash. */
 const snapshotBytes = 64 * 1024 * 1024
 /**
@@ -44,7 +47,11 @@ interface MaintenanceDue extends Message {
 interface RetentionCheck extends Message {
   readonly kind: 'retention-check'
 }
-export type MaintenanceMessage = MaintenanceDue | RetentionCheck
+interface CheckpointDue extends Message {
+  readonly kind: 'checkpoint-due'
+}
+export type MaintenanceMessage = MaintenanceDue | RetentionCheck | CheckpointDue
+const checkpointDue: CheckpointDue = { kind: 'checkpoint-due' }
 const maintenanceDue: MaintenanceDue = { kind: 'maintenance' }
 const retentionCheck: RetentionCheck = { kind: 'retention-check' }
 
@@ -55,6 +62,7 @@ export interface MaintenanceOptions {
   readonly pending: Pending
   readonly compaction: Compaction
   readonly check: BatchCheck
+  readonly checkpoints: CheckpointPace | undefined
   readonly limits: () => PartitionConfig
   /** Returns whether the topic's settings are known to be current, which they are not just after a start. */
   readonly hasCurrentSettings: () => boolean
@@ -77,6 +85,8 @@ export class Maintenance {
   /** Whether anything was appended since the last maintenance round. */
   #written = false
   #checkpointedAt = -Infinity
+  #awaitsCheckpoint = false
+  #bytesSinceCheckpoint = 0
   #bytesSinceSnapshot: number
   /** The snapshot that waits until the batches it covers are durable and committed. */
   #snapshot: Snapshot | undefined
@@ -118,7 +128,10 @@ export class Maintenance {
 
   receive (message: MaintenanceMessage, out: Outbox, now: number): void {
     if (message.kind === 'maintenance') this.#runRound(out, now)
-    else out.timer(this.#applyRetention(out, now) ? this.#checkMs : 2 * maintenanceMs, retentionCheck)
+    else if (message.kind === 'checkpoint-due') {
+      this.#awaitsCheckpoint = false
+      this.#checkpoint(out)
+    } else out.timer(this.#applyRetention(out, now) ? this.#checkMs : 2 * maintenanceMs, retentionCheck)
   }
 
   /**
@@ -131,12 +144,13 @@ export class Maintenance {
     if (log.isWorking) return true
     const isCovered = this.#applyRetention(out, now, Infinity)
     if (this.#compaction.needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
-    if (this.#canSaveSnapshot) log.checkpoint(out, this.#takeSavableSnapshot())
+    if (this.#canSaveSnapshot) this.#checkpoint(out)
     return log.isWorking || !isCovered || this.#pending.isDelivering || this.#compaction.isWorking
   }
 
-  /** Counts appended bytes towards the next snapshot. */
+  /** Counts appended bytes towards the next checkpoint and snapshot. */
   took (bytes: number): void {
+    this.#bytesSinceCheckpoint += bytes
     this.#bytesSinceSnapshot += bytes
     // Do not replace a snapshot that still waits for its commit, or under constant load none might ever be saved.
     if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
@@ -192,7 +206,7 @@ export class Maintenance {
       this.#compaction.step(out, now)
       const needsSnapshot = this.#isDeletedUnsaved || this.#compaction.needsSnapshot
       if (needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
-      log.checkpoint(out, this.#takeSavableSnapshot())
+      this.#requestCheckpoint(out, now)
       this.#fileAborted(out)
       this.#pending.checkSpace(out, now)
     }
@@ -201,6 +215,20 @@ export class Maintenance {
     this.#deletions.move(out)
     if (again) this.#schedule(out)
     else this.watchLog(out)
+  }
+
+  #requestCheckpoint (out: Outbox, now: number): void {
+    if (this.#canSaveSnapshot || this.#bytesSinceCheckpoint >= promptCheckpointBytes) return this.#checkpoint(out)
+    if (this.#awaitsCheckpoint || !this.#replica.log.needsCheckpoint) return
+    const waitMs = this.#options.checkpoints?.reserve(now) ?? 0
+    if (waitMs === 0) return this.#checkpoint(out)
+    this.#awaitsCheckpoint = true
+    out.timer(waitMs, checkpointDue)
+  }
+
+  #checkpoint (out: Outbox): void {
+    this.#bytesSinceCheckpoint = 0
+    this.#replica.log.checkpoint(out, this.#takeSavableSnapshot())
   }
 
   #fileAborted (out: Outbox): void {

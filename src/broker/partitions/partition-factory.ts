@@ -1,4 +1,5 @@
 /** Creates the partitions of a reactor thread: opens and replays each log, and wires it to the thread's services. */
+import { CheckpointPace } from '../../actors/partition/checkpoint-pace.ts'
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { TopicCatalog } from '../../actors/groups/assigned/topic-index.ts'
 import type { TubeRights } from '../../actors/jobs/job-access.ts'
@@ -109,6 +110,7 @@ export class PartitionFactory {
   #missedAt = 0
   readonly #stalls: StallWatch
   /** Limits how much of each event loop turn is spent on delivering pending messages. */
+  readonly #checkpoints = new CheckpointPace()
   readonly #share: TurnShare
   readonly #joinCapacity: JoinCapacity
   readonly #shareGroups: ShareSupport
@@ -384,6 +386,7 @@ export class PartitionFactory {
         clockJump: now => this.date.unconfirmedJump(now),
         schedules: this.#scheduleSupportOf(spec),
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
+        checkpoints: this.#checkpoints,
         share: this.#share,
         leaders: networkId(context.thread),
         loadShareGroups: this.#shareGroups.loaderOf(topic, logs.directory(topicId, partition)),

@@ -15,6 +15,7 @@ import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { filesMax, journalPath, paddedBytes, RecordBuilder, saltOf, type TicketName } from './journal-format.ts'
 
 const recordBytesMax = 1 << 20
+const openOptions = { isDirect: true, isUrgent: true }
 
 /** What the journal needs from a log that uses it. */
 export interface TicketHolder {
@@ -220,7 +221,7 @@ export class Journal {
   async #createFile (index: number): Promise<DiskFile> {
     const { disk, folder, id, fileBytes } = this.#options
     const zeros = new Uint8Array(Math.min(recordBytesMax, fileBytes))
-    const file = await disk.open(journalPath(folder, id, index), 'write', { isDirect: true })
+    const file = await disk.open(journalPath(folder, id, index), 'write', openOptions)
     try {
       for (let at = 0; at < fileBytes; at += zeros.length) await writeAt(file, [zeros], at, false)
       await syncFile(file)
@@ -238,7 +239,7 @@ export class Journal {
     if (this.hasEnded) return undefined
     await disk.rename(journalPath(folder, id, index - filesMax), journalPath(folder, id, index))
     await disk.syncFolder(folder)
-    return await disk.open(journalPath(folder, id, index), 'write', { isDirect: true })
+    return await disk.open(journalPath(folder, id, index), 'write', openOptions)
   }
 
   /** Syncs, one by one, each log that is not synced up to the offset that `endOf` returns for it. */

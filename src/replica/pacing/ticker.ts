@@ -2,6 +2,7 @@
  * Drives the clock of one Raft member. A sleeping member gets no ticks. Thousands can be awake on one thread,
  * so a follower that only waits for its backstop gets ten ticks at a time, and in a crowd the others get several too.
  */
+import { backstopTicks } from '../../raft/heartbeat-pace.ts'
 import type { Message } from '../../base/effect.ts'
 import { noMember } from '../../raft/configuration.ts'
 import type { Raft } from '../../raft/raft.ts'
@@ -19,14 +20,22 @@ export class Ticker {
   count = 0
   #timer: TimerId = 0
   #term = 0
+  /** Whether the timer is the rare tick of a sleeping leader that waits for a follower's return. */
+  #isAsleep = false
 
   /** Sets the timer that the member needs in its current state. */
   schedule (raft: Raft, tickMs: number, links: ThreadLinks | undefined, out: Outbox): void {
-    if (this.count === backstopStep && (raft.quiescent || !raft.reliesOnLinks)) {
-      out.cancel(this.#timer)
-      this.count = 0
+    if (this.#isAsleep ? !raft.quiescent : this.count === backstopStep && (raft.quiescent || !raft.reliesOnLinks)) {
+      this.#cancel(out)
     }
-    if (this.count > 0 || raft.quiescent || raft.leading?.progress.size === 0) return
+    if (this.count > 0 || raft.leading?.progress.size === 0) return
+    if (raft.quiescent) {
+      if (raft.leading?.awaitsReturn !== true) return
+      this.#isAsleep = true
+      this.count = 1
+      this.#timer = out.timer(backstopTicks(raft.timing) * tickMs, raftTick)
+      return
+    }
     // Ticks that come together must not add up to an election timeout.
     const countMax = Math.min(backstopStep, raft.timing.electionTicks) >> 1
     this.count = raft.reliesOnLinks ? backstopStep : links?.allRely === true ? links.queueTick(countMax) : 1
@@ -39,13 +48,19 @@ export class Ticker {
     const { count } = this
     const { role, reliesOnLinks } = raft
     // The message may come from a timer that was replaced just after it had fired.
-    out.cancel(this.#timer)
-    this.count = 0
+    this.#cancel(out)
     for (let done = 0; done < count; done++) {
       raft.tick()
+      if (raft.quiescent) return
       // The remaining ticks would count against an election or a transfer that has only just begun.
       if (raft.term !== this.#term || raft.role !== role || raft.reliesOnLinks !== reliesOnLinks) return
       if ((raft.leading?.transferee ?? noMember) !== noMember) return
     }
+  }
+
+  #cancel (out: Outbox): void {
+    out.cancel(this.#timer)
+    this.count = 0
+    this.#isAsleep = false
   }
 }

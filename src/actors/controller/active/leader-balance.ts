@@ -18,12 +18,17 @@ export interface Preferred {
   readonly to: MemberId
 }
 
+/** A partition waits at most this many grace periods for the other partitions of its preferred leader. */
+const gracesMax = 12
+
 export class LeaderBalance {
   readonly #limits: BalanceLimits
   /** For each partition not led by its preferred leader, the time since which that replica has been fit to lead. */
   #since = new Map<string, number>()
   /** The members that have been down since the last check. A quick restart fits between two checks. */
   readonly #interrupted = new Set<MemberId>()
+  /** When each member last became fit to lead a further partition. One that still catches up is too busy to lead. */
+  readonly #progressedAt = new Map<MemberId, number>()
 
   constructor (limits: BalanceLimits) {
     this.#limits = limits
@@ -36,6 +41,7 @@ export class LeaderBalance {
   /** Returns the leadership transfers that are due. A failed transfer is retried after another grace period. */
   check (context: LeaderContext, now: number): Preferred[] {
     const { state, leaders } = context
+    const { graceMs, handOversMax } = this.#limits
     const since = new Map<string, number>()
     const handOvers: Preferred[] = []
     for (const topic of state.topics.values()) {
@@ -45,7 +51,9 @@ export class LeaderBalance {
         if (choice.to === undefined || this.#interrupted.has(choice.to)) continue
         const key = `${topic.id}-${index}`
         const start = this.#since.get(key) ?? now
-        const due = now - start >= this.#limits.graceMs && handOvers.length < this.#limits.handOversMax
+        if (!this.#since.has(key)) this.#progressedAt.set(choice.to, now)
+        const hasSettled = now - Math.max(start, this.#progressedAt.get(choice.to) ?? start) >= graceMs
+        const due = (hasSettled || now - start >= gracesMax * graceMs) && handOvers.length < handOversMax
         since.set(key, due ? now : start)
         if (due) {
           handOvers.push({
@@ -58,6 +66,7 @@ export class LeaderBalance {
       }
     }
     this.#since = since
+    if (since.size === 0) this.#progressedAt.clear()
     this.#interrupted.clear()
     return handOvers
   }
