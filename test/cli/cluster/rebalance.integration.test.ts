@@ -37,6 +37,12 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
   brokers.raftPorts.push(await freePort())
   await brokers.start(3, undefined, { rack: 'c' })
   await until(async () => await alerts() === 'orders', 'the voters spread by themselves, and the topic does not')
+  const pageOf = async ({ address }: typeof first) => await (await fetch(`http://${address}/metrics`)).text()
+  await until(async () =>
+    (await Promise.all(brokers.running.values().map(pageOf))).join().includes(
+      'rack_exposed_partitions{topic="orders"} 1'
+    )
+  )
   t.match((await run('status')).stdout, /would stop 1 partition.*orders.*only one replica: single.*--replicas 3/s)
   t.match((await run('rebalance')).stdout, /copies 7\.\d+ ?MiB.*orders.*nothing has changed/s)
   for (const flags of ['--replicas 0', '--throttle 1MB', '--execute --throttle fast', '--cancel --execute']) {
@@ -64,4 +70,10 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
 
   await Promise.all([0, 1].map(async index => await brokers.stop(index)))
   for (const topic of ['orders', 'single']) await t.resolves(sdk.producer().send({ topic, value: 'without rack a' }))
+
+  await brokers.stop(2)
+  const ask = async (line: string): Promise<string> =>
+    (await runHere(t, [...line.split(' '), '--broker', brokers.running.get(3)!.address, '--timeout', '3s'])).stderr
+  await until(async () => /NOT_CONTROLLER.*cannot reach broker \d at/.test(await ask('cluster status')))
+  t.match(await ask('topic create late'), /NOT_CONTROLLER/)
 })
