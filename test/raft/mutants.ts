@@ -163,7 +163,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     stuck: true
   },
   'a leader that sleeps does not answer who woke': {
-    changes: change('raft.ts', 'if (this.#leading?.progress.has(message.from) === true) this.wake()', ''),
+    changes: change('raft.ts', 'this.#leading?.remind(message.from)', ''),
     scenario: 'sleep',
     found: /does not follow|nobody leads|does not sleep/,
     stuck: true
@@ -303,7 +303,7 @@ export const visibleChanges: Readonly<
     transcript: 'single-voter'
   },
   'a heartbeat tells all that is committed': {
-    changes: change('leader.ts', 'highWatermark: Math.min(highWatermark, match) as Offset', 'highWatermark'),
+    changes: change('leader.ts', 'Math.min(this.#raft.highWatermark, match) as Offset', 'this.#raft.highWatermark'),
     transcript: 'lagging-commit'
   },
   'hints are not used': {
@@ -323,7 +323,7 @@ export const visibleChanges: Readonly<
     transcript: 'sleep-and-wake'
   },
   'a leader that asks for votes is still believed in': {
-    changes: change('raft.ts', 'if (message.from === this.leader) {', 'if (message.from === this.self) {'),
+    changes: change('raft.ts', 'if (message.from === this.leader ||', 'if (message.from === this.self ||'),
     transcript: 'sleep-and-wake'
   },
   'who is no voter any more leads on': {
@@ -347,7 +347,7 @@ export const visibleChanges: Readonly<
     transcript: 'reset-found-needless'
   },
   'the links are not believed': {
-    changes: change('raft.ts', 'else if (!up && member === this.leader) {', 'else if (up && member === this.leader) {'),
+    changes: change('raft.ts', 'else if (!up && (member === this.leader', 'else if (up && (member === this.leader'),
     transcript: 'forget-leader'
   }
 }
