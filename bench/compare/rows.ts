@@ -1,4 +1,5 @@
 /** The rows of the comparison, and the size of a turn in each. */
+import { pacedRow } from './paced-turns.ts'
 import { franzConsumer, franzProducer, javaConsumer, javaProducer } from '../peers/clients.ts'
 import { appendRow } from './append-turns.ts'
 import { batchesRow, fetchesRow, replicasRow } from './bulk-turns.ts'
@@ -42,6 +43,11 @@ export function allGroups (smoke: boolean): Group[] {
     { kind: 'plain', flush: 'always', isBulk: false, rows: [appendRow('small-synced', { ...small, partitions: 64 })] },
     { kind: 'plain', flush: 'os', isBulk: true, rows: bulk },
     { kind: 'cluster', flush: 'os', isBulk: true, rows: [replicasRow('replicas', size(300_000))] },
-    { kind: 'cluster', flush: 'always', isBulk: true, rows: [replicasRow('replicas-synced', size(200_000))] }
+    {
+      kind: 'cluster',
+      flush: 'always',
+      isBulk: true,
+      rows: [replicasRow('replicas-synced', size(200_000)), pacedRow('replicas-paced', size(3000))]
+    }
   ]
 }
