@@ -414,6 +414,7 @@ class Reactor {
       ...requestSettings(this.#context, this.#logger),
       describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#ports.disk),
       security: brokerSecurity(init, this.#ports.securityFiles, this.#total),
+      outages: this.#replicas.links.outages,
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
     }, {

@@ -33,6 +33,18 @@ export interface PeerStatus extends Message {
   readonly wasFalseAlarm?: true
 }
 
+/**
+ * The way in which a peer is down. An `absent` one refuses connections, and a `silent` one has never done so since it
+ * went down. An `unclear` one has refused some, but may be running now.
+ */
+export type Outage = 'silent' | 'absent' | 'unclear'
+
+/** Thread 0 tells the other threads each second which peers are down, and once that none is. */
+export interface PeerOutages extends Message {
+  readonly kind: 'peer-outages'
+  readonly outages: ReadonlyArray<readonly [MemberId, Outage]>
+}
+
 /** Each second, the other threads tell thread 0 from which of the peers' threads they have received anything. */
 export interface ThreadsHeard extends Message {
   readonly kind: 'threads-heard'

@@ -29,6 +29,7 @@ import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
 import type { FetchReader } from './fetch-reader.ts'
+import { MetadataPrompts, promptable, promptsAtRequest } from './metadata-prompts.ts'
 import { isWork } from './moves/affinity.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/admin/features.ts'
@@ -66,6 +67,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   readonly #http: HttpPort
   readonly #warnings: RateLimitedLogger
   readonly #frame = new Reader()
+  readonly #prompts = new MetadataPrompts()
   #fetchSessionNext = 1
   #closing = false
 
@@ -131,6 +133,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   sweep (elapsedMs: number): void {
     this.connections.sweep(this.gateway.now, elapsedMs)
+    this.#prompts.sweep(this.connections.sessions, elapsedMs, this)
   }
 
   clients (): ConnectedClient[] {
@@ -190,6 +193,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api.name} is not known`)
     session.clientId = header.clientId
     const request = readRequest(frame, codec)
+    if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
     const affinity = this.gateway.tally = isWork(api) ? session.affinity : undefined
@@ -217,6 +221,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const known = api.serves(apiVersion)
     const software: string = known ? codec!.readRequest(frame).clientSoftwareName : ''
     if (known) session.introduce(software)
+    if (known && session.clientId === null) session.promptable = promptable(session, software, correlationId)
     const exchange = new Exchange(session, api, known ? apiVersion : 0, correlationId, this.gateway.now)
     session.begin(exchange)
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))

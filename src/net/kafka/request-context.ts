@@ -1,12 +1,13 @@
 import type { FeatureRange } from '../../actors/controller/messages.ts'
 import type { SecurityMode } from '../../config/listeners.ts'
-import type { ActorId, TopicId } from '../../base/ids.ts'
+import type { ActorId, MemberId, TopicId } from '../../base/ids.ts'
 import type { SharedLevel } from '../../base/logging/shared-level.ts'
 import type { Metric, MetricRow } from '../../base/metrics/metrics.ts'
 import type { DescribedSetting } from '../../config/setting-value.ts'
 import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { ResponseOf } from '../../protocol/api.ts'
 import type { describeBroker } from '../../protocol/apis/describe-broker.ts'
+import type { Outage } from '../../replica/link-messages.ts'
 import type { LoginPolicy } from '../../security/login-checks.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Gateway } from '../gateway/gateway.ts'
@@ -53,6 +54,8 @@ export interface RequestOptions {
   readonly topicMetrics?: TopicMetrics
   /** An address for each thread, advertised to clients as an extra broker. If absent, threads are not advertised. */
   readonly threads?: ThreadAddresses | undefined
+  /** The peers that this broker cannot reach at present. */
+  readonly outages?: ReadonlyMap<MemberId, Outage>
   /** The folder of a partition's log. */
   readonly partitionDirectory: (topic: TopicId, index: number) => string
   /**

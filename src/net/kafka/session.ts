@@ -11,6 +11,7 @@ import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { Throttle } from '../gateway/throttle.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
 import type { FetchSession } from './fetch-session.ts'
+import type { Promptable } from './metadata-prompts.ts'
 import type { Affinity } from './moves/affinity.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
 import type { ShareSession } from './share-session.ts'
@@ -107,6 +108,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   doubtedAt = 0
   /** Whether this broker has since left itself out of a list of brokers for this client. */
   wasSentAway = false
+  /** Undefined if the connection must not be closed to make the client refresh its metadata. */
+  promptable: Promptable | undefined
   hasFetchedInternal = false
   #speaksHttp = false
   /**

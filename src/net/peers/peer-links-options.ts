@@ -1,4 +1,5 @@
 /** The options and limits of a thread's peer links. */
+import type { Outage } from '../../replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -62,8 +63,8 @@ export interface PeerRuntime {
 export interface PeerLinksParts {
   readonly self: ActorId
   readonly runtime: PeerRuntime
-  /** What this thread's replicas know about the links. */
-  readonly shared?: { readonly down: Set<MemberId>, readonly allRely: boolean }
+  /** What this thread's replicas and its Kafka server know about the links. */
+  readonly shared?: { readonly down: Set<MemberId>, readonly outages: Map<MemberId, Outage>, readonly allRely: boolean }
   readonly transport: Transport
   readonly random: RandomSource
   readonly metrics: MetricRow

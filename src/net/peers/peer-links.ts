@@ -20,6 +20,7 @@ import type {
   ControllerOut,
   MemberStatus,
   PartitionReply,
+  PeerOutages,
   PeersChanged,
   PeersMessage,
   PeerStatus,
@@ -173,6 +174,9 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
         break
       case 'peer-status':
         this.#peers.renew(message as PeerStatus, now)
+        break
+      case 'peer-outages':
+        this.#peers.setOutages((message as PeerOutages).outages)
         break
       case 'threads-heard':
         this.#peers.heardThreads((message as ThreadsHeard).threads)

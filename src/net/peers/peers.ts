@@ -2,7 +2,7 @@
  * One thread's view of the other members of the cluster. It keeps a connection to each peer for Raft and other messages
  * (bulk). Thread 0 also keeps one for heartbeats (beat), and decides from the responses which peers are up.
  */
-import type { MemberPaused, PeerAddress, PeerStatus, ThreadsHeard } from '../../replica/link-messages.ts'
+import type { MemberPaused, PeerAddress, PeerOutages, PeerStatus, ThreadsHeard } from '../../replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -15,6 +15,7 @@ import { FramePool } from '../frame-pool.ts'
 import type { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { beatBytes, FrameKey, type Hello, Purpose, writeBeat } from './frames.ts'
 import { Liveness, patienceMsMax, responseMs, silenceLimitMs, sweepMs } from './liveness.ts'
+import { Outages } from './outages.ts'
 import { Outgoing, type OutgoingHost } from './outgoing.ts'
 import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 import type { SendLimits } from './send-queue.ts'
@@ -62,6 +63,7 @@ export class Peers implements OutgoingHost {
   readonly #peers = new Map<MemberId, Peer>()
   /** The failure detector, which only thread 0 has. */
   readonly #liveness: Liveness | undefined
+  readonly #outages = new Outages()
   #out: Outbox | undefined
 
   /**
@@ -86,6 +88,8 @@ export class Peers implements OutgoingHost {
     if (options.thread !== 0) return
     const report = (member: MemberId, up: boolean, wasFalseAlarm: boolean): void => {
       const status: PeerStatus = { kind: 'peer-status', member, up, ...wasFalseAlarm && { wasFalseAlarm } }
+      if (up) this.#outages.end(member)
+      else this.#outages.begin(member)
       changed(status)
       this.renew(status, this.now)
       this.#count()
@@ -124,13 +128,31 @@ export class Peers implements OutgoingHost {
     if (this.#liveness !== undefined) {
       this.heardThreads(threads)
       if (isWatched) this.#liveness.sweep()
+      this.#shareOutages()
     } else if (threads.length > 0) {
       this.#out!.tell<ThreadsHeard>(this.#options.links[0]!, { kind: 'threads-heard', threads })
     }
   }
 
   heardThreads (threads: ThreadsHeard['threads']): void {
-    for (const [member, thread] of threads) this.#liveness!.heardThread(member, thread)
+    for (const [member, thread] of threads) {
+      this.#liveness!.heardThread(member, thread)
+      this.#outages.heard(member, this.now)
+    }
+  }
+
+  #shareOutages (): void {
+    const outages = this.#outages.list(this.now)
+    if (outages.length === 0 && !this.#parts.shared?.outages.size) return
+    this.setOutages(outages)
+    for (const links of this.#options.links.slice(1)) {
+      this.#out!.tell<PeerOutages>(links, { kind: 'peer-outages', outages })
+    }
+  }
+
+  setOutages (outages: PeerOutages['outages']): void {
+    this.#parts.shared?.outages.clear()
+    for (const [member, outage] of outages) this.#parts.shared?.outages.set(member, outage)
   }
 
   /** Returns the link for Raft and other messages to a member, or undefined if the member is not a peer. */
@@ -158,7 +180,9 @@ export class Peers implements OutgoingHost {
       beat?.close('the peer was removed or has a new address')
       this.#peers.delete(member)
       this.#lost(member)
-      if (same === undefined) this.#liveness?.remove(member)
+      if (same !== undefined) continue
+      this.#liveness?.remove(member)
+      this.#outages.end(member)
     }
     for (const [member, address] of wanted) if (!this.#peers.has(member)) this.#add(address)
     this.#count()
@@ -298,6 +322,7 @@ export class Peers implements OutgoingHost {
     const { peer: { member, host, port }, purpose } = link
     this.#count()
     if (purpose === Purpose.beat && absent) this.#liveness?.gone(member)
+    if (purpose === Purpose.beat) this.#outages.failed(member, absent, this.now)
     if (purpose === Purpose.bulk && wasOpen) this.#lost(member)
     this.#warnings.warn(`link ${member} ${purpose}`, this.now, {
       member,

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { MemberId } from '../../base/ids.ts'
 import { healthLevel } from '../../base/versions.ts'
 import type { RaftLinks } from '../../raft/ports.ts'
+import type { Outage } from '../link-messages.ts'
 
 /** The retries to one peer in a tick. A retry that exceeds them waits, at most until the next regular message. */
 const retriesPerTick = 16
@@ -18,6 +19,7 @@ const queueTicksMax = 100
 
 export class ThreadLinks implements RaftLinks {
   readonly down = new Set<MemberId>()
+  readonly outages = new Map<MemberId, Outage>()
   readonly #clock: Clock
   readonly #tickMs: number
   readonly #featureLevel: () => number

@@ -7,6 +7,7 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -63,14 +64,26 @@ public class Steady {
         }
     }
 
+    /** KafkaProducer's manual says to repeat a call that has timed out. */
+    static void retrying(Runnable call) {
+        while (true) {
+            try {
+                call.run();
+                return;
+            } catch (TimeoutException error) {
+                System.out.println("error " + error);
+            }
+        }
+    }
+
     static void transact() {
         for (int number = 0; ; number++) {
             var producer = producer(Map.of("transactional.id", name));
             try {
-                for (producer.initTransactions(); ; number++) {
+                for (retrying(producer::initTransactions); ; number++) {
                     producer.beginTransaction();
                     producer.send(new ProducerRecord<>("payments", number % 3, name + " " + number, ""));
-                    producer.commitTransaction();
+                    retrying(producer::commitTransaction);
                     System.out.println("transactions " + number);
                     LockSupport.parkNanos(PAUSE_NANOS);
                 }

@@ -48,17 +48,34 @@ def consume():
             say("error", error)
 
 
+def retrying(call):
+    while True:
+        try:
+            return call()
+        except KafkaException as error:
+            if not error.args[0].retriable():
+                raise
+            say("error", error)
+
+
 def transact():
+    """Handles errors as librdkafka's manual says: it retries or aborts, and only a fatal error ends a producer."""
     numbers = itertools.count()
     while True:
         producer = Producer({**common, "transactional.id": name})
         try:
-            producer.init_transactions()
+            retrying(producer.init_transactions)
             for number in numbers:
                 producer.begin_transaction()
                 producer.produce("payments", b"", f"{name} {number}", number % 3)
-                producer.commit_transaction()
-                say("transactions", number)
+                try:
+                    retrying(producer.commit_transaction)
+                    say("transactions", number)
+                except KafkaException as error:
+                    if not error.args[0].txn_requires_abort():
+                        raise
+                    say("error", error)
+                    retrying(producer.abort_transaction)
                 time.sleep(PAUSE)
         except KafkaException as error:
             say("error", error)

@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { remoteJobKinds } from '../../../src/actors/jobs/remote-kinds.ts'
 import { peersCodecs } from '../../../src/replica/link-codec.ts'
 import type { PeerAddress, RaftIn } from '../../../src/replica/link-messages.ts'
+import type { Outage } from '../../../src/replica/link-messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, ThreadIndex } from '../../../src/base/ids.ts'
 import { silentLogger, type Logger } from '../../../src/base/logging/logger.ts'
@@ -67,7 +68,7 @@ export class Broker {
   readonly transports: Transport[] = []
   /** All that groups and controller were told, in order; bytes are copies. */
   readonly received: Received[] = []
-  readonly shared = { down: new Set<MemberId>(), allRely: false }
+  readonly shared = { down: new Set<MemberId>(), outages: new Map<MemberId, Outage>(), allRely: false }
   system!: ActorSystem
   port = 0
   peers: PeerAddress[] = []

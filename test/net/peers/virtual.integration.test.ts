@@ -91,6 +91,20 @@ t.test('a broker that stops is down before half a second is over, and up with it
   t.same(statuses(b), ['1 up'])
 })
 
+t.test('a silent peer is told from an absent one', async t => {
+  const { scheduler, network, a, b } = await setUp(t, { threads: 2 })
+  const outageAfter = async (change: () => unknown): Promise<string | undefined> => {
+    await change()
+    await scheduler.advance(15_000)
+    return a.shared.outages.get(b.member)
+  }
+  t.equal(await outageAfter(() => network.cutOff(1, 2)), 'silent')
+  t.equal(await outageAfter(() => network.cut.clear()), undefined)
+  t.equal(await outageAfter(() => b.stop()), 'absent')
+  t.equal(await outageAfter(() => network.cutOff(1, 2)), 'unclear', 'the address of a stopped broker has vanished')
+  t.equal(await outageAfter(() => a.know()), undefined, 'it has left the cluster')
+})
+
 t.test('a broker that ends every two seconds is down as soon each time', async t => {
   const { scheduler, a, b } = await setUp(t)
   for (let incarnation = 1; incarnation <= 6; incarnation++) {

@@ -2,6 +2,7 @@
 import type { Caller } from '../../../security/caller.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { FetchSession, type SavedFetchSession } from '../fetch-session.ts'
+import type { Promptable } from '../metadata-prompts.ts'
 import { RedirectedFetches } from '../redirected-fetches.ts'
 import type { SavedLogin, Session } from '../session.ts'
 import type { ShareSession } from '../share-session.ts'
@@ -22,6 +23,7 @@ export interface MovedSession {
   readonly takesHints: boolean
   readonly isJava: boolean
   readonly isLibrdkafka: boolean
+  readonly promptable: Promptable | undefined
   readonly hasFetchedInternal: boolean
   readonly redirects: Map<string, number>
   readonly shareSession: ShareSession | undefined
@@ -46,6 +48,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
     takesHints: session.takesHints,
     isJava: session.isJava,
     isLibrdkafka: session.isLibrdkafka,
+    promptable: session.promptable,
     hasFetchedInternal: session.hasFetchedInternal,
     redirects: session.redirectedFetches.sentAt,
     shareSession: session.shareSession,
@@ -64,6 +67,7 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.takesHints = moved.takesHints
   session.isJava = moved.isJava
   session.isLibrdkafka = moved.isLibrdkafka
+  session.promptable = moved.promptable
   session.shareSession = moved.shareSession
   session.hasFetchedInternal = moved.hasFetchedInternal
   session.redirectedFetches = new RedirectedFetches(moved.redirects)

@@ -49,9 +49,8 @@ export function sendElsewhere (exchange: Exchange, context: RequestContext): voi
   }
 }
 
-function keepsAsking ({ session, startedAt }: Exchange, { metadata }: RequestContext): boolean {
-  const { isInDoubt, live, cluster: { self } } = metadata
-  if (!isInDoubt || session.comparesBrokers || live.every(({ nodeId }) => nodeId === self)) {
+function keepsAsking ({ session, startedAt }: Exchange, context: RequestContext): boolean {
+  if (!context.metadata.isInDoubt || session.comparesBrokers || isLastBroker(context)) {
     session.doubtedSince = undefined
     session.wasSentAway = false
     return false
@@ -59,6 +58,11 @@ function keepsAsking ({ session, startedAt }: Exchange, { metadata }: RequestCon
   if (startedAt - session.doubtedAt > pauseMsMax) session.doubtedSince = undefined
   session.doubtedAt = startedAt
   return startedAt - (session.doubtedSince ??= startedAt) >= lookupsMsMax
+}
+
+/** Without a majority nobody is fenced, so the metadata alone does not show that the others have stopped. */
+function isLastBroker ({ metadata: { live, cluster }, options }: RequestContext): boolean {
+  return live.every(({ nodeId, member }) => nodeId === cluster.self || options.outages?.get(member) === 'absent')
 }
 
 /** Whether the response lacks a topic or a leader, and names this broker as no partition's leader. */

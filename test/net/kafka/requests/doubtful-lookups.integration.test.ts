@@ -1,10 +1,12 @@
 /** How a broker whose metadata is in doubt gets clients to ask another. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import type { MemberId } from '../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
+import type { Outage } from '../../../../src/replica/link-messages.ts'
 import { until } from '../../../until.ts'
 import { brokerImage, clusterImage, NetworkKit } from '../../network-kit.ts'
 
@@ -47,6 +49,19 @@ for (const [state, cluster] of Object.entries(doubtful)) {
     t.equal(topics[0]!.errorCode, ErrorCode.LEADER_NOT_AVAILABLE, 'a client that returns is told to keep trying')
   })
 }
+
+t.test('the last running broker keeps its clients, until another may be running', async t => {
+  const { member } = brokerImage(2)
+  const outages = new Map<MemberId, Outage>([[member, 'absent']])
+  const client = await (await NetworkKit.open(t, { cluster: doubtful.behind, network: { outages } })).connect(t)
+  const findGroup = () => client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })
+  for (let count = 0; count < 5; count++) {
+    await sleep(300).then(findGroup)
+    t.match(await client.call(metadata, 12, lookup), { brokers: [{ nodeId: 1 }, { nodeId: 2 }] })
+  }
+  outages.set(member, 'unclear')
+  await until(() => findGroup().then(() => false, () => client.isClosed))
+})
 
 t.test('librdkafka and a client that seldom asks keep their connections', async t => {
   const kit = await NetworkKit.open(t, { cluster: doubtful.behind })

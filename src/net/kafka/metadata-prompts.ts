@@ -1,0 +1,104 @@
+/**
+ * Gets clients to refresh their metadata when a silent broker has been fenced. Its connections stay open, so they would
+ * otherwise wait for it, often for several timeouts in a row. Kafka's protocol cannot announce new metadata, but
+ * clients ask for it after losing a connection. So this broker closes those whose loss does no harm.
+ * docs/internals/controller.md explains the choice for each client.
+ */
+import type { MemberId } from '../../base/ids.ts'
+import type { AnyApi, RequestOf } from '../../protocol/api.ts'
+import type { produce } from '../../protocol/apis/produce.ts'
+import { batchHeaderBytes, hasProducer } from '../../record/record-batch.ts'
+import type { RequestContext } from './request-context.ts'
+import type { Session } from './session.ts'
+
+/** The shortest time between two prompts, however often brokers are fenced. */
+const pauseMs = 60_000
+const reason = 'another broker is silent, so the client should refresh its metadata'
+
+/** What is known about a connection that may be closed. It is plain data, so that it can move to another thread. */
+export interface Promptable {
+  readonly client: 'java' | 'librdkafka' | 'franz-go'
+  /** Whether the client has shown itself to be a consumer or an idempotent producer, which both retry safely. */
+  retriesSafely: boolean
+  closesAtNextRequest: boolean
+}
+
+/** Called for the ApiVersions request that opens a connection. Returns undefined if the connection must stay open. */
+export function promptable (session: Session, software: string, correlationId: number): Promptable | undefined {
+  const state = { retriesSafely: false, closesAtNextRequest: false }
+  if (session.isLibrdkafka) return { client: 'librdkafka', ...state }
+  if (software === 'kgo') return { client: 'franz-go', ...state }
+  // Java numbers the requests of all its connections together, and needs two to learn of any broker. So this is its
+  // bootstrap connection, which it no longer uses. It needs the others to get metadata from a healthy broker.
+  return session.isJava && correlationId < 2 ? { client: 'java', ...state } : undefined
+}
+
+/** Learns from a request whether its connection may be closed. Returns true if it has closed the connection. */
+export function promptsAtRequest (session: Session, api: AnyApi, request: unknown): boolean {
+  const state = session.promptable!
+  switch (api.name) {
+    case 'metadata':
+    case 'listOffsets':
+    case 'offsetForLeaderEpoch':
+      return false
+    case 'findCoordinator':
+    case 'initProducerId':
+      // franz-go ignores the loss of the connection that it uses for these.
+      state.retriesSafely ||= state.client !== 'franz-go'
+      return false
+  }
+  if (api.name !== 'fetch' && !(api.name === 'produce' && isIdempotent(request as RequestOf<typeof produce>))) {
+    session.promptable = undefined
+    return false
+  }
+  state.retriesSafely = true
+  if (state.closesAtNextRequest) session.end(reason)
+  return state.closesAtNextRequest
+}
+
+/** One batch decides, because idempotence is a setting of the whole client. */
+function isIdempotent ({ acks, topics }: RequestOf<typeof produce>): boolean {
+  const batch = topics[0]?.partitions[0]?.records ?? null
+  return acks === -1 && batch !== null && batch.length >= batchHeaderBytes && hasProducer(batch, 0)
+}
+
+export class MetadataPrompts {
+  /** The brokers that were not fenced at the last sweep. */
+  #live = new Set<MemberId>()
+  #pausedMs = 0
+
+  /** Prompts the clients if a silent broker has been fenced in the `elapsedMs` since the last call. */
+  sweep (sessions: Iterable<Session>, elapsedMs: number, { metadata, options, gateway }: RequestContext): void {
+    const { live, cluster: { brokers, self } } = metadata
+    const isNeeded = brokers.some(({ member, fenced }) =>
+      fenced && this.#live.has(member) && options.outages?.get(member) === 'silent'
+    )
+    this.#live = new Set(live.map(({ member }) => member))
+    this.#pausedMs -= elapsedMs
+    if (!isNeeded || metadata.isInDoubt || this.#pausedMs > 0) return
+    this.#pausedMs = pauseMs
+    const isLast = live.at(-1)?.nodeId === self
+    // A client that has only just connected may still need its bootstrap connection.
+    for (const session of sessions) if (gateway.now - session.openedAt >= elapsedMs) prompt(session, isLast)
+  }
+}
+
+function prompt (session: Session, isLastBroker: boolean): void {
+  const state = session.promptable
+  const isIdle = session.openExchanges === 0
+  switch (state?.client) {
+    case 'java':
+      if (isIdle) session.end(reason)
+      break
+    case 'librdkafka':
+      // It needs one working connection to ask on. Without any, it would also report all brokers as down.
+      if (state.retriesSafely && !isLastBroker) session.end(reason)
+      break
+    case 'franz-go':
+      // It refreshes its metadata only if it loses a request with the connection.
+      if (state.retriesSafely && !isIdle) session.end(reason)
+      else state.closesAtNextRequest = state.retriesSafely
+      break
+    case undefined:
+  }
+}
