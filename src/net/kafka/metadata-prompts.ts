@@ -7,21 +7,14 @@
 import type { MemberId } from '../../base/ids.ts'
 import type { AnyApi, RequestOf } from '../../protocol/api.ts'
 import type { produce } from '../../protocol/apis/produce.ts'
-import { batchHeaderBytes, hasProducer } from '../../record/record-batch.ts'
 import type { RequestContext } from './request-context.ts'
-import type { Session } from './session.ts'
+import type { Promptable, Session } from './session.ts'
 
 /** The shortest time between two prompts, however often brokers are fenced. */
 const pauseMs = 60_000
+/** The offset of the int64 `producerId` in a record batch. The id is negative without idempotence. */
+const producerIdAt = 43
 const reason = 'another broker is silent, so the client should refresh its metadata'
-
-/** What is known about a connection that may be closed. It is plain data, so that it can move to another thread. */
-export interface Promptable {
-  readonly client: 'java' | 'librdkafka' | 'franz-go'
-  /** Whether the client has shown itself to be a consumer or an idempotent producer, which both retry safely. */
-  retriesSafely: boolean
-  closesAtNextRequest: boolean
-}
 
 /** Called for the ApiVersions request that opens a connection. Returns undefined if the connection must stay open. */
 export function promptable (session: Session, software: string, correlationId: number): Promptable | undefined {
@@ -58,8 +51,8 @@ export function promptsAtRequest (session: Session, api: AnyApi, request: unknow
 
 /** One batch decides, because idempotence is a setting of the whole client. */
 function isIdempotent ({ acks, topics }: RequestOf<typeof produce>): boolean {
-  const batch = topics[0]?.partitions[0]?.records ?? null
-  return acks === -1 && batch !== null && batch.length >= batchHeaderBytes && hasProducer(batch, 0)
+  const signByte = topics[0]?.partitions[0]?.records?.[producerIdAt]
+  return acks === -1 && signByte !== undefined && signByte < 0x80
 }
 
 export class MetadataPrompts {

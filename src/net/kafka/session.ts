@@ -11,7 +11,6 @@ import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { Throttle } from '../gateway/throttle.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
 import type { FetchSession } from './fetch-session.ts'
-import type { Promptable } from './metadata-prompts.ts'
 import type { Affinity } from './moves/affinity.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
 import type { ShareSession } from './share-session.ts'
@@ -47,6 +46,14 @@ export interface SavedLogin {
   readonly expiresAt: number
   /** Changes when the user's access is revoked, so the new thread can detect a revocation made during the move. */
   readonly epoch: string | number | undefined
+}
+
+/** What metadata-prompts.ts knows about a connection that it may close. It is plain data, for moves between threads. */
+export interface Promptable {
+  readonly client: 'java' | 'librdkafka' | 'franz-go'
+  /** Whether the client has shown itself to be a consumer or an idempotent producer, which both retry safely. */
+  retriesSafely: boolean
+  closesAtNextRequest: boolean
 }
 
 /** Authenticates the client of one connection. Sessions have none if security is off. */

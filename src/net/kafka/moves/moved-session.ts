@@ -2,9 +2,8 @@
 import type { Caller } from '../../../security/caller.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { FetchSession, type SavedFetchSession } from '../fetch-session.ts'
-import type { Promptable } from '../metadata-prompts.ts'
 import { RedirectedFetches } from '../redirected-fetches.ts'
-import type { SavedLogin, Session } from '../session.ts'
+import type { Promptable, SavedLogin, Session } from '../session.ts'
 import type { ShareSession } from '../share-session.ts'
 import type { Itinerary } from './affinity.ts'
 
