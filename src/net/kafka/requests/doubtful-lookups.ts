@@ -12,6 +12,8 @@ import type { Exchange } from '../session.ts'
 
 /** How long a connection may repeat its lookups, so that a client can finish what it began with the first one. */
 const lookupsMsMax = 1000
+/** The same for a broker that seems to be the last one. It cannot be sure, because a firewall may reject its links. */
+const lastLookupsMsMax = 10_000
 /** A lookup after a longer pause is no retry. Clients back off for about a second at most. */
 const pauseMsMax = 3000
 
@@ -50,18 +52,19 @@ export function sendElsewhere (exchange: Exchange, context: RequestContext): voi
 }
 
 function keepsAsking ({ session, startedAt }: Exchange, context: RequestContext): boolean {
-  if (!context.metadata.isInDoubt || session.comparesBrokers || isLastBroker(context)) {
+  const { isInDoubt, live, cluster } = context.metadata
+  if (!isInDoubt || session.comparesBrokers || live.every(({ nodeId }) => nodeId === cluster.self)) {
     session.doubtedSince = undefined
     session.wasSentAway = false
     return false
   }
   if (startedAt - session.doubtedAt > pauseMsMax) session.doubtedSince = undefined
   session.doubtedAt = startedAt
-  return startedAt - (session.doubtedSince ??= startedAt) >= lookupsMsMax
+  return startedAt - (session.doubtedSince ??= startedAt) >= (seemsLast(context) ? lastLookupsMsMax : lookupsMsMax)
 }
 
 /** Without a majority nobody is fenced, so the metadata alone does not show that the others have stopped. */
-function isLastBroker ({ metadata: { live, cluster }, options }: RequestContext): boolean {
+function seemsLast ({ metadata: { live, cluster }, options }: RequestContext): boolean {
   return live.every(({ nodeId, member }) => nodeId === cluster.self || options.outages?.get(member) === 'absent')
 }
 

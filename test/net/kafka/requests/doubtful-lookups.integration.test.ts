@@ -50,7 +50,7 @@ for (const [state, cluster] of Object.entries(doubtful)) {
   })
 }
 
-t.test('the last running broker keeps its clients, until another may be running', async t => {
+t.test('a broker whose peers refuse connections keeps its clients longer, but not for ever', async t => {
   const { member } = brokerImage(2)
   const outages = new Map<MemberId, Outage>([[member, 'absent']])
   const client = await (await NetworkKit.open(t, { cluster: doubtful.behind, network: { outages } })).connect(t)
@@ -59,7 +59,6 @@ t.test('the last running broker keeps its clients, until another may be running'
     await sleep(300).then(findGroup)
     t.match(await client.call(metadata, 12, lookup), { brokers: [{ nodeId: 1 }, { nodeId: 2 }] })
   }
-  outages.set(member, 'unclear')
   await until(() => findGroup().then(() => false, () => client.isClosed))
 })
 
