@@ -240,6 +240,7 @@ export class Simulation {
     // Where faults kept the clients from asking much, they ask on for a while.
     world.run(world.nowMs + endMs, () => this.#ledger.operations >= shape.operationsMin)
     for (const { stop } of parts) stop()
+    this.#endless?.awaitTakeOver()
     const lastMs = world.nowMs + endMs
     world.run(lastMs, () => parts.every(({ idle }) => idle()))
     const healthy = this.#endless?.core ?? brokers

@@ -5,13 +5,14 @@
 import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { partitionImage, topicImage, type ImageSources } from './image.ts'
-import type {
-  ClusterImage,
-  MetadataChanged,
-  MetadataImage,
-  MetadataReplaced,
-  SubscribeMetadata,
-  TopicImage
+import {
+  noNode,
+  type ClusterImage,
+  type MetadataChanged,
+  type MetadataImage,
+  type MetadataReplaced,
+  type SubscribeMetadata,
+  type TopicImage
 } from './messages.ts'
 import type { SecurityFeed } from './security-feed.ts'
 
@@ -112,12 +113,21 @@ export class Publisher {
     return ids
   }
 
-  /** Marks the copies as outdated until the controller runs again, which a broken disk can prevent for ever. */
+  /**
+   * Marks the copies as outdated until the controller runs again, which a broken disk can prevent for ever. They stop
+   * naming this broker as a leader where another can take over, because they would never learn that it has.
+   */
   crashed (out: Outbox): void {
     if (!this.#begun) return
     const cluster: ClusterImage = { ...this.#options.cluster(), isBehind: true }
+    const topics = this.#images(this.#options.sources.state.topics.keys()).map(topic => ({
+      ...topic,
+      partitions: topic.partitions.map(one =>
+        one.leader === cluster.self && one.replicas.length > 1 ? { ...one, leader: noNode } : one
+      )
+    }))
     for (const gateway of this.#options.gateways) {
-      out.tell<MetadataChanged>(gateway, { kind: 'metadata-changed', topics: [], deleted: [], cluster })
+      out.tell<MetadataChanged>(gateway, { kind: 'metadata-changed', topics, deleted: this.#deleted, cluster })
     }
   }
 

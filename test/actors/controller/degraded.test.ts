@@ -147,3 +147,12 @@ t.test('a broker that is short of space serves lookups', async t => {
   cluster.advance(5000)
   t.same(standingOf(cluster.node(2)), ['space', false])
 })
+
+t.test('a crashed controller leaves no claim behind, except for partitions without another replica', async t => {
+  for (const replicas of [3, 1]) {
+    const { cluster, leader } = withTopic(replicas)
+    const told: AnyMessage[] = []
+    cluster.node(leader).controller.crashed({ tell: (_: unknown, message: AnyMessage) => told.push(message) } as never)
+    t.match(told.at(-1), { topics: [{ partitions: [{ leader: replicas === 1 ? leader : -1 }] }] })
+  }
+})

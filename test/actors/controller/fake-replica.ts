@@ -137,6 +137,7 @@ export class FakeReplica implements MetadataReplica {
     this.owner = owner
   }
   start (): void {}
+  crashed (): void {}
   snapshot (): Uint8Array {
     return this.node.entries.snapshot()
   }

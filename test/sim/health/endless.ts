@@ -72,6 +72,11 @@ export class Endless {
     world.run(world.nowMs + effectMs)
   }
 
+  /** Waits until the core has had its time to take over. A leader with a slow disk shows readers too little. */
+  awaitTakeOver (): void {
+    this.#cluster.world.run(this.#struckMs + resumeMsMax)
+  }
+
   /** @throws Violation */
   finish (): void {
     const { world } = this.#cluster
