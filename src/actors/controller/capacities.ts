@@ -50,4 +50,13 @@ export class Capacities {
       `partitions, not ${added}: ${limit} allows ${replicasMax}, including those of internal topics; ${remedy}, ` +
       'add brokers, or use fewer partitions'
   }
+
+  /** Returns why some broker cannot take the replicas that it would gain if the loads became `after`. */
+  shortageAfter (after: MetadataState['loads'], state: MetadataState): string | undefined {
+    return state.brokers.values().map(({ member }) => {
+      const held = state.loads.replicas(member)
+      const gained = after.replicas(member) - held
+      return gained > 0 ? this.shortage(member, held, gained, state) : undefined
+    }).find(Boolean)
+  }
 }

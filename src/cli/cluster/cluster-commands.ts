@@ -75,11 +75,12 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.rejected)
   const rebalancer = new Rebalancer(session.cluster, status)
   const moves = await rebalancer.planAddition(broker.nodeId)
+  const when = (await rebalancer.progress()).left > 0 ? 'once the running rebalance has ended' : 'already'
   announce(
     moves,
     flags,
     moves.length === 0
-      ? `broker ${label} has its share already`
+      ? `broker ${label} has its share ${when}`
       : `broker ${label} gets a replica of ${plural(moves.length, 'partition')}`
   )
   if (flags.dryRun === true) return
@@ -103,6 +104,8 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
     return
   }
   const moves = await new Rebalancer(cluster, status).planDrain(nodeId)
+  // The controller may refuse, so the plan is announced only afterwards.
+  const left = flags.dryRun === true ? 0 : await admin.drain(nodeId, true)
   announce(
     moves,
     flags,
@@ -111,7 +114,6 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
     }; if all moved at once, the plan would be:`
   )
   if (flags.dryRun === true) return
-  const left = await admin.drain(nodeId, true)
   if (flags.wait !== true) {
     printResult(
       flags,

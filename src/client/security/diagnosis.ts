@@ -58,7 +58,7 @@ const hangUps: ReadonlySet<string> = new Set(['ENDED', 'ECONNRESET', 'EPIPE'])
 export function hangUpAdvice ({ tls, login }: Security, step: Step, code: string): Diagnosis | undefined {
   if (!hangUps.has(code) || (tls === undefined && step === 'connecting')) return undefined
   const advice = (when: string, reasons: ReadonlyArray<string | false>): Diagnosis => ({
-    text: `the broker closed the connection ${when}; unless it is starting or stopping, it ${
+    text: `the broker closed the connection ${when}; unless it is starting, stopping or out of connections, it ${
       reasons.filter(reason => reason !== false).join(', or ')
     }`,
     isFinal: false

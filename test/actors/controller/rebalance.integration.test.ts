@@ -1,5 +1,6 @@
 /** The controller's part in placement: the pace of a rebalance, the metadata's voters, and the default replicas. */
 import t from 'tap'
+import { decideDrain } from '../../../src/actors/controller/active/cluster-decisions.ts'
 import { Capacities } from '../../../src/actors/controller/capacities.ts'
 import { decideRebalance } from '../../../src/actors/controller/active/rebalance.ts'
 import { movesMax } from '../../../src/actors/controller/active/mover.ts'
@@ -143,6 +144,19 @@ t.test('a plan is refused if a broker lacks the files for it, counting the moves
   for (const record of decide(movesTo(2, [1, 2, 4])).records) state.apply(record)
   t.equal(decide(movesTo(2, [1, 2, 4])).errorCode, ErrorCode.NONE, 'a repeated move counts once')
   t.match(decide(movesTo(3, [1, 2, 4]).slice(2)).errorMessage, /broker-4 has room for 2 .*not 3.*raise it/)
+})
+
+t.test('a drain is refused if the other brokers lack the files for it', async t => {
+  const state = stateOf(heldCluster(3))
+  const candidates = [...state.brokers.values()].map(({ nodeId, member }) => ({ nodeId, member, rack: null, bytes: 0 }))
+  const decide = (replicasMax: number) =>
+    decideDrain(
+      { nodeId: state.nodeOf(member(3))!, drain: true },
+      { state, candidates: candidates.filter(({ nodeId }) => nodeId <= 4) },
+      new Capacities(member(4), () => ({ replicasMax, limit: 'its limit', remedy: 'raise it' }))
+    )
+  t.match(decide(2).errorMessage, /broker-4 has room for 2 .*not 3.*raise it/)
+  t.match(decide(3), { errorCode: ErrorCode.NONE, records: [{ kind: 'broker-draining' }] })
 })
 
 t.test('nine founders keep one voter in each rack, through drains and outages', async t => {

@@ -263,8 +263,8 @@ export class Active {
         return [records, { kind: 'slots-released', ...decided }]
       }
       case 'drain-broker': {
-        const others = this.#candidates(true).filter(({ nodeId }) => nodeId !== request.nodeId).length
-        const [records, verdict] = splitVerdict(decideDrain(request, state, others))
+        const context = { state, candidates: this.#candidates(true) }
+        const [records, verdict] = splitVerdict(decideDrain(request, context, this.#options.capacities))
         return [records, { kind: 'broker-drained', ...verdict, partitionsLeft: replicasLeft(request.nodeId, state) }]
       }
       case 'remove-broker': {

@@ -16,7 +16,8 @@ import type {
 import type { MetadataRecord } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState } from '../metadata/state.ts'
 import type { NoteBackup } from '../monitor-messages.ts'
-import { brokersNeeded, replicasLeft } from './mover.ts'
+import type { Capacities } from '../capacities.ts'
+import { brokersNeeded, loadsAfterDrain, type MoverContext, replicasLeft } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
 import { insyncProblem } from './config-decisions.ts'
@@ -35,15 +36,16 @@ export const allowed = (...records: MetadataRecord[]): Verdict => ({
 })
 export const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
 
-/** @param others  the number of other brokers that can be assigned partitions */
 export function decideDrain (
   { nodeId, drain }: Pick<DrainBroker, 'nodeId' | 'drain'>,
-  state: MetadataState,
-  others: number
+  { state, candidates: all }: MoverContext,
+  capacities: Capacities | undefined
 ): Verdict {
   const broker = state.brokers.get(nodeId)
   if (broker === undefined) return denied(ErrorCode.BROKER_NOT_AVAILABLE, `there is no broker ${nodeId}`)
   if (broker.draining === drain) return allowed()
+  const candidates = all.filter(other => other.nodeId !== nodeId)
+  const others = candidates.length
   const needed = drain ? brokersNeeded(nodeId, state) : 0
   if (needed > others) {
     return denied(
@@ -51,6 +53,8 @@ export function decideDrain (
       `partitions of broker ${nodeId} have ${needed} replicas, and there are ${others} other brokers to hold them`
     )
   }
+  const shortage = drain ? capacities?.shortageAfter(loadsAfterDrain(nodeId, { state, candidates }), state) : undefined
+  if (shortage !== undefined) return denied(ErrorCode.INVALID_REPLICA_ASSIGNMENT, shortage)
   return allowed({ kind: 'broker-draining', nodeId, draining: drain })
 }
 

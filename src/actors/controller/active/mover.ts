@@ -48,6 +48,14 @@ export function neededMoves (context: MoverContext, count: number): PartitionRea
   return completions(chosen, context)
 }
 
+/** Returns the brokers' loads after a drain of this one, as the moves would be planned now. */
+export function loadsAfterDrain (nodeId: NodeId, { state: before, candidates }: MoverContext): MetadataState['loads'] {
+  const state = before.clone()
+  state.apply({ kind: 'broker-draining', nodeId, draining: true })
+  for (const move of neededMoves({ state, candidates }, Infinity)) state.apply(move)
+  return state.loads
+}
+
 export interface Chosen {
   readonly topic: TopicState
   readonly partition: number

@@ -60,11 +60,7 @@ function shortageOf (added: readonly PlannedMove[], state: MetadataState, capaci
     after.count(present, -1)
     after.count(validTarget(move, state) ?? present, 1)
   }
-  return state.brokers.values().map(({ member }) => {
-    const held = state.loads.replicas(member)
-    const gained = after.replicas(member) - held
-    return gained > 0 ? capacities.shortage(member, held, gained, state) : undefined
-  }).find(Boolean)
+  return capacities.shortageAfter(after, state)
 }
 
 function cancellation (state: MetadataState): MetadataRecord[] {
