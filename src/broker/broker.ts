@@ -6,6 +6,7 @@
  *  threads spawned -> modules loaded --+
  * ```
  */
+import { closeRuntime } from './main/close-runtime.ts'
 import { awaitPartitions } from './main/await-partitions.ts'
 import { createLinkWindows } from '../replica/catch-up/link-window.ts'
 import { shownSettings } from '../config/shown-settings.ts'
@@ -294,7 +295,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           stopped.abort()
           await discovery.close()
           hooks.onStopProgress?.()
-          const clean = await runtime.close()
+          const clean = raftAddress === undefined
+            ? await runtime.close()
+            : await closeRuntime(runtime, metricRows(words), hooks.onStopProgress)
           await scans?.close()
           await consoleProcess?.close()
           await directory?.close(clean)

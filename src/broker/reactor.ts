@@ -2,6 +2,7 @@
  * The program of one reactor thread: the services that its actors share (disk, append memory, readers, logger), and the
  * factory for each kind of actor. Only this file and broker.ts see all layers.
  */
+import { leaveMs, leaveMsMax } from '../domain/stop-times.ts'
 import { limitGarbage } from '../runtime/threads/start-garbage.ts'
 import { Openings } from './partitions/openings.ts'
 import { stoppedBeforeStart } from '../runtime/actors/actor-lifecycle.ts'
@@ -81,11 +82,9 @@ const listenPollMs = 5
 const logWaitMs = 1000
 /** How often leaderless partitions are logged. It is well above the second that an ordinary election takes. */
 const leaderlessEveryS = 10
-/** How long a stopping broker may take to hand its partitions to new leaders. Each takes a few ms, all in parallel. */
-const leaveMs = 3000
 /**
  * How long a stopping broker keeps connections open after handing over leadership, so clients can find the new leaders
- * and finish requests. This and {@link leaveMs} leave a third of the 10 s stop limit for closing the logs.
+ * and finish requests.
  */
 const drainMs = 3000
 /** How long a stopping broker still serves new requests. The rest of `drainMs` is for outstanding responses. */
@@ -534,7 +533,7 @@ class Reactor {
     const reply = await gateway?.callAsync(
       gateway.controller,
       { kind: 'broker-leaving', timeoutMs: leaveMs },
-      leaveMs + drainMs
+      leaveMsMax + drainMs
     )
     return reply?.kind === 'broker-left' ? (reply as BrokerLeft).partitionsGiven : 0
   }

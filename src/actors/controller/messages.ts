@@ -463,7 +463,7 @@ export interface SubscribePeers extends Message {
 
 /**
  * Sent during shutdown, to hand over this broker's leaderships. The reply is {@link BrokerLeft}, sent when that is
- * done, or after `timeoutMs`.
+ * done, or after `timeoutMs` without progress.
  */
 export interface BrokerLeaving extends Request {
   readonly kind: 'broker-leaving'

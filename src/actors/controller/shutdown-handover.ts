@@ -1,8 +1,10 @@
 /**
  * Hands over a broker's leaderships before it shuts down, so that its clients wait milliseconds instead of an election
- * timeout. It transfers some partitions in each step, until none is left that another broker could lead. At the
- * deadline the broker stops regardless. A broker that is unfit to lead hands over in the same way, and keeps running.
+ * timeout. It transfers some partitions in each step, until none is left that another broker could lead. The broker
+ * stops regardless when the transfers make no progress. A broker that is unfit to lead hands over in the same way, and
+ * keeps running.
  */
+import { leaveMsMax } from '../../domain/stop-times.ts'
 import type { UnfitCause } from '../../domain/unfitness.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -14,8 +16,8 @@ import type { TransferLeader } from '../../replica/placement-messages.ts'
 import type { Replica } from '../../replica/replica.ts'
 
 const stepMs = 100
-/** The maximum number of transfers that one step starts. */
-const stepPartitionsMax = 200
+/** The maximum number of transfers in flight. With thousands at once, all would time out before they finish. */
+const stepPartitionsMax = 100
 /** The same limit for an unfit broker, which takes one step for each beat. */
 const beatPartitionsMax = 500
 /**
@@ -43,7 +45,9 @@ export interface ShutdownHandoverParts {
 export class ShutdownHandover {
   readonly #parts: ShutdownHandoverParts
   readonly #requests: BrokerLeaving[] = []
-  #deadline = 0
+  #begunAt = 0
+  #progressedAt = 0
+  #leftMin = Infinity
   /** Whether the leadership transfers have begun. It is never reset, because a shutdown cannot be cancelled. */
   #begun = false
   #over = false
@@ -58,8 +62,8 @@ export class ShutdownHandover {
 
   ask (request: BrokerLeaving, out: Outbox, now: number): void {
     this.#requests.push(request)
-    this.#deadline = Math.max(this.#deadline, now + request.timeoutMs)
     if (this.#begun && !this.#over) return
+    this.#begunAt = this.#progressedAt = now
     if (!this.#begun) this.#ledAtFirst = this.#led
     this.#begun = true
     this.#over = false
@@ -70,7 +74,9 @@ export class ShutdownHandover {
     if (this.#over) return
     const left = this.#handOver(stepPartitionsMax, out, now)
     const leads = this.#handOverMetadata(out, now)
-    if ((left === 0 && !leads) || now >= this.#deadline) {
+    if (left < this.#leftMin) [this.#leftMin, this.#progressedAt] = [left, now]
+    const deadline = Math.min(this.#progressedAt + this.#requests[0]!.timeoutMs, this.#begunAt + leaveMsMax)
+    if ((left === 0 && !leads) || now >= deadline) {
       this.#over = true
       const partitionsGiven = Math.max(0, this.#ledAtFirst - this.#led)
       for (const { replyTo, correlation } of this.#requests.splice(0)) {
@@ -105,13 +111,18 @@ export class ShutdownHandover {
     const { self, leaders, replicas } = this.#parts
     const given = new Map<MemberId, number>()
     let left = 0
-    let requested = 0
-    for (const report of leaders.ledBy(self)) {
+    const led = Array.from(leaders.ledBy(self), report => {
+      const key = `${report.topicId}-${report.partition}`
+      return { report, key, askedAt: this.#requestedAt.get(key) ?? -transferRetryMs }
+    })
+    let requested = led.filter(({ askedAt }) => now - askedAt < transferRetryMs).length
+    // Those that have failed go last, so that they cannot take all places.
+    for (const { report, key } of led.sort((a, b) => a.askedAt - b.askedAt)) {
       const to = this.#successor(report, given)
       const actor = replicas.actorOf(report.topicId, report.partition)
       if (to === undefined || actor === noActor) continue
       left++
-      if (requested >= partitionsMax || !this.#mayRequest(`${report.topicId}-${report.partition}`, now)) continue
+      if (requested >= partitionsMax || !this.#mayRequest(key, now)) continue
       requested++
       given.set(to, (given.get(to) ?? 0) + 1)
       out.tell<TransferLeader>(actor, { kind: 'transfer-leader', to })

@@ -250,14 +250,15 @@ export class Supervisor implements SupervisorControl {
   /**
    * Shuts down in two steps: all threads complete their requests in flight, then all close their actors. Threads that
    * make no progress are terminated.
+   * @param extraMs  further time for the first step
    * @returns whether all actors have closed without an error
    */
-  async close (): Promise<boolean> {
+  async close (extraMs = 0): Promise<boolean> {
     if (this.#closing) return false
     this.#closing = true
     this.#watch?.close()
     await Promise.allSettled(this.#slots.map(async ({ index, running }) => {
-      if (running) await this.#call(index, this.#options.closeMs, control => control.drain())
+      if (running) await this.#call(index, this.#options.closeMs + extraMs, control => control.drain())
     }))
     const clean = await this.#closeActors()
     await Promise.all(this.#slots.map(async ({ thread }) => {

@@ -526,6 +526,18 @@ t.test('a broker that is about to stop leads nothing any more, and nothing comes
   t.ok(imageOf(cluster, 2, more.results[0].id).every(([, replicas]) => !replicas.includes(1)))
 })
 
+t.test('a stop waits for as long as its transfers make progress, and stuck ones hold up no others', async t => {
+  const cluster = Cluster.ready()
+  const id = create(cluster, 'orders', 3, 450)
+  const led = [...cluster.groups.all()].filter(({ topicId, leader }) => topicId === id && leader === 1)
+  for (const group of led.slice(0, 100)) group.frozen = true
+  const correlation = cluster.node(1).ask({ kind: 'broker-leaving', timeoutMs: 3000 })
+  cluster.advance(3500)
+  t.equal(cluster.node(1).respond(correlation), undefined)
+  cluster.advance(3000)
+  t.match(cluster.node(1).respond(correlation), { partitionsLeft: 100, partitionsGiven: 50 })
+})
+
 t.test('brokers that stop together hand over to those that stay', async t => {
   const cluster = Cluster.ready()
   const id = create(cluster, 'orders', 3, 9)

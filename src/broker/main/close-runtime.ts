@@ -1,0 +1,25 @@
+/** Stops a broker's threads, and allows for the time that many partitions need to find new leaders. */
+import { realTimers } from '../../base/host/real-timers.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { leaveMsMax } from '../../domain/stop-times.ts'
+
+const transferMsMax = 30
+const checkMs = 500
+
+/** @returns whether all actors have closed without an error */
+export async function closeRuntime (
+  runtime: { close(extraMs: number): Promise<boolean> },
+  rows: readonly MetricRow[],
+  onProgress: (() => void) | undefined
+): Promise<boolean> {
+  const countLed = (): number => rows.reduce((sum, row) => sum + row.at(metrics.leaderPartitions), 0)
+  let fewest = countLed()
+  const watch = realTimers.setInterval(() => {
+    const led = countLed()
+    if (led < fewest) onProgress?.()
+    fewest = Math.min(fewest, led)
+  }, checkMs)
+  return await runtime.close(Math.min(fewest * transferMsMax, leaveMsMax)).finally(() =>
+    realTimers.clearInterval(watch)
+  )
+}
