@@ -10,12 +10,15 @@ import type { metadata } from '../../../protocol/apis/metadata.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 
-/** How long a connection may repeat its lookups, so that a client can finish what it began with the first one. */
-const lookupsMsMax = 1000
+/**
+ * How long a connection may repeat its lookups, so that a client can finish what it began with the first one. A lookup
+ * after `pauseMs` is no retry. Until then, the client may have waited for a frozen broker that this one has named.
+ */
+const patience = { lookupsMs: 1000, pauseMs: 75_000 }
 /** The same for a broker that seems to be the last one. It cannot be sure, because a firewall may reject its links. */
-const lastLookupsMsMax = 10_000
-/** A lookup after a longer pause is no retry. Clients back off for about a second at most. */
-const pauseMsMax = 3000
+const patienceOfLast = { lookupsMs: 10_000, pauseMs: 3000 }
+/** How long librdkafka gets to ask for Metadata by itself. */
+const metadataWaitMs = 3000
 
 /** Responds to Metadata. */
 export function respondWithBrokers (
@@ -44,8 +47,10 @@ export function respondWithBrokers (
 export function sendElsewhere (exchange: Exchange, context: RequestContext): void {
   const { session } = exchange
   if (!keepsAsking(exchange, context)) return
-  // librdkafka would only reconnect. If this is the last broker, it would also report all as down, which ends kcat.
-  if (session.isLibrdkafka) session.wasSentAway = false
+  // librdkafka would only reconnect, and report all brokers as down if this is the last. But while it looks for a
+  // coordinator, it asks for the Metadata that sends it away only after it has lost its connection.
+  if (session.isLibrdkafka && exchange.api.name === 'metadata') session.wasSentAway = false
+  else if (session.isLibrdkafka && exchange.startedAt - session.doubtedSince! < metadataWaitMs) return
   else if (session.exchanges().every(({ done }) => done)) {
     session.end("this broker's metadata is in doubt, so the client should ask another broker")
   }
@@ -58,9 +63,10 @@ function keepsAsking ({ session, startedAt }: Exchange, context: RequestContext)
     session.wasSentAway = false
     return false
   }
-  if (startedAt - session.doubtedAt > pauseMsMax) session.doubtedSince = undefined
+  const { lookupsMs, pauseMs } = seemsLast(context) ? patienceOfLast : patience
+  if (startedAt - session.doubtedAt > pauseMs) session.doubtedSince = undefined
   session.doubtedAt = startedAt
-  return startedAt - (session.doubtedSince ??= startedAt) >= (seemsLast(context) ? lastLookupsMsMax : lookupsMsMax)
+  return startedAt - (session.doubtedSince ??= startedAt) >= lookupsMs
 }
 
 /** Without a majority nobody is fenced, so the metadata alone does not show that the others have stopped. */

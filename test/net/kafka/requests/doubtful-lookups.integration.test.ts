@@ -62,12 +62,16 @@ t.test('a broker whose peers refuse connections keeps its clients longer, but no
   await until(() => findGroup().then(() => false, () => client.isClosed))
 })
 
-t.test('librdkafka and a client that seldom asks keep their connections', async t => {
+t.test('librdkafka loses its connection only over a coordinator, and a client that retries slowly loses it too', async t => {
   const kit = await NetworkKit.open(t, { cluster: doubtful.behind })
   const [kcat, seldom] = [await kit.connect(t), await kit.connect(t)]
   await kcat.call(apiVersions, 3, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2.0.2' })
   await seldom.call(metadata, 12, { topics: [] })
   for (let count = 0; count < 9; count++) await sleep(400).then(() => kcat.call(metadata, 12, lookup))
   await seldom.call(metadata, 12, { topics: [] })
-  for (const client of [kcat, seldom]) await t.resolves(client.call(metadata, 12, lookup))
+  await t.resolves(kcat.call(metadata, 12, lookup))
+  await until(() => seldom.isClosed)
+  await until(() =>
+    kcat.call(findCoordinator, 4, { keyType: 1, coordinatorKeys: ['id'] }).then(() => false, () => kcat.isClosed)
+  )
 })
