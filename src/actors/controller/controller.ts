@@ -403,6 +403,7 @@ export class Controller implements Actor<ControllerMessage> {
       leaders: this.#leaders,
       host: this.#host,
       unfitCause: this.#fitness.causeOf,
+      isShaky: this.#fitness.isShaky,
       peers: () => this.#peers.all(),
       publish: () => this.#publish(),
       tell: (to, message) => to === options.member ? this.#onPeerMessage(to, message) : this.#send(to, message)
@@ -449,7 +450,8 @@ export class Controller implements Actor<ControllerMessage> {
       this.#active.handle(request, respond, this.#out, this.#now)
       return
     }
-    if (this.#leader === 0 || this.#leader === this.#options.member) {
+    // Behind a cut in one direction, a broker hears the active controller, but a forwarded request would only time out.
+    if (this.#leader === 0 || this.#leader === this.#options.member || this.#fitness.isLost(this.#leader)) {
       const reason = request.kind === 'join' ? this.#admitReturningMember(request.body) : undefined
       respond(
         rejection(
@@ -660,7 +662,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#shutdownHandover.resign(cause, this.#out, this.#now)
     if (this.#options.capacities?.tick() === true) this.#tellCapacity(this.#others())
     this.#gossip.refresh(this.#out)
-    if (this.#lag.check()) this.#publisher.cluster(this.#out)
+    if (this.#lag.check(this.#fitness.isLost(this.#leader))) this.#publisher.cluster(this.#out)
     this.#spareIds.tick(this.#out, this.#now)
     this.#groupHandover.check(this.#out, this.#now)
     this.#forwards.expire(this.#now, this.#out, cause === 'disk')

@@ -73,7 +73,8 @@ export class DiskWatch implements DiskHealth {
 
   get neededBytes (): number {
     const { bytes, seenAt } = this.#lastNeed
-    return seenAt === this.#checks || this.#space.freeBytes < bytes ? bytes : 0
+    // With barely enough space, the partitions would return only to leave again.
+    return seenAt === this.#checks || this.#space.freeBytes < 2 * bytes ? bytes : 0
   }
 
   get freeBytes (): number {

@@ -409,9 +409,9 @@ export class Cluster {
   /** Returns the size of the largest record batch that a topic accepts. */
   async sizeLimit (name: string): Promise<SizeLimit> {
     const configurationKeys = ['max.message.bytes']
-    const { results: [result] } = await (await this.any()).request(describeConfigs, 4, {
-      resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
-    })
+    const resources = [{ resourceType: topicResource, resourceName: name, configurationKeys }]
+    // Every lookup of leaders waits for this, so a slow broker must not hold it up.
+    const { results: [result] } = await this.lookups.ask(one => one.request(describeConfigs, 4, { resources }))
     return {
       bytesMax: Number(result?.configs[0]?.value ?? defaultMessageBytesMax),
       isLimitHidden: result?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED

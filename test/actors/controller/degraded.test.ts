@@ -156,3 +156,9 @@ t.test('a crashed controller leaves no claim behind, except for partitions witho
     t.match(told.at(-1), { topics: [{ partitions: [{ leader: replicas === 1 ? leader : -1 }] }] })
   }
 })
+
+t.test('a broker that hears the active controller but cannot reach it rejects requests at once', async t => {
+  const { cluster } = withTopic()
+  for (const up of [true, false]) cluster.node(2).feed({ kind: 'member-status', member: cluster.leader!.member, up })
+  t.match(ask(cluster, cluster.node(2), { kind: 'describe-quorum' }), { errorCode: ErrorCode.NOT_CONTROLLER })
+})

@@ -64,6 +64,8 @@ export interface ActiveParts {
   readonly host: StateMachineHost<MetadataRecord, Metadata>
   /** Returns why a broker is unfit to lead, if it is. */
   readonly unfitCause: (member: MemberId) => UnfitCause | undefined
+  /** Whether the link to a broker has been too unsteady to return its partitions to it yet. */
+  readonly isShaky: (member: MemberId) => boolean
   /** Returns the addresses of all brokers, for the reply to a broker that joins. */
   readonly peers: () => Extract<PlainReply, { kind: 'joined' }>['peers']
   /** Sends metadata changes to this broker's network actors, which must know a change before it is acknowledged. */
@@ -513,7 +515,8 @@ export class Active {
     this.#changeVoters(out)
     for (const { topic, partition } of this.state.moving()) this.leaderChanged(topic.id, partition, out)
     this.#move(out)
-    this.#tellHandOvers(this.#balance.check(this.#leaderContext, now), out)
+    const mayLead = (member: MemberId): boolean => this.#mayLead(member) && !this.#parts.isShaky(member)
+    this.#tellHandOvers(this.#balance.check({ ...this.#leaderContext, mayLead }, now), out)
     for (const [to, partitions] of Map.groupBy(
       this.#unreachableLeaders.check(this.#leaderContext, this.#committed, now),
       ({ to }) => to

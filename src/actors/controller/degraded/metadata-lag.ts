@@ -1,5 +1,5 @@
 /**
- * Notices that this broker's copy of the metadata has stopped following the cluster's: the broker knows no active
+ * Notices that this broker's copy of the metadata has stopped following the cluster's: the broker reaches no active
  * controller, or has records that it cannot apply because its disk does not store them. Only a lag that lasts from one
  * check to the next counts, so an ordinary election or commit does not.
  */
@@ -23,10 +23,10 @@ export class MetadataLag {
   }
 
   /** Call it with every beat. Returns whether {@link isBehind} has changed. */
-  check (): boolean {
+  check (isControllerLost: boolean): boolean {
     const { replica, entries } = this.#sources
     const wasBehind = this.#isBehind
-    const isInTouch = replica.leader !== 0 && replica.established
+    const isInTouch = replica.leader !== 0 && replica.established && !isControllerLost
     this.#isBehind = isInTouch
       ? replica.role !== 'leader' && entries.appliedEnd < Math.min(this.#endBefore, replica.log.logEndOffset)
       : wasBehind || !this.#wasInTouch

@@ -57,6 +57,9 @@ export class Fitness {
   }
 
   readonly causeOf = (member: MemberId): UnfitCause | undefined => this.#causes.get(member)
+  readonly isLost = (member: MemberId): boolean => this.#links.isLost(member)
+  readonly isShaky = (member: MemberId): boolean =>
+    this.#parts.state.featureLevel >= healthLevel && this.#links.isShaky(member, this.#now)
 
   /** Marks the unfit brokers in the metadata for the network actors. */
   mark (cluster: ClusterImage): ClusterImage {

@@ -48,6 +48,16 @@ export class LinkHistory {
     return this.#links.get(member)?.isUp === true
   }
 
+  /** Whether a link that has worked is down now. */
+  isLost (member: MemberId): boolean {
+    return this.#links.get(member)?.isUp === false
+  }
+
+  /** Whether a link has lately had more trouble than a single false alarm, and may turn out to flap. */
+  isShaky (member: MemberId, now: number): boolean {
+    return now - (this.#links.get(member)?.alarms[2] ?? -Infinity) <= windowMs
+  }
+
   /** Returns the peers whose links flap while this broker has steady links to a majority. */
   flapping (peers: readonly MemberId[], now: number): MemberId[] {
     const alarm = (member: MemberId, index: number): number => this.#links.get(member)?.alarms[index] ?? -Infinity

@@ -82,3 +82,11 @@ t.test('a link flaps only while the others are steady', async t => {
   t.same(flapping(ids(2, 3), 5000), [])
   t.same(flapping(ids(2), 40_000), [])
 })
+
+t.test('a link is shaky for a minute after more than one false alarm', async t => {
+  const [links, peer] = [new LinkHistory(), 2 as MemberId]
+  for (const isUp of [true, false, true]) links.set(peer, isUp, 0)
+  t.notOk(links.isShaky(peer, 1000))
+  links.paused(peer, 5000)
+  t.same([links.isShaky(peer, 6000), links.isShaky(peer, 61_000)], [true, false])
+})
