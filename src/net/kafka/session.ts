@@ -111,6 +111,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   comparesBrokers = false
   /** When the client began to look up leaders or coordinators here although this broker's metadata is in doubt. */
   doubtedSince: number | undefined
+  /** If set, the connection ends for this reason once all requests have their responses. */
+  endsWhenIdle: string | undefined
   /** When the latest of those lookups began. */
   doubtedAt = 0
   /** Whether this broker has since left itself out of a list of brokers for this client. */
@@ -286,6 +288,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     // The kernel usually accepts all bytes at once. In that case, reuse the buffers for the next responses.
     if (connection.flush()) this.#writer.takeBack(written)
     throttle?.endWork(startedMs!)
+    if (this.endsWhenIdle !== undefined && this.#exchanges.count === 0) connection.end(this.endsWhenIdle)
     this.#resume()
   }
 

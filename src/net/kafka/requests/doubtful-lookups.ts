@@ -52,7 +52,7 @@ export function sendElsewhere (exchange: Exchange, context: RequestContext): voi
   if (session.isLibrdkafka && exchange.api.name === 'metadata') session.wasSentAway = false
   else if (session.isLibrdkafka && exchange.startedAt - session.doubtedSince! < metadataWaitMs) return
   else if (session.exchanges().every(({ done }) => done)) {
-    session.end("this broker's metadata is in doubt, so the client should ask another broker")
+    session.endsWhenIdle = "this broker's metadata is in doubt, so the client should ask another broker"
   }
 }
 
