@@ -47,11 +47,11 @@ export function respondWithBrokers (
 export function sendElsewhere (exchange: Exchange, context: RequestContext): void {
   const { session } = exchange
   if (!keepsAsking(exchange, context)) return
+  const hasWaited = !session.isLibrdkafka || exchange.startedAt - session.doubtedSince! >= metadataWaitMs
   // librdkafka would only reconnect, and report all brokers as down if this is the last. But while it looks for a
   // coordinator, it asks for the Metadata that sends it away only after it has lost its connection.
   if (session.isLibrdkafka && exchange.api.name === 'metadata') session.wasSentAway = false
-  else if (session.isLibrdkafka && exchange.startedAt - session.doubtedSince! < metadataWaitMs) return
-  else if (session.exchanges().every(({ done }) => done)) {
+  else if (hasWaited && session.exchanges().every(({ done }) => done)) {
     session.endsWhenIdle = "this broker's metadata is in doubt, so the client should ask another broker"
   }
 }
