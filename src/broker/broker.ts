@@ -90,6 +90,8 @@ export interface BrokerHooks {
   readonly sources?: ReadonlyMap<string, string>
   /** Whether the process exists only to run this broker. @internal */
   readonly ownsProcess?: boolean
+  /** Called when the ports are open. From then on, `signal` only ends the wait for the partitions. @internal */
+  readonly onServing?: () => void
   /** Aborts a start that waits for the other brokers of its cluster. */
   readonly signal?: AbortSignal
 }
@@ -267,6 +269,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       await runtime.close()
       throw error
     }
+    hooks.onServing?.()
     const opening = await awaitPartitions(metricRows(words), hooks.signal)
     if (opening > 0) log.logger.warn({ count: opening }, 'some partitions are still opening; the others are served')
     const firstThread = new MetricRow(words, 1)

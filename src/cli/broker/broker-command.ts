@@ -93,7 +93,25 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
     console.error(`ringmq: ${reason}`)
     process.exit(exitCode.rejected)
   }
-  const broker = await startBroker(
+  const stopping = new AbortController()
+  let stopped: Promise<void> | undefined
+  // A broker that has clients must stop cleanly, even while thousands of its partitions are still opening.
+  const onServing = (): void => {
+    stopped = closeOnSignal(async () => {
+      late = setTimeout(() => {
+        console.error(
+          `ringmq: stopping made no progress for ${
+            closeMs / 1000
+          } s, so the process ends; acknowledged messages are safe, and the next start checks the logs`
+        )
+        process.exit(1)
+      }, closeMs)
+      stopping.abort()
+      await (await starting).close().finally(() => clearTimeout(late))
+    })
+    allowSignals()
+  }
+  const starting = startBroker(
     { ...config, lowerSecurity: flags.lowerSecurity === true },
     {
       mayMissJobs: !given.has('jobsPort'),
@@ -105,26 +123,16 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
         isClean = false
       },
       onRemoved,
+      onServing,
+      signal: stopping.signal,
       onStopProgress: () => late?.refresh(),
       ...logsToFile ? { onStartNews } : {}
     }
   ).catch((error: NodeJS.ErrnoException) => {
     throw startFailure(error, config)
   })
-  // Install the handlers before printing the banner, because a script may send a signal as soon as it reads "ready".
-  const stopped = closeOnSignal(async () => {
-    late = setTimeout(() => {
-      console.error(
-        `ringmq: stopping made no progress for ${
-          closeMs / 1000
-        } s, so the process ends; acknowledged messages are safe, and the next start checks the logs`
-      )
-      process.exit(1)
-    }, closeMs)
-    await broker.close().finally(() => clearTimeout(late))
-  })
-  allowSignals()
-  console.log(banner(config, broker))
+  const broker = await starting
+  if (!stopping.signal.aborted) console.log(banner(config, broker))
   // From here on, this thread only supervises the others, so free the memory that it needed for startup.
   setTimeout(collectStartGarbage, garbageAfterMs).unref()
   await stopped

@@ -77,6 +77,7 @@ export class BrokerPages implements HttpPages {
       metadata,
       admitsUsers: logins?.isReady !== false,
       catchingUp,
+      opening: this.#options.total(metrics.openingPartitions),
       wasReady: this.#wasReady
     })
     this.#wasReady ||= readiness.healthy

@@ -47,7 +47,7 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
 t.test('a broker is ready when it has caught up with every leader', async t => {
   const readiness = (
     partition: object,
-    { fenced = [] as number[], admitsUsers = true, catchingUp = 0, wasReady = true } = {}
+    { fenced = [] as number[], admitsUsers = true, catchingUp = 0, opening = 0, wasReady = true } = {}
   ) => {
     const brokers = [1, 2, 3].map(id => ({ ...brokerImage(id), fenced: fenced.includes(id) }))
     const partitions = [{ leader: 2, replicas: [1, 2, 3], isr: [1, 2, 3], adding: [], removing: [], ...partition }]
@@ -56,13 +56,14 @@ t.test('a broker is ready when it has caught up with every leader', async t => {
       [{ name: 't', id: 'id', config: {}, partitions }] as never,
       clusterImage(brokers, { self: 1 as never })
     )
-    return readinessOf({ node: 'a', metadata: cache, admitsUsers, catchingUp, wasReady })
+    return readinessOf({ node: 'a', metadata: cache, admitsUsers, catchingUp, opening, wasReady })
   }
   t.strictSame(readiness({}), { healthy: true, text: { status: 'ready', node: 'a', replicasBehind: 0 } })
   t.match(readiness({ isr: [2, 3] }), { healthy: false, text: { status: 'catching-up', replicasBehind: 1 } })
   t.match(readiness({}, { catchingUp: 1 }), { healthy: false, text: { replicasBehind: 1 } }, 'by its own judgement')
   t.notOk(readiness({ actor: noActor }, { wasReady: false }).healthy, 'it has yet to open the replica')
-  t.ok(readiness({ actor: noActor }).healthy, 'a new topic does not end its readiness')
+  t.notOk(readiness({ leader: -1 }, { opening: 1, wasReady: false }).healthy, 'it knows no leader yet either')
+  t.ok(readiness({ actor: noActor }, { opening: 1 }).healthy, 'a new topic does not end its readiness')
   t.ok(readiness({ isr: [1, 2] }).healthy, 'another broker is behind')
   t.ok(readiness({ isr: [2, 3], adding: [1] }).healthy, 'a move is still copying')
   t.ok(readiness({ isr: [2] }, { fenced: [2, 3] }).healthy, 'there is no leader to catch up with')
