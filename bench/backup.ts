@@ -79,7 +79,8 @@ for (let round = 0; round < rounds; round++) {
   await prepare()
   const copy = await runProgram(
     'sh',
-    ['-c', 'cp -r --reflink=never "$0/topics" "$1" && sync', dataDir, copyDir],
+    // Only the segments are copied, because the running broker may rename other files meanwhile.
+    ['-c', 'mkdir -p "$1" && cd "$0" && cp --parents --reflink=never topics/*/*.log "$1" && sync', dataDir, copyDir],
     limits
   )
   await prepare()
