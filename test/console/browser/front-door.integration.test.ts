@@ -109,6 +109,8 @@ t.test('the console behind a proxy', { skip: needsChromium.skip || needsNginx.sk
     const statusWith = async (name: string) =>
       (await get('/api/v1/me', { headers: { cookie: `${name}=${value}` } })).status
     t.same([await statusWith(name), await statusWith(name.replace('__Host-', ''))], [200, 401])
+    // A poll may be in flight when the login ends.
+    tab.expectError(/status of 401/)
     await tab.control('Log out').click()
     await tab.control('Use single sign-on').waitFor()
     await tab.audit()
