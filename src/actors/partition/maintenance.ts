@@ -24,6 +24,8 @@ import type { PartitionState } from './partition-state.ts'
 
 /** The interval of checkpoints, and of syncs in flush mode `interval`, while a partition is being written to. */
 const maintenanceMs = 1000
+/** A round comes early by less than this, so that many partitions share one wake-up, but not all the same one. */
+const gridMs = 100
 /** A checkpoint that would spare recovery this many bytes does not wait for its place in the {@link CheckpointPace}. */
 const promptCheckpointBytes = 1024 * 1024
 /** The number of appended bytes after which a snapshot is taken. It roughly bounds the replay after a crash. */
@@ -167,7 +169,7 @@ export class Maintenance {
   }
 
   /** Schedules maintenance if the log has grown or other work is waiting, such as recovery from a disk failure. */
-  watchLog (out: Outbox): void {
+  watchLog (out: Outbox, now: number): void {
     const { log } = this.#replica
     if (log.logEndOffset !== this.#endSeen) {
       this.#endSeen = log.logEndOffset
@@ -177,7 +179,7 @@ export class Maintenance {
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot ||
       this.#isDeletedUnsaved
     if (this.#written || isWaiting || this.#pending.needsMaintenance || this.#compaction.isPreparing) {
-      this.#schedule(out)
+      this.#schedule(out, now)
     }
   }
 
@@ -185,17 +187,19 @@ export class Maintenance {
    * Sets the maintenance timer. An idle partition has none: the first append after a pause starts the timer, and it
    * stops one round after the last append.
    */
-  #schedule (out: Outbox): void {
+  #schedule (out: Outbox, now: number): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    out.timer(Math.min(maintenanceMs, this.#options.limits().flushIntervalMs), maintenanceDue)
+    const { flush, flushIntervalMs } = this.#options.limits()
+    const isExact = flush === 'interval' || flushIntervalMs < maintenanceMs
+    out.timer(isExact ? Math.min(maintenanceMs, flushIntervalMs) : maintenanceMs - now % gridMs, maintenanceDue)
   }
 
   #runRound (out: Outbox, now: number): void {
     const { log } = this.#replica
     this.#isScheduled = false
     this.#noteSaved()
-    const due = now - this.#checkpointedAt >= maintenanceMs
+    const due = now - this.#checkpointedAt > maintenanceMs - gridMs
     if (due && this.#pending.needsMaintenance) {
       if (this.#pending.needsPromptRetention) this.#removeFiles(this.#options.wallMs(now), out)
       else this.#pending.releaseFiles(out, this.#compaction.isActive)
@@ -213,13 +217,19 @@ export class Maintenance {
     const again = this.#written || !due
     this.#written = false
     this.#deletions.move(out)
-    if (again) this.#schedule(out)
-    else this.watchLog(out)
+    if (again) this.#schedule(out, now)
+    else this.watchLog(out, now)
   }
 
   #requestCheckpoint (out: Outbox, now: number): void {
+    const { log } = this.#replica
     if (this.#canSaveSnapshot || this.#bytesSinceCheckpoint >= promptCheckpointBytes) return this.#checkpoint(out)
-    if (this.#awaitsCheckpoint || !this.#replica.log.needsCheckpoint) return
+    if (!log.needsCheckpoint) return
+    if (log.tryQuickCheckpoint(out, now)) this.#bytesSinceCheckpoint = 0
+    else if (!this.#awaitsCheckpoint) this.#queueCheckpoint(out, now)
+  }
+
+  #queueCheckpoint (out: Outbox, now: number): void {
     const waitMs = this.#options.checkpoints?.reserve(now) ?? 0
     if (waitMs === 0) return this.#checkpoint(out)
     this.#awaitsCheckpoint = true
@@ -301,7 +311,7 @@ export class Maintenance {
     this.#pending.shrink(out)
     const isCovered = this.#removeFiles(wallMs, out)
     this.#compaction.check(out, now)
-    this.watchLog(out)
+    this.watchLog(out, now)
     return isCovered
   }
 

@@ -98,43 +98,25 @@ export class Checkpoint implements SpareHolder {
   /** Overwrites the older of the two checkpoints in the file. Calls must not overlap. */
   async write (state: CheckpointState, sync: boolean): Promise<void> {
     const sequence = this.#sequence + 1
-    const bytes = new Uint8Array(usedBytes)
-    const view = new DataView(bytes.buffer)
-    view.setUint32(0, magic)
-    view.setUint32(4, formatVersion)
-    const fields = [
-      sequence,
-      state.durable.offset,
-      state.durable.segmentBase,
-      state.durable.segmentSize,
-      state.written.offset,
-      state.written.segmentBase,
-      state.written.segmentSize,
-      state.highWatermark,
-      state.logStartOffset,
-      state.maxTimestamp,
-      state.maxTimestampOffset,
-      state.indexEntries
-    ]
-    fields.forEach((field, index) => view.setFloat64(8 + index * 8, field))
-    view.setUint32(104, this.#boot)
-    view.setUint32(108, state.ordered ? 1 : 0)
-    view.setUint32(112, crc32c(bytes.subarray(0, 112)))
-    view.setFloat64(116, state.firstMs ?? Infinity)
-    view.setUint32(124, crc32c(bytes.subarray(0, 124)))
-    if (state.visible !== undefined) {
-      view.setFloat64(128, state.visible.start)
-      view.setFloat64(136, state.visible.end)
-      view.setFloat64(144, sequence)
-      view.setFloat64(152, state.longestRun?.start ?? 0)
-      view.setFloat64(160, state.longestRun?.end ?? 0)
-      view.setUint32(168, crc32c(bytes.subarray(visibleAt, 168)))
-    }
+    // The write ends later, and so needs its own copy.
+    const bytes = encodeSlot(state, sequence, this.#boot).slice()
     const path = checkpointPath(this.#directory)
     // The first save creates the whole file atomically, which gives it its disk block. Later saves overwrite one of its
     // two slots in place, so a failed sync can be repaired simply by writing again.
     if (this.#sequence === 0) await replaceWhole(this.#disk, path, [new Uint8Array(slotBytes), bytes])
     else await this.#overwrite(path, bytes, (sequence % 2) * slotBytes, sync)
+    this.#sequence = sequence
+  }
+
+  get isOpen (): boolean {
+    return this.#file !== undefined
+  }
+
+  /** Like {@link write} without a sync, but on this thread. The file must be open. */
+  writeNow (state: CheckpointState): void {
+    const sequence = this.#sequence + 1
+    this.#spares?.use(this)
+    this.#file!.writeNow([encodeSlot(state, sequence, this.#boot)], (sequence % 2) * slotBytes)
     this.#sequence = sequence
   }
 
@@ -165,6 +147,43 @@ export class Checkpoint implements SpareHolder {
     this.#file = undefined
     await file?.close()
   }
+}
+
+const encoded = new Uint8Array(usedBytes)
+const encodedView = new DataView(encoded.buffer)
+
+/** Returns bytes that are valid until the next call. */
+function encodeSlot (state: CheckpointState, sequence: number, boot: number): Uint8Array {
+  const view = encodedView
+  view.setUint32(0, magic)
+  view.setUint32(4, formatVersion)
+  view.setFloat64(8, sequence)
+  encodePoint(state.durable, 16)
+  encodePoint(state.written, 40)
+  view.setFloat64(64, state.highWatermark)
+  view.setFloat64(72, state.logStartOffset)
+  view.setFloat64(80, state.maxTimestamp)
+  view.setFloat64(88, state.maxTimestampOffset)
+  view.setFloat64(96, state.indexEntries)
+  view.setUint32(104, boot)
+  view.setUint32(108, state.ordered ? 1 : 0)
+  view.setUint32(112, crc32c(encoded.subarray(0, 112)))
+  view.setFloat64(116, state.firstMs ?? Infinity)
+  view.setUint32(124, crc32c(encoded.subarray(0, 124)))
+  if (state.visible === undefined) return encoded.fill(0, visibleAt)
+  view.setFloat64(128, state.visible.start)
+  view.setFloat64(136, state.visible.end)
+  view.setFloat64(144, sequence)
+  view.setFloat64(152, state.longestRun?.start ?? 0)
+  view.setFloat64(160, state.longestRun?.end ?? 0)
+  view.setUint32(168, crc32c(encoded.subarray(visibleAt, 168)))
+  return encoded
+}
+
+function encodePoint ({ offset, segmentBase, segmentSize }: LogPoint, at: number): void {
+  encodedView.setFloat64(at, offset)
+  encodedView.setFloat64(at + 8, segmentBase)
+  encodedView.setFloat64(at + 16, segmentSize)
 }
 
 function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: CheckpointState } | undefined {

@@ -47,13 +47,7 @@ export class Checkpointer {
     // now, so that they still match `state`.
     const terms = version === this.#epochsSaved ? undefined : epochs.encode()
     const saved = this.#last.then(async () => {
-      const write = (): Promise<void> =>
-        this.#write({
-          ...state,
-          ordered: state.ordered && !this.#relaxed,
-          logStartOffset: this.#logStartOffset,
-          visible: state.visible && { start: this.#visibleStart, end: state.visible.end }
-        }, sync)
+      const write = (): Promise<void> => this.#write(this.#updated(state), sync)
       const claimsLess = this.saved !== undefined && state.written.offset < this.saved.written.offset
       if (claimsLess) await write()
       if (terms !== undefined && version !== this.#epochsSaved) {
@@ -67,6 +61,34 @@ export class Checkpointer {
     })
     this.#last = saved.catch(() => {})
     return saved
+  }
+
+  /** Whether a checkpoint takes only one write, because its file is open and the epoch file is current. */
+  canSaveNow (epochs: LeaderEpochs): boolean {
+    return this.#onDisk !== undefined && this.#checkpoint.isOpen && epochs.version === this.#epochsSaved
+  }
+
+  /** Saves a checkpoint on this thread. It needs {@link canSaveNow}, and no other save may be in flight. */
+  saveNow (state: CheckpointState): void {
+    const updated = this.#updated(state)
+    try {
+      this.#checkpoint.writeNow(updated)
+      this.#onDisk = updated
+      this.saved = state
+    } catch {
+      // The other slot is still valid. The next checkpoint goes through `save`, which reports errors.
+      this.#onDisk = undefined
+    }
+  }
+
+  /** Returns the state with the changes that no later checkpoint may undo. */
+  #updated (state: CheckpointState): CheckpointState {
+    return {
+      ...state,
+      ordered: state.ordered && !this.#relaxed,
+      logStartOffset: this.#logStartOffset,
+      visible: state.visible && { start: this.#visibleStart, end: state.visible.end }
+    }
   }
 
   /** For a new log, which needs no epoch file until it has a term. Recovery takes a missing one for an empty list. */
@@ -123,10 +145,4 @@ export class Checkpointer {
     await this.#last
     await this.#checkpoint.close()
   }
-}
-
-/** Whether two checkpoints have the same offsets, so that writing `a` is unnecessary. */
-export function sameState (a: CheckpointState, b: CheckpointState | undefined): boolean {
-  return b !== undefined && a.durable.offset === b.durable.offset && a.written.offset === b.written.offset &&
-    a.highWatermark === b.highWatermark && a.logStartOffset === b.logStartOffset
 }

@@ -23,6 +23,18 @@ import { openSegment, syncSegments } from '../segments/segment-files.ts'
 import { SegmentSyncs } from '../segments/segment-syncs.ts'
 import { Visibility } from '../visibility.ts'
 
+export type Opened<Log> =
+  {
+    readonly state: 'ready'
+    readonly log: Log
+    /** Whether the log did not sync every write. If so, a power cut may have lost acknowledged batches. */
+    readonly relaxed: boolean
+    readonly scannedBytes: number
+    readonly cutBytes: number
+  } |
+  /** A damaged log must not be served; see {@link LogDamage}. */
+  { readonly state: 'damaged', readonly damage: LogDamage }
+
 export interface LogOptions {
   /** The log's folder, which is created if it is missing. */
   readonly directory: string

@@ -14,6 +14,15 @@ const keptMax = 2
 
 export type SnapshotEnding = 'snapshot' | 'rows'
 
+export interface ProducerStates {
+  /**
+   * The snapshot covers the log entries below this offset. They must all be durable and committed, because the snapshot
+   * is deleted if any of them is truncated.
+   */
+  readonly offset: Offset
+  readonly bytes: Uint8Array
+}
+
 export class StateSnapshots {
   readonly #disk: Disk
   readonly #directory: string

@@ -151,6 +151,11 @@ export class GroupWriter {
     if (!this.#addToJournal(error)) this.#complete(endMs)
   }
 
+  /** Whether the log makes plain writes on this thread, and they have been quick. */
+  writesOnThread (nowMs: number): boolean {
+    return (this.#files.flush !== 'always' || this.#files.ticket !== undefined) && nowMs >= this.#slowUntilMs
+  }
+
   /** Returns and clears the error of the last write; undefined if it succeeded. */
   takeError (): unknown {
     const { error } = this.#message

@@ -145,6 +145,7 @@ export class Appends {
     // case if deduplication rewrote the batch, or if it was buffered to wait for its transaction coordinator.
     const canLend = batch === records && !inTransaction
     const end = this.#store(batch, baseOffset, delayed, canLend, out)
+    this.#options.maintenance.watchLog(out, now)
     this.#counts.add(recordCount - duplicateCount, batch.length)
 
     const acks = inTransaction ? -1 : append.acks
@@ -200,7 +201,6 @@ export class Appends {
     const end = delayed?.endOffset ?? this.#replica.append(batch, out, writesEarly && canLend)
     if (producerIdOf(batch, 0) >= 0) this.#state.wrote(batch, baseOffset)
     maintenance.took(batch.length)
-    maintenance.watchLog(out)
     if (writesEarly) log.flush(out)
     return end
   }
