@@ -21,7 +21,7 @@ export class HeartbeatPace {
   silentTicks = 0
   /** The highest high watermark that was sent to the follower. */
   #sentMark = 0
-  /** The high watermark that the follower could have used at the previous tick. */
+  /** The high watermark that the follower could have used at the previous step. */
   #usableMark = 0
   /** The ticks since the last heartbeat, or since an acknowledgement that made one needless. */
   #ticks = 0
@@ -31,16 +31,23 @@ export class HeartbeatPace {
   #retryIntervals = 1
 
   /**
+   * @param ticks       the ticks since the previous step
    * @param isWaiting   whether the leader expects a response from the follower
    * @param usableMark  the leader's high watermark, capped at what the follower has acknowledged
    * @returns `retry` for a heartbeat that may wait if the link has had many retries
    */
-  tick (heartbeatTicks: number, isWaiting: boolean, usableMark: Offset): 'due' | 'retry' | undefined {
+  step (
+    ticks: number,
+    { heartbeatTicks }: RaftTiming,
+    isWaiting: boolean,
+    usableMark: Offset
+  ): 'due' | 'retry' | undefined {
     const owesMark = this.#usableMark > this.#sentMark
     this.#usableMark = usableMark
-    if (isWaiting) this.#waitedTicks++
+    if (isWaiting) this.#waitedTicks += ticks
     else this.restartRetries()
-    if (++this.#ticks >= intervalsMax * heartbeatTicks) return 'due'
+    this.#ticks += ticks
+    if (this.#ticks >= intervalsMax * heartbeatTicks) return 'due'
     return owesMark || this.#waitedTicks > this.#retryIntervals * heartbeatTicks ? 'retry' : undefined
   }
 

@@ -49,6 +49,8 @@ export interface RaftLinks {
   readonly down: ReadonlySet<MemberId>
   /** Whether the followers on all brokers rely on the links, so that a leader may send them fewer heartbeats. */
   readonly allRely: boolean
+  /** Whether consumers may read from followers, which then need each high watermark soon. */
+  readonly hasFollowerReads: boolean
   /** Takes one retry from the link's budget, or returns false if that is spent for now. */
   mayRetry(to: MemberId): boolean
   /** Takes a place in the queue of campaigns, and returns the ticks to wait for it. */

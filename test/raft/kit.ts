@@ -31,6 +31,7 @@ export interface MemberOptions {
 export const unlimitedLinks: RaftLinks = {
   down: new Set(),
   allRely: true,
+  hasFollowerReads: true,
   mayRetry: () => true,
   queueCampaign: () => 0
 }

@@ -34,6 +34,21 @@ t.test('a write costs each follower one heartbeat, which brings the high waterma
   t.equal(group.at(3).raft.highWatermark, 1)
 })
 
+t.test('a short pause between writes costs heartbeats only if consumers may read from followers', async t => {
+  for (const [hasFollowerReads, expected] of [[false, 0], [true, 100]] as const) {
+    const group = written({ hasFollowerReads })
+    let heartbeats = 0
+    for (let write = 0; write < 50; write++) {
+      group.at(1).propose('b')
+      heartbeats += record(group, 2).filter(({ kind }) => kind === 'heartbeat').length
+    }
+    t.equal(heartbeats, expected)
+    group.run(2)
+    t.ok(isAsleep(group))
+    t.equal(group.at(3).raft.highWatermark, 51)
+  }
+})
+
 t.test('acknowledgements replace heartbeats, unless a broker of an earlier version may follow', async t => {
   for (const [allRely, expected] of [[true, 0], [false, 200]] as const) {
     const group = written({ allRely })

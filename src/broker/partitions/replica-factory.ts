@@ -61,7 +61,8 @@ export class ReplicaFactory {
     const { config } = options.init
     this.#options = options
     this.#timing = timingOf(config)
-    this.links = new ThreadLinks(options.clock, config.raftRttMs, () => options.metadata()?.cluster.featureLevel ?? 0)
+    const featureLevel = (): number => options.metadata()?.cluster.featureLevel ?? 0
+    this.links = new ThreadLinks(options.clock, config.raftRttMs, featureLevel, config.enableFollowerRead)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
     const { thread, clock, every, throttle } = options

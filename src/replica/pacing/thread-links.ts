@@ -20,6 +20,7 @@ const queueTicksMax = 100
 export class ThreadLinks implements RaftLinks {
   readonly down = new Set<MemberId>()
   readonly outages = new Map<MemberId, Outage>()
+  readonly hasFollowerReads: boolean
   readonly #clock: Clock
   readonly #tickMs: number
   readonly #featureLevel: () => number
@@ -30,7 +31,8 @@ export class ThreadLinks implements RaftLinks {
   /** The same for the members' ticks. */
   #memberTick = 0
 
-  constructor (clock: Clock, tickMs: number, featureLevel: () => number) {
+  constructor (clock: Clock, tickMs: number, featureLevel: () => number, hasFollowerReads = false) {
+    this.hasFollowerReads = hasFollowerReads
     this.#clock = clock
     this.#tickMs = tickMs
     this.#featureLevel = featureLevel

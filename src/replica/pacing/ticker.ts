@@ -1,6 +1,7 @@
 /**
  * Drives the clock of one Raft member. A sleeping member gets no ticks. Thousands can be awake on one thread,
- * so a follower that only waits for its backstop gets ten ticks at a time, and in a crowd the others get several too.
+ * so a follower that only waits for its backstop gets ten ticks at a time, a leader gets those of one step, and in a
+ * crowd all get several.
  */
 import { backstopTicks } from '../../raft/heartbeat-pace.ts'
 import type { Message } from '../../base/effect.ts'
@@ -14,12 +15,14 @@ export interface RaftTick extends Message {
 }
 const raftTick: RaftTick = { kind: 'raft-tick' }
 const backstopStep = 10
+const isTransferring = ({ leading }: Raft): boolean => (leading?.transferee ?? noMember) !== noMember
 
 export class Ticker {
   /** The number of ticks that the timer stands for; 0 if none is set. */
   count = 0
   #timer: TimerId = 0
   #term = 0
+  #wasTransferring = false
   /** Whether the timer is the rare tick of a sleeping leader that waits for a follower's return. */
   #isAsleep = false
 
@@ -38,9 +41,12 @@ export class Ticker {
     }
     // Ticks that come together must not add up to an election timeout.
     const countMax = Math.min(backstopStep, raft.timing.electionTicks) >> 1
-    this.count = raft.reliesOnLinks ? backstopStep : links?.allRely === true ? links.queueTick(countMax) : 1
+    const countMin = Math.max(1, Math.min(raft.leading?.stepTicks ?? 1, countMax))
+    if (raft.reliesOnLinks) this.count = backstopStep
+    else this.count = links?.allRely === true ? Math.max(countMin, links.queueTick(countMax)) : 1
     this.#term = raft.term
-    const isAligned = this.count === 1 || this.count === backstopStep
+    this.#wasTransferring = isTransferring(raft)
+    const isAligned = this.count === countMin || this.count === backstopStep
     this.#timer = isAligned ? out.tick(this.count * tickMs, raftTick) : out.timer(this.count * tickMs, raftTick)
   }
 
@@ -54,7 +60,7 @@ export class Ticker {
       if (raft.quiescent) return
       // The remaining ticks would count against an election or a transfer that has only just begun.
       if (raft.term !== this.#term || raft.role !== role || raft.reliesOnLinks !== reliesOnLinks) return
-      if ((raft.leading?.transferee ?? noMember) !== noMember) return
+      if (!this.#wasTransferring && isTransferring(raft)) return
     }
   }
 
