@@ -41,8 +41,11 @@ export interface PlacedOwner extends Actor {
    * before it sends any other reply.
    */
   deposed(out: Outbox): void
-  /** Called when the role, term, configuration or high watermark may have changed. */
-  advanced(out: Outbox, now: number): void
+  /**
+   * Called when the role, term, configuration or high watermark may have changed.
+   * @param isRoutine  whether they have not. The log may still have grown, and a disk or a follower may have responded.
+   */
+  advanced(out: Outbox, now: number, isRoutine: boolean): void
   /** Whether any request in flight cannot be retried by its client. If so, a leadership transfer waits up to 1 s. */
   hasUnrepeatable?(): boolean
 }
@@ -53,12 +56,17 @@ export interface PlacedReplicaOptions extends AnnouncementsOptions {
   readonly onLeading: (leads: boolean) => void
 }
 
+/** Each batch causes about a dozen of these messages on its three replicas, and only three of them commit it. */
+const isFrequent = (kind: string): boolean =>
+  kind === 'raft-in' || kind === 'turn-end' || kind === 'log-written' || kind === 'raft-tick'
+
 export class PlacedReplica {
   readonly #options: PlacedReplicaOptions
   readonly #replica: Replica
   readonly #held: HeldRequests
   readonly #announcements: Announcements
   #leads = false
+  #commitStamp = -1
   #isStuck = false
   #isConfirmed = false
   /**
@@ -138,7 +146,7 @@ export class PlacedReplica {
   handled ({ kind }: Message, out: Outbox, now: number): void {
     const awaitsLeader = this.#held.holds && this.#successor === undefined
     if (awaitsLeader && (!this.#replica.undecided || kind === 'undeliverable')) this.#release(out, now)
-    this.follow(out, now, kind === 'raft-tick' || kind === 'peer-status')
+    this.follow(out, now, kind === 'raft-tick' || kind === 'peer-status', isFrequent(kind))
     this.resumeHandOver(out, now)
   }
 
@@ -157,8 +165,9 @@ export class PlacedReplica {
    * Reports changes of the role, term, configuration or high watermark to the owner and the controller. Call it after
    * anything that may have changed them, unless {@link handled} is called.
    * @param checksInSync  whether to check the in-sync replicas too
+   * @param mayBeRoutine  whether {@link Replica.commitStamp} shows all that the event may have changed
    */
-  follow (out: Outbox, now: number, checksInSync = false): void {
+  follow (out: Outbox, now: number, checksInSync = false, mayBeRoutine = false): void {
     const { role, term } = this.#replica
     const leads = role === 'leader'
     // During a leadership transfer, delay failing the open requests until their clients can look up the new leader.
@@ -169,7 +178,10 @@ export class PlacedReplica {
     this.#leads = leads
     if (leads && (checksInSync || this.#announcements.isDue)) this.#announcements.tell(false, out)
     if (checksInSync) this.#isStuck = leads && this.#replica.isStuck
-    this.#options.owner.advanced(out, now)
+    const stamp = this.#replica.commitStamp
+    const isRoutine = mayBeRoutine && stamp >= 0 && stamp === this.#commitStamp
+    this.#commitStamp = stamp
+    this.#options.owner.advanced(out, now, isRoutine)
   }
 
   crashed (out: Outbox): void {
