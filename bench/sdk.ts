@@ -2,6 +2,7 @@
  * `npm run bench sdk`: what a message costs the process of a program that sends or reads it with our SDK,
  * @platformatic/kafka and kafkajs. All of them wait for all replicas, and use one broker, whose own cost does not
  * count. The row `keyed` spreads each call over 64 partitions, one call at a time, which makes the smallest batches.
+ * In `keyed-16`, sixteen callers share the producer.
  */
 import { RingMQ } from '../src/index.ts'
 import {
@@ -82,21 +83,23 @@ async function onePartition (port: number, work: 'produce' | 'consume'): Promise
   }
 }
 
-async function keyed (port: number, flush: string): Promise<void> {
+async function keyed (port: number, flush: string, topic: string, callers: number): Promise<void> {
   await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
-  await client.admin().createTopic({ name: 'keyed', partitions: keyedPartitions })
+  await client.admin().createTopic({ name: topic, partitions: keyedPartitions })
   // Code that runs once for each request needs many calls before V8 has compiled it.
   const counts = { warmupMessages: sized(200_000), messages: sized(30_000) }
   await compare(
-    { port, work: 'keyed', topic: 'keyed', ...counts, valueBytes: 100, batch: 100, callers: 1 },
-    { partitions: keyedPartitions, flush }
+    { port, work: 'keyed', topic, ...counts, valueBytes: 100, batch: 100, callers },
+    { partitions: keyedPartitions, flush, callers }
   )
 }
 
 for (const flush of values(options, ['always', 'os'] as const)) {
   const { port, stop } = await startRingmq({ flush })
   try {
-    if (wants(options.rows, 'keyed')) await keyed(port, flush)
+    for (const [row, callers] of values(options, [['keyed', 1], ['keyed-16', 16]] as const)) {
+      if (wants(options.rows, row)) await keyed(port, flush, row, callers)
+    }
     for (const work of ['produce', 'consume'] as const) {
       if (flush === 'os' && wants(options.rows, work)) await onePartition(port, work)
     }
