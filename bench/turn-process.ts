@@ -6,7 +6,8 @@ import { join } from 'node:path'
 const withinMs = 300_000
 
 export interface TurnProcess<Cost> {
-  turn(): Promise<Cost>
+  /** @param size  for a program whose turns differ in size */
+  turn(size?: number): Promise<Cost>
   stop(): void
 }
 
@@ -22,8 +23,8 @@ export async function startTurns<Cost> (program: string, load: object): Promise<
   }
   await next()
   return {
-    turn: async () => {
-      child.send('turn')
+    turn: async size => {
+      child.send(size ?? 'turn')
       return await next()
     },
     stop: () => child.kill()

@@ -9,6 +9,8 @@ export interface Usage {
   readonly compilingSeconds: number
   /** How often a thread slept and had to be woken. */
   readonly wakeUps: number
+  /** Context switches: the wake-ups, and the times that a thread lost its core to another. */
+  readonly switches: number
   /** System calls of the `read` and `write` families. The kernel leaves out `recv`, `send` and io_uring. */
   readonly reads: number
   readonly writes: number
@@ -29,6 +31,7 @@ function usageByThread (pids: readonly number[]): Map<string, Usage> {
           ranSeconds,
           compilingSeconds: /^Name:\s+C[12] Compiler/.test(text) ? ranSeconds : 0,
           wakeUps: field('voluntary_ctxt_switches'),
+          switches: field('voluntary_ctxt_switches') + field('nonvoluntary_ctxt_switches'),
           reads: field('syscr'),
           writes: field('syscw'),
           diskReadBytes: field('read_bytes')
@@ -46,7 +49,7 @@ function usageByThread (pids: readonly number[]): Map<string, Usage> {
 export function watchUsage (pids: readonly number[]): () => Usage {
   const before = usageByThread(pids)
   return () => {
-    const sum = { ranSeconds: 0, compilingSeconds: 0, wakeUps: 0, reads: 0, writes: 0, diskReadBytes: 0 }
+    const sum = { ranSeconds: 0, compilingSeconds: 0, wakeUps: 0, switches: 0, reads: 0, writes: 0, diskReadBytes: 0 }
     for (const [tid, now] of usageByThread(pids)) {
       for (const key of Object.keys(sum) as Array<keyof Usage>) sum[key] += now[key] - (before.get(tid)?.[key] ?? 0)
     }

@@ -7,7 +7,11 @@ import { join } from 'node:path'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { RawClient } from '../../test/broker/raw-client.ts'
 import { type NetworkKind, openNetwork } from '../../test/cluster/network.ts'
+import { freePort } from '../../test/ports.ts'
+import type { SecurityFolder } from '../../test/security/kit.ts'
+import { lightJavaFlags } from '../peers/jvm.ts'
 import { kafkaClasspath, kafkaTool, runKafkaTool } from '../peers/kafka.ts'
+import { certificateSettings } from '../peers/secured-kafka.ts'
 import { Server } from '../process-stats.ts'
 import { dataFolder } from '../subjects.ts'
 import { type ClusterSubject, cutterOf, nodes } from './subject.ts'
@@ -26,13 +30,24 @@ const flags = [
   '-Djava.awt.headless=true'
 ]
 
-export async function startKafkaCluster (kind: NetworkKind): Promise<ClusterSubject> {
+interface KafkaClusterOptions {
+  readonly folder?: string
+  /** Lines that override the usual settings. */
+  readonly settings?: readonly string[]
+  /** With this, the brokers replicate over TLS. */
+  readonly security?: SecurityFolder | undefined
+}
+
+export async function startKafkaCluster (
+  kind: NetworkKind,
+  { folder = dataFolder('cluster-kafka'), settings = [], security }: KafkaClusterOptions = {}
+): Promise<ClusterSubject> {
   const classpath = await kafkaClasspath()
-  const folder = dataFolder('cluster-kafka')
   rmSync(folder, { recursive: true, force: true })
   const network = await openNetwork(kind, nodes)
   const { places } = network
   const controllers = places.map(({ raftAddress }, i) => `${i + 1}@${raftAddress}`).join()
+  const links = await Promise.all(places.map(async ({ host }) => security ? `,SSL://${host}:${await freePort()}` : ''))
   const properties = places.map(({ host, clientPort, raftAddress }, i) => {
     const dataDir = join(folder, `node-${i + 1}`)
     mkdirSync(dataDir, { recursive: true })
@@ -43,11 +58,12 @@ export async function startKafkaCluster (kind: NetworkKind): Promise<ClusterSubj
         'process.roles=broker,controller',
         `node.id=${i + 1}`,
         `controller.quorum.voters=${controllers}`,
-        `listeners=PLAINTEXT://${host}:${clientPort},CONTROLLER://${raftAddress}`,
-        `advertised.listeners=PLAINTEXT://${host}:${clientPort}`,
+        `listeners=PLAINTEXT://${host}:${clientPort},CONTROLLER://${raftAddress}${links[i]}`,
+        `advertised.listeners=PLAINTEXT://${host}:${clientPort}${links[i]}`,
         'controller.listener.names=CONTROLLER',
-        'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT',
-        'inter.broker.listener.name=PLAINTEXT',
+        'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL',
+        `inter.broker.listener.name=${security ? 'SSL' : 'PLAINTEXT'}`,
+        ...security ? certificateSettings(dataDir, security) : [],
         `log.dirs=${join(dataDir, 'log')}`,
         'num.partitions=1',
         'offsets.topic.replication.factor=3',
@@ -56,12 +72,15 @@ export async function startKafkaCluster (kind: NetworkKind): Promise<ClusterSubj
         'transaction.state.log.min.isr=2',
         'group.initial.rebalance.delay.ms=0',
         'log.segment.delete.delay.ms=1000',
+        ...settings,
         ''
       ].join('\n')
     )
     return file
   })
-  for (const file of properties) await runKafkaTool('storage', ['format', '--cluster-id', clusterId, '-c', file])
+  for (const file of properties) {
+    await runKafkaTool('storage', ['format', '--cluster-id', clusterId, '-c', file], { javaFlags: lightJavaFlags })
+  }
   const addresses = places.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const servers: Array<Server | undefined> = places.map(() => undefined)
   const start = async (index: number): Promise<void> => {

@@ -3,16 +3,15 @@
  * before the answer.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'
 import { ClusterClient } from '../../test/cluster/cluster-client.ts'
 import { settleDisk, warmMemory } from '../harness.ts'
 import { countedAfterMs } from '../broker-metrics.ts'
-import { type ClientRun, type Driven, javaProducer } from '../peers/clients.ts'
+import { type Driven, javaProducer } from '../peers/clients.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { cpuOfProcess } from '../process-stats.ts'
 import { runLoad } from '../raw-loader.ts'
 import type { Values } from './figures.ts'
-import { topicWithThree } from './topics.ts'
+import { removeTopic, topicWithThree } from './topics.ts'
 import { type ClusterCost, type ClusterSubject, costSince, cpuOf, memoryOf, pidsOf } from './subject.ts'
 
 export interface ProduceSettings {
@@ -29,7 +28,6 @@ interface Brokers {
 }
 
 interface Produced extends Driven {
-  readonly ranSeconds: number
   readonly cost: ClusterCost
   readonly perRequest: Values
 }
@@ -71,7 +69,7 @@ async function countOf ({ addresses }: Brokers, lines: RegExp): Promise<number> 
 }
 
 /** Returns a function that tells how many messages have crossed a ring for each produce request since this call. */
-export async function ringMessagesOf (brokers: Brokers): Promise<() => Promise<Values>> {
+async function ringMessagesOf (brokers: Brokers): Promise<() => Promise<Values>> {
   const read = async (): Promise<[number, number]> => {
     await sleep(countedAfterMs)
     return [await countOf(brokers, ringMessages), await countOf(brokers, produceRequests)]
@@ -84,10 +82,7 @@ export async function ringMessagesOf (brokers: Brokers): Promise<() => Promise<V
 }
 
 /** Writes a temporary topic with the Java client. All figures are sums over the brokers. */
-export async function produceReplicated (
-  brokers: Brokers,
-  settings: ProduceSettings & Pick<ClientRun, 'args'>
-): Promise<Produced> {
+async function produceReplicated (brokers: Brokers, settings: ProduceSettings): Promise<Produced> {
   const { addresses, pids, isKafka = false } = brokers
   const { partitions, messages } = settings
   const client = new ClusterClient({ addresses, answerMs: 10_000 })
@@ -100,13 +95,13 @@ export async function produceReplicated (
     const driven = await javaProducer({ ...settings, addresses, topic, isWarm: true })
     // Followers may still have some of it to do.
     await untilIdle(pids)
-    const { ranSeconds, wakeUps, reads, writes } = used()
+    const { wakeUps, reads, writes } = used()
     const cost = costSince(before, pids.map(cpuOfProcess))
     let held = 0
     for (let partition = 0; partition < partitions; partition++) held += await client.endOf(topic, partition)
     // Control batches take offsets too.
     if (held < messages) throw new Error(`${topic} holds ${held} records, not ${messages}`)
-    if (isKafka) return { ...driven, ranSeconds, cost, perRequest: {} }
+    if (isKafka) return { ...driven, cost, perRequest: {} }
     const requests = await countOf(brokers, produceRequests) - requestsBefore
     const perRequest = {
       'KB per request': driven.bytes / 1000 / requests,
@@ -114,9 +109,9 @@ export async function produceReplicated (
       'read calls per request': reads / requests,
       'write calls per request': writes / requests
     }
-    return { ...driven, ranSeconds, cost, perRequest }
+    return { ...driven, cost, perRequest }
   } finally {
-    await client.ask(deleteTopics, 6, { topics: [{ name: topic }], timeoutMs: 10_000 }, () => true).catch(() => {})
+    await removeTopic(client, topic).catch(() => {})
     await client.close()
     await untilIdle(pids)
   }

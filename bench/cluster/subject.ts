@@ -46,20 +46,23 @@ export interface RingmqClusterOptions {
   /** Undefined leaves each broker its default. */
   readonly threads: number | undefined
   readonly folder?: string
+  readonly flags?: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
   /** Changes the network before the brokers start. */
   readonly shape?: ((network: Network) => Promise<Network>) | undefined
 }
 
-export async function startRingmqCluster (
-  { flush, network: kind, root, threads, shape, folder = dataFolder(`cluster-${flush}`) }: RingmqClusterOptions
-): Promise<ClusterSubject> {
+export async function startRingmqCluster (options: RingmqClusterOptions): Promise<ClusterSubject> {
+  const { flush, network: kind, root, threads, shape } = options
+  const { flags = [], env = {}, folder = dataFolder(`cluster-${flush}`) } = options
   rmSync(folder, { recursive: true, force: true })
   const network = await openNetwork(kind, nodes).then(shape)
   const cluster = await Cluster.start({
     network,
     folder,
     root,
-    flags: ['--log-flush', flush, ...threads === undefined ? [] : ['--threads', String(threads)]]
+    each: () => ({ env }),
+    flags: [...flags, '--log-flush', flush, ...threads === undefined ? [] : ['--threads', String(threads)]]
   })
   // The first start of a checkout strips types, and keeps the stripper in memory; what it compiled serves the next.
   for (const { index } of cluster.nodes) {

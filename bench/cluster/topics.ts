@@ -1,4 +1,5 @@
 /** Topics of three copies, and what brokers say of them. */
+import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'
 import { type ClusterClient, type PartitionState, sleep } from '../../test/cluster/cluster-client.ts'
 
 const withinMs = 180_000
@@ -40,10 +41,11 @@ export async function topicWithThree (
   client: ClusterClient,
   addresses: readonly string[],
   topic: string,
-  partitions: number
+  partitions: number,
+  settings: Readonly<Record<string, string>> = {}
 ): Promise<number> {
   const started = performance.now()
-  await client.createTopic(topic, partitions, 3, { 'min.insync.replicas': '2' }, withinMs)
+  await client.createTopic(topic, partitions, 3, { 'min.insync.replicas': '2', ...settings }, withinMs)
   await eventually(`${topic} is led`, async () => {
     const views = await viewsOf(client, addresses, topic)
     return views.length === addresses.length && views.every(view => view.length === partitions && view.every(isLed))
@@ -51,6 +53,10 @@ export async function topicWithThree (
   const tookMs = performance.now() - started
   await wholeTopic(client, addresses, topic, partitions)
   return tookMs
+}
+
+export async function removeTopic (client: ClusterClient, name: string): Promise<void> {
+  await client.ask(deleteTopics, 6, { topics: [{ name }], timeoutMs: 10_000 }, () => true)
 }
 
 /** Index of the broker that leads a partition. */

@@ -1,5 +1,4 @@
 /** Long turns of the Java client and franz-go, with messages of 1 KiB and the clients' default batching. */
-import { produceReplicated, ringMessagesOf } from '../cluster/produce.ts'
 import { settleDisk } from '../harness.ts'
 import { Client } from '../loads/client.ts'
 import { type ClientRun, type Driver, javaConsumer, javaProducer } from '../peers/clients.ts'
@@ -67,24 +66,6 @@ export function fetchesRow (name: string, driver: Driver, messages: number): Row
       }
       filled.add(target)
       return { turn: async () => await turnOf(target, driver, run) }
-    }
-  }
-}
-
-export function replicasRow (name: string, messages: number): Row {
-  const settings = { partitions: 6, valueBytes, messages }
-  return {
-    name,
-    bytes: 3 * messages * valueBytes,
-    count: ringMessagesOf,
-    open: async target => {
-      await produceReplicated(target, { ...settings, args: smallBatches })
-      return {
-        turn: async () => {
-          const { bytes, seconds, ranSeconds, perRequest } = await produceReplicated(target, settings)
-          return { count: bytes / 1e6, seconds, ranSeconds, details: perRequest }
-        }
-      }
     }
   }
 }

@@ -7,6 +7,8 @@ import type { Flush } from '../subjects.ts'
 export interface Target {
   readonly addresses: readonly string[]
   readonly pids: readonly number[]
+  /** The checkout of RingMQ. Kafka has none. */
+  readonly root?: string | undefined
   /** The port of the first broker. */
   readonly port: number
   readonly jobsPort?: number
@@ -19,7 +21,7 @@ export interface Turn {
   /** Requests, jobs or messages; in rows of bulk work, MB. */
   readonly count: number
   readonly seconds: number
-  /** The servers' CPU time, and the part of it that a JVM spent compiling. */
+  /** The servers' CPU time, and what a JVM spent compiling. On one broker, the first includes the second. */
   readonly ranSeconds: number
   readonly compilingSeconds?: number
   /** Further figures to print. */
@@ -37,9 +39,9 @@ export interface Row {
   readonly name: string
   /** The bytes that a turn adds to the page cache. As much memory is warmed before. */
   readonly bytes?: number
+  /** The row counts messages, although its turns are those of bulk work. */
+  readonly countsMessages?: boolean
   open(target: Target): Work | Promise<Work>
-  /** Begins to count something over several rounds, and returns the function that ends the count. */
-  count?(target: Target): Promise<() => Promise<Values>>
 }
 
 /** Rows that share their servers. */
@@ -48,5 +50,10 @@ export interface Group {
   readonly flush: Flush
   /** Bulk work has one long turn in a round, and other work has many short ones. */
   readonly isBulk: boolean
+  /** Work that warms the servers up once, so that each row needs only a short warm-up of its own. */
+  readonly warmUp?: Row
+  /** The brokers of a cluster use TLS between them, and clients do not. */
+  readonly hasTlsLinks?: boolean
+  readonly roundTripMs?: number
   readonly rows: readonly Row[]
 }

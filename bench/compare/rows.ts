@@ -1,10 +1,10 @@
 /** The rows of the comparison, and the size of a turn in each. */
-import { pacedRow } from './paced-turns.ts'
 import { franzConsumer, franzProducer, javaConsumer, javaProducer } from '../peers/clients.ts'
 import { appendRow } from './append-turns.ts'
-import { batchesRow, fetchesRow, replicasRow } from './bulk-turns.ts'
+import { batchesRow, fetchesRow } from './bulk-turns.ts'
 import { fetchTurn } from './fetch-turns.ts'
 import { delayedTurn, jobBatchesTurn, jobsTurn } from './pending-turns.ts'
+import { replicaGroups } from './replica-rows.ts'
 import type { Group, Row, Target, Turn } from './row.ts'
 
 const row = (name: string, turn: (target: Target) => Promise<Turn>): Row => ({
@@ -42,12 +42,6 @@ export function allGroups (smoke: boolean): Group[] {
     { kind: 'tls', flush: 'os', isBulk: false, rows: [appendRow('small-tls', small)] },
     { kind: 'plain', flush: 'always', isBulk: false, rows: [appendRow('small-synced', { ...small, partitions: 64 })] },
     { kind: 'plain', flush: 'os', isBulk: true, rows: bulk },
-    { kind: 'cluster', flush: 'os', isBulk: true, rows: [replicasRow('replicas', size(300_000))] },
-    {
-      kind: 'cluster',
-      flush: 'always',
-      isBulk: true,
-      rows: [replicasRow('replicas-synced', size(200_000)), pacedRow('replicas-paced', size(3000))]
-    }
+    ...replicaGroups(smoke)
   ]
 }

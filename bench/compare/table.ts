@@ -7,9 +7,11 @@ import type { Turn } from './row.ts'
 export interface Outcome {
   readonly name: string
   readonly rounds: Turn[]
-  /** Figures that were counted over several rounds. */
-  readonly counts: Values[]
+  /** The threads of each RingMQ broker, unless it has its default. */
+  readonly threads?: number | undefined
 }
+
+export const labelOf = ({ name, threads }: Outcome): string => threads === undefined ? name : `${name}/${threads}`
 
 /** Returns CPU µs for each request, job or message; for bulk work, CPU seconds per GB. */
 export const costOf = ({ ranSeconds, count }: Turn, isBulk = false): number => ranSeconds / count * (isBulk ? 1e3 : 1e6)
@@ -22,20 +24,22 @@ function ratioOf (outcome: Outcome, base: Outcome, value: (turn: Turn) => number
   return `${median(ratios).toFixed(3)} (${range(ratios.length >> 2)}; ${range(0)})`
 }
 
-/** @param outcomes  the earlier commit's comes first */
+/** @param outcomes  the earlier commit's come first, one for each number of threads */
 export function tableOf (title: string, isBulk: boolean, outcomes: readonly Outcome[]): string {
   const line = (name: string, cell: (outcome: Outcome) => string): string =>
     `| ${[name, ...outcomes.map(cell)].join(' | ')} |`
-  const bases = outcomes.filter(({ name }, index) => index === 0 || name === 'kafka')
-  const detailsOf = ({ rounds, counts }: Outcome): Values[] => [...rounds.map(turn => turn.details ?? {}), ...counts]
+  const earlierOf = (own: Outcome): Outcome => outcomes.find(({ threads }) => threads === (own.threads ?? threads))!
+  const kafka = outcomes.find(({ name }) => name === 'kafka')
+  const detailsOf = ({ rounds }: Outcome): Values[] => rounds.map(turn => turn.details ?? {})
   const details = new Set(outcomes.flatMap(detailsOf).flatMap(values => Object.keys(values)))
   return [
-    line(title, ({ name }) => name),
+    line(title, labelOf),
     `|${'---|'.repeat(1 + outcomes.length)}`,
     line(isBulk ? 'CPU s/GB' : 'CPU µs each', ({ rounds }) => figure(median(rounds.map(turn => costOf(turn, isBulk))))),
-    ...bases.map(base => line(`CPU ÷ ${base.name}`, outcome => ratioOf(outcome, base, costOf))),
+    line('CPU ÷ earlier', outcome => ratioOf(outcome, earlierOf(outcome), costOf)),
+    ...kafka === undefined ? [] : [line('CPU ÷ kafka', outcome => ratioOf(outcome, kafka, costOf))],
     line(isBulk ? 'MB/s' : 'per second', ({ rounds }) => figure(median(rounds.map(rateOf)))),
-    line(`rate ÷ ${bases[0]!.name}`, outcome => ratioOf(outcome, bases[0]!, rateOf)),
+    line('rate ÷ earlier', outcome => ratioOf(outcome, earlierOf(outcome), rateOf)),
     ...Array.from(details, name => line(name, own => figure(median(detailsOf(own).flatMap(all => all[name] ?? [])))))
   ].join('\n')
 }

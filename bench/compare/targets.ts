@@ -3,9 +3,12 @@ import { rmSync } from 'node:fs'
 import { initSecurity } from '../../src/cli/security/security-folder.ts'
 import { freePort } from '../../test/ports.ts'
 import { SecurityFolder } from '../../test/security/kit.ts'
-import { pidsOf, startRingmqCluster } from '../cluster/subject.ts'
+import { delayed } from '../cluster/distant.ts'
+import { startKafkaCluster } from '../cluster/kafka-cluster.ts'
+import { type ClusterSubject, pidsOf, startRingmqCluster } from '../cluster/subject.ts'
 import { startKafka } from '../peers/kafka.ts'
 import { answersKafka, dataFolder, startRingmq, type Subject } from '../subjects.ts'
+import { countingEnv } from './counts.ts'
 import type { Group, Target } from './row.ts'
 
 export interface Contestant {
@@ -14,43 +17,68 @@ export interface Contestant {
   readonly root?: string
   readonly flags?: readonly string[]
   readonly topicSettings?: Readonly<Record<string, string>>
+  /** The threads of each RingMQ broker; undefined leaves the broker's default. */
+  readonly threads?: number | undefined
+  readonly hasTlsLinks?: boolean
 }
 
-/** @param threads  of each RingMQ broker; undefined leaves the broker's default */
-export async function startTarget (
-  { name, root, flags = [], topicSettings }: Contestant,
-  { kind, flush }: Group,
-  threads: number | undefined
-): Promise<Target> {
-  const folder = dataFolder(name)
+/** Kafka must remove a turn's topic before the next turn begins, and must move no leaders on an overloaded machine. */
+const settings = ['log.segment.delete.delay.ms=20', 'log.initial.task.delay.ms=1000', 'broker.session.timeout.ms=60000']
+let targets = 0
+
+export async function startTarget (contestant: Contestant, group: Group): Promise<Target> {
+  const { root, flags = [], topicSettings, threads } = contestant
+  const { kind, flush } = group
+  const folder = dataFolder(`target-${targets++}`)
   const remove = (): void => rmSync(folder, { recursive: true, force: true })
   const single = ({ port, server }: Pick<Subject, 'port' | 'server'>): Target => ({
     addresses: [`127.0.0.1:${port}`],
     pids: [server.pid],
     port,
+    root,
     topicSettings,
     stop: async () => await server.stop('SIGKILL').then(remove)
   })
-  if (root === undefined) {
-    // Kafka must remove a turn's topic before the next turn begins.
-    const settings = ['log.segment.delete.delay.ms=20', 'log.initial.task.delay.ms=1000']
-    return single(await startKafka(folder, { answers: answersKafka, settings }))
-  }
   if (kind === 'cluster') {
-    const cluster = await startRingmqCluster({ flush, network: 'plain', root, threads, folder })
+    const cluster = await startCluster(contestant, group, folder)
     const { addresses } = cluster
     const port = Number(addresses[0]!.split(':')[1])
-    return { addresses, pids: pidsOf(cluster), port, stop: async () => await cluster.close().then(remove) }
+    return { addresses, pids: pidsOf(cluster), port, root, stop: async () => await cluster.close().then(remove) }
   }
+  if (root === undefined) return single(await startKafka(folder, { answers: answersKafka, settings }))
   const options = { flush, root, dataDir: `${folder}/data`, ...threads === undefined ? {} : { threads } }
   const common = [...flags, '--bind-addr', '127.0.0.1', '--log-internal-flush', flush]
   if (kind === 'plain') {
     const jobsPort = await freePort()
     return { ...single(await startRingmq({ ...options, flags: [...common, '--jobs-port', `${jobsPort}`] })), jobsPort }
   }
-  await initSecurity(`${folder}/security`, ['127.0.0.1'])
-  const { ca, adminPassword, paths } = new SecurityFolder(`${folder}/security`)
+  const { ca, adminPassword, paths } = await securityIn(folder)
   const login = { ca, user: 'admin', password: adminPassword }
   const secured = [...common, '--security', 'on', '--security-dir', paths.brokerDir, '--jobs-port', '0']
   return { ...single(await startRingmq({ ...options, flags: secured, login })), login }
+}
+
+async function securityIn (folder: string): Promise<SecurityFolder> {
+  await initSecurity(`${folder}/security`, ['127.0.0.1'])
+  return new SecurityFolder(`${folder}/security`)
+}
+
+async function startCluster (contestant: Contestant, group: Group, parent: string): Promise<ClusterSubject> {
+  const { root, threads, hasTlsLinks = group.hasTlsLinks } = contestant
+  const { flush, roundTripMs } = group
+  const security = hasTlsLinks === true ? await securityIn(parent) : undefined
+  const folder = `${parent}/data`
+  if (root === undefined) return await startKafkaCluster('plain', { folder, settings, security })
+  // This mode encrypts the links, and still serves plain clients.
+  const secured = ['--security', 'migrate', '--security-super-users', 'User:ANONYMOUS', '--security-dir']
+  return await startRingmqCluster({
+    flush,
+    network: 'plain',
+    root,
+    threads,
+    folder,
+    env: countingEnv(),
+    flags: ['--jobs-port', '0', ...security === undefined ? [] : [...secured, security.paths.brokerDir]],
+    shape: roundTripMs === undefined ? undefined : async network => await delayed(network, roundTripMs)
+  })
 }

@@ -24,6 +24,19 @@ export interface SecuredKafkaOptions extends KafkaOptions {
   readonly users?: Readonly<Record<string, string>>
 }
 
+/** Writes a key store into `dataDir`, and returns the settings that give a node the folder's certificates. */
+export function certificateSettings (dataDir: string, { paths }: SecurityFolder): string[] {
+  mkdirSync(dataDir, { recursive: true })
+  const keyStore = join(dataDir, 'key-store.pem')
+  writeFileSync(keyStore, [paths.brokerKey, paths.brokerCert].map(path => readFileSync(path)).join('\n'))
+  return [
+    'ssl.keystore.type=PEM',
+    `ssl.keystore.location=${keyStore}`,
+    'ssl.truststore.type=PEM',
+    `ssl.truststore.location=${paths.ca}`
+  ]
+}
+
 /** Starts one KRaft node on the loopback, and resolves when all users can log in. */
 export async function startSecuredKafka (
   dataDir: string,
@@ -32,9 +45,6 @@ export async function startSecuredKafka (
 ): Promise<SecuredKafka> {
   const passwords = Object.entries({ ...users, admin: folder.adminPassword })
   const [port, certificatePort] = [await freePort(), await freePort()]
-  mkdirSync(dataDir, { recursive: true })
-  const keyStore = join(dataDir, 'key-store.pem')
-  writeFileSync(keyStore, [folder.paths.brokerKey, folder.paths.brokerCert].map(path => readFileSync(path)).join('\n'))
   const login = (mechanism: string, module: string, fields = ''): string =>
     `listener.name.login.${mechanism}.sasl.jaas.config=org.apache.kafka.common.security.${module} required ${fields};`
   const { server, port: plainPort } = await startKafka(dataDir, {
@@ -46,10 +56,7 @@ export async function startSecuredKafka (
     settings: [
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users=User:ANONYMOUS;User:admin',
-      'ssl.keystore.type=PEM',
-      `ssl.keystore.location=${keyStore}`,
-      'ssl.truststore.type=PEM',
-      `ssl.truststore.location=${folder.paths.ca}`,
+      ...certificateSettings(dataDir, folder),
       'listener.name.certificate.ssl.client.auth=required',
       'sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,OAUTHBEARER',
       login('scram-sha-256', 'scram.ScramLoginModule'),

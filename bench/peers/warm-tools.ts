@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { adopt } from '../process-stats.ts'
+import { compileJava } from './jvm.ts'
 import { kafkaClasspath, kafkaTool } from './kafka.ts'
 
 const endMark = 'the tool has ended'
@@ -18,9 +19,20 @@ export async function runWarmTool (
   args: readonly string[],
   { withinMs }: { readonly withinMs: number }
 ): Promise<{ readonly stdout: string }> {
+  return await runWarmClass(kafkaTool[tool], args, withinMs)
+}
+
+/** As {@link runWarmTool}, for the `main` of any class. */
+export async function runWarmClass (
+  name: string,
+  args: readonly string[],
+  withinMs: number
+): Promise<{ readonly stdout: string }> {
   if (jvm === undefined) {
-    const flags = ['-Xms512m', '-Xmx512m', '-XX:+UseG1GC', '-cp', await kafkaClasspath()]
-    const child = adopt(spawn('java', [...flags, join(import.meta.dirname, 'WarmTools.java'), endMark]))
+    const libraries = await kafkaClasspath()
+    const sources = ['WarmTools.java', 'TopicLoad.java'].map(file => join(import.meta.dirname, file))
+    const classpath = `${await compileJava('warm-tools', sources, libraries)}:${libraries}`
+    const child = adopt(spawn('java', ['-Xms512m', '-Xmx2g', '-XX:+UseG1GC', '-cp', classpath, 'WarmTools', endMark]))
     child.stderr!.setEncoding('utf8').on('data', (text: string) => {
       errors = (errors + text).slice(-2000)
     })
@@ -28,12 +40,12 @@ export async function runWarmTool (
   }
   const { child, lines } = jvm
   const timer = setTimeout(() => child.kill('SIGKILL'), withinMs)
-  child.stdin!.write(`${[kafkaTool[tool], ...args].join('\t')}\n`)
+  child.stdin!.write(`${[name, ...args].join('\t')}\n`)
   let stdout = ''
   let line = await lines.next()
   for (; line.done !== true && line.value !== endMark; line = await lines.next()) stdout += `${line.value}\n`
   clearTimeout(timer)
   if (line.done !== true) return { stdout }
   jvm = undefined
-  throw new Error(`${tool} failed, or did not end within ${withinMs} ms: ${errors}${stdout.slice(-1000)}`)
+  throw new Error(`${name} failed, or did not end within ${withinMs} ms: ${errors}${stdout.slice(-1000)}`)
 }

@@ -3,8 +3,7 @@ import { type Outcome, tableOf } from '../../bench/compare/table.ts'
 
 const outcome = (name: string, cpuSeconds: readonly number[]): Outcome => ({
   name,
-  rounds: cpuSeconds.map(ranSeconds => ({ count: 1000, seconds: 2, ranSeconds })),
-  counts: []
+  rounds: cpuSeconds.map(ranSeconds => ({ count: 1000, seconds: 2, ranSeconds }))
 })
 
 t.test('a ratio pairs the figures of each round, and is not the ratio of the medians', async t => {
@@ -17,4 +16,15 @@ t.test('a ratio pairs the figures of each round, and is not the ratio of the med
   t.match(lines[3], '| CPU ÷ earlier | – | 0.700 (0.60–0.80; 0.50–1.00) |')
   t.match(lines[4], '| 0.500 (0.50–0.50; 0.50–0.50) | – |')
   t.equal(lines[5], '| MB/s | 500 | 500 | 500 |')
+})
+
+t.test('a broker is compared with the earlier commit that has as many threads', async t => {
+  const lines = tableOf('work', false, [
+    { ...outcome('earlier', [2]), threads: 1 },
+    { ...outcome('earlier', [4]), threads: 2 },
+    { ...outcome('this', [1]), threads: 1 },
+    { ...outcome('this', [3]), threads: 2 }
+  ]).split('\n')
+  t.equal(lines[0], '| work | earlier/1 | earlier/2 | this/1 | this/2 |')
+  t.equal(lines[3]!.replaceAll(/ \(.*?\)/g, ''), '| CPU ÷ earlier | – | – | 0.500 | 0.750 |')
 })

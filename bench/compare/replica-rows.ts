@@ -1,0 +1,58 @@
+/** The rows of the comparison that run on three brokers. */
+import { pacedRow } from './paced-turns.ts'
+import { distantRow, megabytesRow, messagesRow, type ReplicaLoad } from './replica-turns.ts'
+import type { Group } from './row.ts'
+
+export function replicaGroups (smoke: boolean): Group[] {
+  const size = (count: number): number => smoke ? Math.max(2, Math.round(count / 100)) : count
+  const keyed = { partitions: size(100), hasKeys: true, consumers: 2, producerSettings: { 'linger.ms': 5 } }
+  const prompt = { ...keyed, perSecond: 1000, messages: size(2000) }
+  const ordinary = { ...prompt, producerSettings: { 'linger.ms': 25 } }
+  const bulk = { partitions: 6, messages: size(100_000), tailMs: 0 }
+  const large = { ...bulk, messages: size(200_000), producerSettings: { 'batch.size': 256 * 1024 } }
+  const oneBusy = (partitions: number): ReplicaLoad => ({
+    sharedTopic: `one-of-${partitions}`,
+    partitions: size(partitions),
+    messages: size(300),
+    valueBytes: 100,
+    consumers: 1,
+    isSerial: true,
+    producerSettings: { 'linger.ms': 0 }
+  })
+  // A producer has at most five requests in flight, so it takes several to fill the link.
+  const distant = { partitions: 1, producers: 4, valueBytes: 50_000, producerSettings: { 'batch.size': 1_000_000 } }
+  // Compilers count calls, not bytes, so small requests warm a server up much sooner.
+  const warmUp = messagesRow('warm-up', {
+    ...keyed,
+    partitions: 12,
+    messages: 10_000,
+    valueBytes: 300,
+    producerSettings: { 'batch.size': 400, 'max.request.size': 1500, 'buffer.memory': 40_000 }
+  })
+  const rows = [
+    messagesRow('ordinary', ordinary),
+    messagesRow('linger-5', prompt),
+    messagesRow('wide', { ...ordinary, partitions: size(400), perSecond: 300, messages: size(600) }),
+    messagesRow('flood', { ...keyed, messages: size(200_000), tailMs: size(1000) }),
+    megabytesRow('replicas', { ...bulk, flush: 'os' }),
+    megabytesRow('replicas-synced', bulk),
+    megabytesRow('large-batches', { ...large, flush: 'os' }),
+    // These rows come last, because their topics stay.
+    pacedRow('replicas-paced', size(3000)),
+    ...[10, 1000].flatMap(partitions => [
+      messagesRow(`java-1-of-${partitions}`, oneBusy(partitions)),
+      messagesRow(`sdk-1-of-${partitions}`, { ...oneBusy(partitions), usesSdk: true })
+    ])
+  ]
+  const cluster = { kind: 'cluster', flush: 'always', isBulk: true } as const
+  return [
+    { ...cluster, warmUp, rows },
+    { ...cluster, warmUp, hasTlsLinks: true, rows: [messagesRow('ordinary-tls', ordinary)] },
+    // At 60 ms, a small machine may run out of CPU before the link is full.
+    ...[60, 200].map(roundTripMs => ({
+      ...cluster,
+      roundTripMs,
+      rows: [distantRow(roundTripMs, { ...distant, messages: size(3000) })]
+    }))
+  ]
+}

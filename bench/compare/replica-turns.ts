@@ -1,0 +1,129 @@
+/** Turns of long-lived clients on a topic with three replicas. CPU time and counts are sums over the brokers. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ClusterClient } from '../../test/cluster/cluster-client.ts'
+import { removeTopic, topicWithThree } from '../cluster/topics.ts'
+import { projectRoot } from '../harness.ts'
+import type { SerialLoad } from '../loads/serial-sdk.ts'
+import { type Delivery, loadDefaults, openJavaClients, type TopicClients, type TopicLoad } from '../peers/topic-load.ts'
+import type { Flush } from '../subjects.ts'
+import { startTurns } from '../turn-process.ts'
+import { untilIdle, watchUsage } from '../usage.ts'
+import { watchCounts } from './counts.ts'
+import type { Row, Target, Turn, Work } from './row.ts'
+
+export interface ReplicaLoad extends TopicLoad {
+  readonly partitions: number
+  /** The size of a turn. */
+  readonly messages: number
+  /** RingMQ syncs by default. Kafka never does. */
+  readonly flush?: Flush
+  /** The clients are those of the target's own SDK. The load must be serial. */
+  readonly usesSdk?: boolean
+  /** A topic that stays for later rows, because it takes long to create. */
+  readonly sharedTopic?: string
+  /** How long the measurement goes on after the last message, to include the syncs that brokers put off. */
+  readonly tailMs?: number
+}
+
+let topics = 0
+const bytesOf = ({ messages, valueBytes = loadDefaults.valueBytes }: ReplicaLoad): number => messages * valueBytes
+
+/** The topic and the clients last through all turns. */
+export function messagesRow (name: string, load: ReplicaLoad): Row {
+  return { name, countsMessages: true, bytes: 3 * bytesOf(load), open: async target => await openWork(target, load) }
+}
+
+/** Each turn has a topic of its own, which is gone before the kernel writes it back during another server's turn. */
+export function megabytesRow (name: string, load: ReplicaLoad): Row {
+  return {
+    name,
+    bytes: 3 * bytesOf(load),
+    open: target => ({
+      turn: async () => {
+        const work = await openWork(target, load)
+        const turn = await work.turn()
+        await work.close()
+        return { ...turn, count: bytesOf(load) / 1e6 }
+      }
+    })
+  }
+}
+
+/** This row warms no memory, because that would stall the proxies between the brokers. */
+export function distantRow (roundTripMs: number, load: ReplicaLoad): Row {
+  const count = bytesOf(load) / 1e6
+  return {
+    name: `distant-${roundTripMs}`,
+    open: async target => {
+      const work = await openWork(target, load)
+      return {
+        ...work,
+        turn: async () => {
+          const turn = await work.turn()
+          const roundTrips = 1000 * turn.seconds / roundTripMs
+          return { ...turn, count, details: { 'MB per round trip': count / roundTrips, ...turn.details } }
+        }
+      }
+    }
+  }
+}
+
+async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Work>> {
+  const { addresses, pids, root } = target
+  const { partitions, sharedTopic, flush = 'always' } = load
+  const topic = sharedTopic ?? `replicated-${topics++}`
+  const admin = new ClusterClient({ addresses, answerMs: 30_000 })
+  await topicWithThree(admin, addresses, topic, partitions, root === undefined ? {} : { 'ringmq.flush': flush })
+  const clients = await openClients(target, topic, load)
+  let sent = 0
+  return {
+    turn: async () => {
+      // These messages wake the partitions that fell asleep during the other servers' turns.
+      const leading = Math.min(Math.ceil(load.messages / 8), 2000)
+      await clients.run(leading)
+      sent += leading + load.messages
+      return await measure(target, clients, load)
+    },
+    close: async () => {
+      await clients.close()
+      let held = 0
+      for (let index = 0; index < partitions && held < sent; index++) held += await admin.endOf(topic, index)
+      // Elections take offsets too, so there may be more.
+      if (held < sent) throw new Error(`${topic} holds ${held} messages, not ${sent}`)
+      if (sharedTopic === undefined) await removeTopic(admin, topic)
+      await admin.close()
+      await untilIdle(pids)
+    }
+  }
+}
+
+async function openClients (target: Target, topic: string, load: ReplicaLoad): Promise<TopicClients> {
+  const { addresses, root = projectRoot } = target
+  if (load.usesSdk !== true) return await openJavaClients(addresses, topic, load)
+  const serial: SerialLoad = { ...loadDefaults, ...load, root, brokers: addresses.join(), topic }
+  const { turn, stop } = await startTurns<Delivery>('serial-sdk.ts', serial)
+  return { run: turn, close: async () => stop() }
+}
+
+async function measure ({ pids, root }: Target, clients: TopicClients, load: ReplicaLoad): Promise<Turn> {
+  const { messages, tailMs } = load
+  const counted = root === undefined ? undefined : await watchCounts(pids)
+  const used = watchUsage(pids)
+  const { seconds, p50, p99, networkBytes } = await clients.run(messages)
+  if (tailMs !== undefined) await sleep(tailMs).then(async () => await untilIdle(pids))
+  const { ranSeconds, compilingSeconds, switches } = used()
+  const details: Record<string, number> = {
+    'median ms': p50,
+    'p99 ms': p99,
+    "clients' bytes per message": networkBytes / messages,
+    'context switches per message': switches / messages
+  }
+  if (counted === undefined) details['% more CPU in JVM compilers'] = 100 / (ranSeconds / compilingSeconds - 1)
+  else {
+    const { batches, perBatch } = await counted()
+    const all = { messages: messages / batches, ...perBatch, 'context switches': switches / batches }
+    for (const [name, count] of Object.entries(all)) details[`per batch: ${name}`] = count
+  }
+  // Three JVMs go on compiling for many minutes, which a cluster in production has long finished.
+  return { count: messages, seconds, ranSeconds: ranSeconds - compilingSeconds, compilingSeconds, details }
+}
