@@ -170,6 +170,8 @@ export class Gateway implements Actor {
   readonly #joins = new MergedJoins(this)
   readonly #servers: ProtocolServer[] = []
   #out!: Outbox
+  /** The long polls that respond at the end of this event loop turn. */
+  readonly #woken: TimeWaiter[] = []
   #dirty: Flushable[] = []
   #spare: Flushable[] = []
   /** The total size of the batches that this thread has sent to partitions and that have no response yet. */
@@ -229,6 +231,8 @@ export class Gateway implements Actor {
     switch (message.kind) {
       case 'turn-end':
         this.#joins.send()
+        for (const poll of this.#woken) poll.timeUp()
+        if (this.#woken.length > 0) this.#woken.length = 0
         this.#flush()
         break
       case 'metadata-changed':
@@ -478,7 +482,13 @@ export class Gateway implements Actor {
   /** Flushes the session at the end of this event loop turn. A session calls this once for each flush it needs. */
   flushAtTurnEnd (session: Flushable): void {
     this.#dirty.push(session)
-    this.#out.turnEnd()
+    // A flush follows the woken polls anyway. Asking for one while they respond would cost another turn.
+    if (this.#woken.length === 0) this.#out.turnEnd()
+  }
+
+  /** Calls `poll` once this event loop turn has handled all its input, and before the sessions are flushed. */
+  respondAtTurnEnd (poll: TimeWaiter): void {
+    if (this.#woken.push(poll) === 1) this.#out.turnEnd()
   }
 
   /** Schedules a call of {@link ProtocolServer.turnEnded} for the end of this event loop turn. Wakes an idle thread. */

@@ -1,84 +1,127 @@
 /**
- * Lets fetches that wait for the same records share one request to their partition. Idle consumers all wait at the end
- * of the log, so a thousand of them then need as many requests as one. Sharing costs a lookup for each partition, so
- * fetches use it only when the budget for waiting requests is spent.
+ * The requests of this thread that wait at partitions for a change; see docs/internals/fetch.md. Equal ones are sent
+ * once. Idle consumers all wait at the end of the log, so a thousand of them need as many requests as one.
  */
 import type { Fetch, Unwatch } from '../../actors/partition/messages.ts'
 import type { ActorId } from '../../base/ids.ts'
-import type { Message, Reply, RequestBody } from '../../runtime/actor.ts'
+import type { Message, Reply, RequestBody, Undeliverable } from '../../runtime/actor.ts'
 import type { Requester } from './requests-in-flight.ts'
 
-/** The longest time for which a fetch may wait. */
-export const fetchWaitMsMax = 300_000
-/** The most shared requests of a thread. They come on top of the budget. */
-export const sharedWatchesMax = 16_384
+/** Watches may exceed the thread's budget for long polls by this many requests. */
+const overdraftMax = 16_384
+/** The number of a partition's newest watches that can be joined. It bounds the search for an equal one. */
+const joinableMax = 32
+/** The watches of one period expire together at the end of the next, because each expiry scans all open requests. */
+const periodMs = 300_000
 
 export interface Watcher {
-  readonly requester: Requester
-  readonly part: number
-  readonly watch: Watch
-}
-
-interface Watch {
-  readonly key: string
-  readonly actor: ActorId
-  readonly watchers: Set<Watcher>
-  correlation: number
+  /** The watch that it has joined, and its index among the watchers. Only this file changes them. */
+  watch: Watch | undefined
+  watchIndex: number
+  /** Gets the one reply, after which it has no watch. */
+  woken(reply: Reply): void
 }
 
 /** The part of the gateway that this file needs. */
 interface Sender {
   readonly self: ActorId
   readonly now: number
-  call(target: ActorId, request: RequestBody<Fetch>, deadlineMs: number, callback: (reply: Reply) => void): number
+  readonly pollBudget: number
+  readonly tally: { count(target: ActorId): void } | undefined
+  request(from: Requester, part: number, to: ActorId, body: RequestBody<Fetch>, bytes: 0, deadlineMs: number): number
   forget(correlation: number): void
   tell<M extends Message>(target: ActorId, message: NoInfer<M>): void
 }
 
 export class SharedWatches {
   readonly #gateway: Sender
-  readonly #watches = new Map<string, Watch>()
+  /** By actor id, which the runtime bounds and reuses. */
+  readonly #joinable = new Map<ActorId, Watch[]>()
 
   constructor (gateway: Sender) {
     this.#gateway = gateway
   }
 
-  get isFull (): boolean {
-    return this.#watches.size >= sharedWatchesMax
-  }
-
-  /** Like `Gateway.request`. Returns undefined if the response has already been delivered. */
-  join (requester: Requester, part: number, actor: ActorId, fetch: RequestBody<Fetch>): Watcher | undefined {
-    const { offset, beyond, bytesMax, leaderEpoch, lastFetchedEpoch, committedOnly, replicaOk } = fetch
-    // Fetches join a request only for one period, so that its deadline comes after the end of all their waits.
-    const period = Math.floor(this.#gateway.now / fetchWaitMsMax)
-    const key = [actor, period, offset, beyond, bytesMax, leaderEpoch, lastFetchedEpoch, committedOnly, replicaOk]
-      .join()
-    const known = this.#watches.get(key)
-    const watch = known ?? { key, actor, watchers: new Set(), correlation: 0 }
-    const watcher = { requester, part, watch }
-    watch.watchers.add(watcher)
-    if (known === undefined) {
-      this.#watches.set(key, watch)
-      watch.correlation = this.#gateway.call(actor, fetch, 3 * fetchWaitMsMax, reply => this.#respond(watch, reply))
+  /** Returns false if the thread has no room for another request. The watcher may be woken before this returns. */
+  join (watcher: Watcher, actor: ActorId, fetch: RequestBody<Fetch>): boolean {
+    const gateway = this.#gateway
+    let joinable = this.#joinable.get(actor)
+    if (joinable === undefined) this.#joinable.set(actor, joinable = [])
+    for (const watch of joinable) {
+      if (!areEqual(watch.fetch, fetch)) continue
+      gateway.tally?.count(actor)
+      watch.add(watcher)
+      return true
     }
-    return watch.watchers.has(watcher) ? watcher : undefined
+    if (gateway.pollBudget <= -overdraftMax) return false
+    new Watch(gateway, actor, fetch, joinable).send(watcher)
+    return true
+  }
+}
+
+export class Watch implements Requester {
+  readonly fetch: RequestBody<Fetch>
+  readonly #gateway: Sender
+  readonly #actor: ActorId
+  readonly #joinable: Watch[]
+  readonly #watchers: Watcher[] = []
+  #correlation = 0
+
+  constructor (gateway: Sender, actor: ActorId, fetch: RequestBody<Fetch>, joinable: Watch[]) {
+    this.fetch = fetch
+    this.#gateway = gateway
+    this.#actor = actor
+    this.#joinable = joinable
   }
 
+  send (first: Watcher): void {
+    this.add(first)
+    if (this.#joinable.push(this) > joinableMax) this.#joinable.shift()
+    const deadlineMs = 2 * periodMs - this.#gateway.now % periodMs
+    this.#correlation = this.#gateway.request(this, 0, this.#actor, this.fetch, 0, deadlineMs)
+  }
+
+  add (watcher: Watcher): void {
+    watcher.watch = this
+    watcher.watchIndex = this.#watchers.push(watcher) - 1
+  }
+
+  /** Removes a watcher. The request is cancelled when the last one leaves. */
   leave (watcher: Watcher): void {
-    const { key, actor, watchers, correlation } = watcher.watch
-    watchers.delete(watcher)
-    if (watchers.size > 0 || this.#watches.get(key) !== watcher.watch) return
-    this.#watches.delete(key)
-    this.#gateway.forget(correlation)
-    this.#gateway.tell<Unwatch>(actor, { kind: 'unwatch', replyTo: this.#gateway.self, correlation })
+    watcher.watch = undefined
+    const last = this.#watchers.pop()!
+    if (last !== watcher) this.#watchers[last.watchIndex = watcher.watchIndex] = last
+    if (this.#watchers.length > 0) return
+    this.#unlist()
+    this.#gateway.forget(this.#correlation)
+    this.#unwatch()
   }
 
-  #respond (watch: Watch, reply: Reply): void {
-    if (this.#watches.get(watch.key) === watch) this.#watches.delete(watch.key)
-    for (const watcher of watch.watchers) {
-      watch.watchers.delete(watcher)
-      watcher.requester.handleResponse(watcher.part, reply)
+  handleResponse (_part: number, reply: Reply): void {
+    this.#unlist()
+    if (reply.kind === 'undeliverable' && (reply as Undeliverable).reason === 'expired') this.#unwatch()
+    for (let watcher; (watcher = this.#watchers.pop()) !== undefined;) {
+      watcher.watch = undefined
+      watcher.woken(reply)
     }
   }
+
+  #unlist (): void {
+    const index = this.#joinable.indexOf(this)
+    if (index < 0) return
+    for (let i = index + 1; i < this.#joinable.length; i++) this.#joinable[i - 1] = this.#joinable[i]!
+    this.#joinable.pop()
+  }
+
+  #unwatch (): void {
+    const gateway = this.#gateway
+    gateway.tell<Unwatch>(this.#actor, { kind: 'unwatch', replyTo: gateway.self, correlation: this.#correlation })
+  }
+}
+
+function areEqual (a: RequestBody<Fetch>, b: RequestBody<Fetch>): boolean {
+  return a.offset === b.offset && a.beyond === b.beyond && a.bytesMax === b.bytesMax &&
+    a.leaderEpoch === b.leaderEpoch && a.lastFetchedEpoch === b.lastFetchedEpoch &&
+    a.committedOnly === b.committedOnly && a.replicaOk === b.replicaOk &&
+    a.knownStart === b.knownStart && a.knownEnd === b.knownEnd
 }

@@ -1,130 +1,241 @@
 /**
- * An incremental fetch session. It remembers which partitions a client fetches, so that requests and responses list
- * only what has changed. There is one session per connection, so a client that reconnects starts a new one.
+ * A fetch session. It remembers which partitions a client fetches, and which of them are due for a visit, so that
+ * requests, responses and the broker's work cover only what has changed; see docs/internals/fetch.md. There is one
+ * session per connection, so a client that reconnects starts a new one.
  *
  * Source: KIP-227.
  */
+import { noActor } from '../../actors/controller/messages.ts'
 import type { RequestOf } from '../../protocol/api.ts'
 import type { fetch } from '../../protocol/apis/fetch.ts'
+import type { Reply } from '../../runtime/actor.ts'
+import { type MetadataCache, openPartition } from '../gateway/metadata-cache.ts'
+import { FetchPart, type FetchTopic } from './fetch-part.ts'
 
-type Request = RequestOf<typeof fetch>
+type Request = Pick<RequestOf<typeof fetch>, 'topics' | 'forgottenTopics'>
 
 export const sessionPartitionsMax = 100_000
 const epochMax = 2 ** 31 - 1
+/** Java's consumer removes a partition while it has records of it in its buffer, so its offsets are kept briefly. */
+const forgottenMsMax = 1000
+const forgottenMax = 1024
 
-/** A partition that a client fetches, with the topic name or id that the client used. */
-export interface FetchTarget {
-  readonly topic: string
-  readonly topicId: string
-  readonly index: number
-  offset: number
-  bytesMax: number
-  leaderEpoch: number
-  /** The leader epoch of the last record that the client has; -1 if the client does not send it. */
-  lastFetchedEpoch: number
-  /**
-   * The offsets last sent to the client; -1 before the first response. An incremental response omits a partition that
-   * has no records and the same offsets.
-   */
-  sentHighWatermark: number
-  sentLogStartOffset: number
+/** The settings of a fetch on which the replies of all its partitions depend. */
+export interface FetchMode {
+  /** Whether the isolation level is read_committed, which excludes aborted and open transactions. */
+  readonly committedOnly: boolean
+  /** The client's rack; '' if follower reads are disabled or the request names no rack. */
+  readonly rack: string
+  readonly replicaOk: boolean
 }
 
-/** Returns each partition once, in order of first occurrence. If a partition is repeated, its last values count. */
-export const fetchTargets = (topics: Request['topics']): Map<string, FetchTarget> => byKey(listTargets(topics))
-
-/** Lists a sessionless fetch's partitions without duplicates. A lone partition skips the costly duplicate check. */
-export function sessionlessTargets (topics: Request['topics']): FetchTarget[] {
-  const targets = listTargets(topics)
-  return targets.length < 2 ? targets : [...byKey(targets).values()]
-}
-
-function byKey (targets: readonly FetchTarget[]): Map<string, FetchTarget> {
-  const keyed = new Map<string, FetchTarget>()
-  for (const target of targets) keyed.set(keyOf(target.topic, target.topicId, target.index), target)
-  return keyed
-}
-
-function listTargets (topics: Request['topics']): FetchTarget[] {
-  const targets: FetchTarget[] = []
-  for (const { name, topicId, partitions } of topics) {
-    for (const { index, fetchOffset, partitionMaxBytes, currentLeaderEpoch, lastFetchedEpoch } of partitions) {
-      targets.push({
-        topic: name,
-        topicId,
-        index,
-        offset: fetchOffset,
-        bytesMax: partitionMaxBytes,
-        leaderEpoch: currentLeaderEpoch,
-        lastFetchedEpoch,
-        sentHighWatermark: -1,
-        sentLogStartOffset: -1
-      })
-    }
-  }
-  return targets
+export interface SessionFetch {
+  /** Takes the reply to a watch. Returns false if it comes too late for this fetch. */
+  woken(part: FetchPart, reply: Reply): boolean
 }
 
 export interface SavedFetchSession {
   readonly id: number
   readonly epoch: number
-  readonly targets: Map<string, FetchTarget>
+  /** In serving order. */
+  readonly parts: ReadonlyArray<ReturnType<typeof savePart>>
 }
 
 export class FetchSession {
-  readonly id: number
+  /** 0 if the session serves a single fetch. */
+  id = 0
   /** The epoch that the client's next request must have. */
-  epoch = 1
-  /** The partitions in serving order. A partition that has just returned data moves to the end. */
-  readonly #targets: Map<string, FetchTarget>
+  epoch = 0
+  /** The number of partitions that the client fetches. */
+  size = 0
+  /** The partitions that a fetch must visit. All others are watched, or cannot change. */
+  due: FetchPart[] = []
+  readonly #metadata: MetadataCache
+  readonly #topics = new Map<string, FetchTopic>()
+  /** The partitions that the client has just removed, oldest first, each with the time of its offsets. */
+  #forgotten: Map<FetchPart, number> | undefined
+  #revision: object
+  #mode: FetchMode | undefined
+  #fetch: SessionFetch | undefined
+  #rankNext = 0
+  #respondedAt = 0
+  #isClosed = false
 
-  /** @param targets  owned by the session from now on */
-  constructor (id: number, targets: Map<string, FetchTarget>) {
-    this.id = id
-    this.#targets = targets
+  constructor (metadata: MetadataCache) {
+    this.#metadata = metadata
+    this.#revision = metadata.revision
   }
 
-  static restore ({ id, epoch, targets }: SavedFetchSession): FetchSession {
-    const session = new FetchSession(id, targets)
+  static restore ({ id, epoch, parts }: SavedFetchSession, metadata: MetadataCache): FetchSession {
+    const session = new FetchSession(metadata)
+    for (const { name, topicId, index, position } of parts) Object.assign(session.#add(name, topicId, index)!, position)
+    session.id = id
     session.epoch = epoch
     return session
   }
 
   /** Returns the session as plain data, for another thread. */
   save (): SavedFetchSession {
-    return { id: this.id, epoch: this.epoch, targets: this.#targets }
+    return { id: this.id, epoch: this.epoch, parts: this.#parts().filter(isFetched).sort(byRank).map(savePart) }
   }
 
-  /** Applies an incremental request. */
-  update ({ topics, forgottenTopics }: Request): void {
-    for (const [key, target] of fetchTargets(topics)) {
-      const known = this.#targets.get(key)
-      if (known === undefined) {
-        if (this.#targets.size < sessionPartitionsMax) this.#targets.set(key, target)
-      } else {
-        known.offset = target.offset
-        known.bytesMax = target.bytesMax
-        known.leaderEpoch = target.leaderEpoch
-        known.lastFetchedEpoch = target.lastFetchedEpoch
+  /** Whether further fetches may follow, so that watches are worth keeping. */
+  get isLasting (): boolean {
+    return this.id !== 0 && !this.#isClosed
+  }
+
+  get isFetching (): boolean {
+    return this.#fetch !== undefined
+  }
+
+  topics (): FetchTopic[] {
+    return [...this.#topics.values()].filter(({ parts }) => parts.values().some(isFetched))
+  }
+
+  /** Applies a request. If it repeats a partition, the first occurrence gives the order, and the last the values. */
+  update ({ topics, forgottenTopics }: Request, now: number): void {
+    this.#dropForgotten(now)
+    for (const { name, topicId, partitions } of topics) {
+      for (const { index, fetchOffset, partitionMaxBytes, currentLeaderEpoch, lastFetchedEpoch } of partitions) {
+        const part = this.#add(name, topicId, index)
+        if (part === undefined) continue
+        part.offset = fetchOffset
+        part.bytesMax = partitionMaxBytes
+        part.leaderEpoch = currentLeaderEpoch
+        part.lastFetchedEpoch = lastFetchedEpoch
       }
     }
-    for (const { name, topicId, partitions } of forgottenTopics) {
-      for (const index of partitions) this.#targets.delete(keyOf(name, topicId, index))
-    }
+    if (this.epoch > 0 && forgottenTopics.length > 0) this.#forget(forgottenTopics)
     this.epoch = this.epoch === epochMax ? 1 : this.epoch + 1
   }
 
-  targets (): FetchTarget[] {
-    return [...this.#targets.values()]
+  /** Makes `fetch` the one fetch in flight, until {@link end}. */
+  begin (fetch: SessionFetch, mode: FetchMode): void {
+    const { committedOnly, rack, replicaOk } = this.#mode ?? mode
+    if (committedOnly !== mode.committedOnly || rack !== mode.rack || replicaOk !== mode.replicaOk) {
+      for (const part of this.#parts()) this.#invalidate(part)
+    }
+    if (this.#revision !== this.#metadata.revision) this.#followMetadata(mode)
+    this.#mode = mode
+    this.#fetch = fetch
+  }
+
+  woken (part: FetchPart, reply: Reply): void {
+    this.markDue(part)
+    if (this.#fetch?.woken(part, reply) !== true) part.mustAsk = true
+  }
+
+  markDue (part: FetchPart): void {
+    if (part.isDue) return
+    part.isDue = true
+    this.due.push(part)
+  }
+
+  /** Returns the due partitions in serving order. The caller must watch each, or mark it as due again. */
+  takeDue (): FetchPart[] {
+    const { due } = this
+    this.due = []
+    for (const part of due) part.isDue = false
+    return this.id === 0 || due.length < 2 ? due : due.sort(byRank)
   }
 
   /** Moves a partition that returned data to the end, so that a busy partition does not starve the others. */
-  rotate (target: FetchTarget): void {
-    const key = keyOf(target.topic, target.topicId, target.index)
-    if (this.#targets.size > 1 && this.#targets.delete(key)) this.#targets.set(key, target)
+  rotate (part: FetchPart): void {
+    part.rank = this.#rankNext++
+  }
+
+  end (now: number): void {
+    this.#fetch = undefined
+    this.#respondedAt = now
+    if (this.#isClosed) this.close()
+  }
+
+  /** Ends all watches, as soon as no fetch waits for them. */
+  close (): void {
+    this.#isClosed = true
+    if (this.#fetch !== undefined) return
+    for (const part of this.#parts()) part.unwatch()
+  }
+
+  #parts (): FetchPart[] {
+    return [...this.#topics.values()].flatMap(({ parts }) => [...parts.values()])
+  }
+
+  /** Finds or adds a partition, and makes it due. Returns undefined if the session is full. */
+  #add (name: string, topicId: string, index: number): FetchPart | undefined {
+    let topic = this.#topics.get(name || topicId)
+    let part = topic?.parts.get(index)
+    if (part === undefined || !isFetched(part)) {
+      if (this.id !== 0 && this.size >= sessionPartitionsMax) return undefined
+      if (topic === undefined) {
+        topic = { name, topicId, image: this.#metadata.find(name, topicId), parts: new Map() }
+        this.#topics.set(name || topicId, topic)
+      }
+      if (part === undefined) topic.parts.set(index, part = new FetchPart(this, topic, index))
+      else this.#forgotten!.delete(part)
+      this.size++
+      this.rotate(part)
+    }
+    part.unwatch()
+    this.markDue(part)
+    return part
+  }
+
+  #forget (topics: Request['forgottenTopics']): void {
+    this.#forgotten ??= new Map()
+    for (const { name, topicId, partitions } of topics) {
+      for (const index of partitions) {
+        const part = this.#topics.get(name || topicId)?.parts.get(index)
+        if (part === undefined || !isFetched(part)) continue
+        part.unwatch()
+        part.rank = part.sentHighWatermark = -1
+        part.isDue = false
+        this.size--
+        this.#forgotten.set(part, this.#respondedAt)
+      }
+    }
+    this.due = this.due.filter(isFetched)
+  }
+
+  #dropForgotten (now: number): void {
+    if (this.#forgotten === undefined) return
+    for (const [part, knownAt] of this.#forgotten) {
+      if (now - knownAt < forgottenMsMax && this.#forgotten.size <= forgottenMax) return
+      const { name, topicId, parts } = part.topic
+      this.#forgotten.delete(part)
+      parts.delete(part.index)
+      if (parts.size === 0) this.#topics.delete(name || topicId)
+    }
+  }
+
+  #followMetadata ({ rack }: FetchMode): void {
+    this.#revision = this.#metadata.revision
+    for (const topic of this.#topics.values()) {
+      const before = topic.image
+      const image = topic.image = this.#metadata.find(topic.name, topic.topicId)
+      if (image === before) continue
+      for (const part of topic.parts.values()) {
+        const partition = openPartition(image, part.index)
+        const mayRedirect = rack !== '' && partition !== openPartition(before, part.index)
+        const isReplaced = image?.id !== before?.id || (partition?.actor ?? noActor) !== part.actor
+        if (isReplaced || mayRedirect) this.#invalidate(part)
+      }
+    }
+  }
+
+  #invalidate (part: FetchPart): void {
+    part.unwatch()
+    part.mustAsk = true
+    part.directory = undefined
+    if (isFetched(part)) this.markDue(part)
   }
 }
 
-function keyOf (topic: string, topicId: string, index: number): string {
-  return `${topic === '' ? topicId : topic}/${index}`
+const isFetched = (part: FetchPart): boolean => part.rank >= 0
+const byRank = (a: FetchPart, b: FetchPart): number => a.rank - b.rank
+
+function savePart (part: FetchPart): { name: string, topicId: string, index: number, position: Partial<FetchPart> } {
+  const { topic, index, offset, bytesMax, leaderEpoch, lastFetchedEpoch, sentHighWatermark, sentLogStartOffset } = part
+  const position = { offset, bytesMax, leaderEpoch, lastFetchedEpoch, sentHighWatermark, sentLogStartOffset }
+  return { name: topic.name, topicId: topic.topicId, index, position }
 }

@@ -166,6 +166,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
 
   handleClosed (): void {
     this.#host.handleClosed(this)
+    this.endFetchSession()
     this.throttle?.close()
     this.login?.closed()
     // Free the resources of finished requests and cancel the others. Responses that complete later are dropped.
@@ -194,9 +195,17 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
     return false
   }
 
-  /** Takes a fetch slot until {@link fetchEnded}. Returns false if none is free; the connection is resumed later. */
-  beginFetch (): boolean {
-    if (this.#fetches === fetchesMax) {
+  endFetchSession (): void {
+    this.fetchSession?.close()
+    this.fetchSession = undefined
+  }
+
+  /**
+   * Takes a fetch slot until {@link fetchEnded}. Returns false if none is free, or if an incremental fetch must wait
+   * for the previous one; the connection is resumed later.
+   */
+  beginFetch (isIncremental = false): boolean {
+    if (this.#fetches === fetchesMax || (isIncremental && this.fetchSession?.isFetching === true)) {
       this.#stalled = true
       return false
     }

@@ -15,6 +15,8 @@ function through (message: object): unknown {
 
 const fetch = {
   kind: 'fetch',
+  knownStart: 7,
+  knownEnd: 2 ** 41,
   replyTo: 7,
   correlation: 0x7ffffffe,
   offset: 2 ** 40,

@@ -44,7 +44,18 @@ t.test('appends are answered in their order, up to the high watermark, each once
 })
 
 t.test('fetches wait for the high watermark to pass what they know, within a bound', t => {
-  const waiters = new FetchWaiters(2)
+  let end = 10
+  const woken: number[] = []
+  const waiters = new FetchWaiters({
+    hasNews: ({ beyond }) => end > beyond,
+    takeChange: () => true,
+    respondToFetch: ({ correlation }) => woken.push(correlation)
+  }, 2)
+  const wokenAt = (offset: number): number[] => {
+    end = offset
+    waiters.wake(undefined as never)
+    return woken.splice(0)
+  }
   const fetch = (correlation: number, beyond: number): Fetch => ({
     kind: 'fetch',
     replyTo: 1 as ActorId,
@@ -56,14 +67,13 @@ t.test('fetches wait for the high watermark to pass what they know, within a bou
   })
   t.ok(waiters.add(fetch(1, 10)))
   t.ok(waiters.add(fetch(2, 20)))
-  t.notOk(waiters.add(fetch(3, 5)), 'no room')
-  t.same(waiters.take(10).map(f => f.correlation), [])
-  t.same(waiters.take(11).map(f => f.correlation), [1])
+  t.notOk(waiters.add(fetch(3, 15)), 'no room')
+  t.same(wokenAt(10), [])
+  t.same(wokenAt(11), [1])
+  t.notOk(waiters.add(fetch(4, 10)), 'it has something to read')
+  t.ok(waiters.add(fetch(5, 11)))
   waiters.remove(1, 99)
   waiters.remove(1, 2)
-  t.equal(waiters.count, 0)
-  waiters.add(fetch(4, 0))
-  t.same(waiters.takeAll().map(f => f.correlation), [4])
-  t.equal(waiters.count, 0)
+  t.same(wokenAt(30), [5])
   t.end()
 })

@@ -1,28 +1,28 @@
-/** Holds the fetches that found nothing to read, until visible records are committed. */
+/** Holds fetches for as long as a reply would tell their senders nothing new; see docs/internals/fetch.md. */
+import type { Outbox } from '../../../runtime/actor.ts'
 import type { Fetch } from '../messages.ts'
+import type { Reads } from './reads.ts'
 
-const none: readonly Fetch[] = []
+type Source = Pick<Reads, 'hasNews' | 'takeChange' | 'respondToFetch'>
 
 export class FetchWaiters {
-  #waiters: Fetch[] = []
+  readonly #waiters: Fetch[] = []
+  readonly #reads: Source
   readonly #max: number
-  /** No waiting fetch can be served until the end of the consumer-visible records rises above this offset. */
-  #takenTo = -1
+  /** Whether a fetch was added since the last check, in a state that the check may never have seen. */
+  #hasNew = false
 
   /** @param max  the maximum number of waiting fetches; further ones get an immediate reply */
-  constructor (max: number) {
+  constructor (reads: Source, max: number) {
+    this.#reads = reads
     this.#max = max
   }
 
-  get count (): number {
-    return this.#waiters.length
-  }
-
-  /** Adds a waiting fetch. Returns false if too many are waiting already. */
+  /** Returns false if the fetch needs a reply now, because there is news for it or too many are waiting. */
   add (fetch: Fetch): boolean {
-    if (this.#waiters.length >= this.#max) return false
+    if (this.#waiters.length >= this.#max || this.#reads.hasNews(fetch)) return false
     this.#waiters.push(fetch)
-    this.#takenTo = Math.min(this.#takenTo, fetch.beyond)
+    this.#hasNew = true
     return true
   }
 
@@ -31,20 +31,16 @@ export class FetchWaiters {
     if (i >= 0) this.#waiters.splice(i, 1)
   }
 
-  /** Removes and returns the fetches that have something to read below `visibleEnd`. */
-  take (visibleEnd: number): readonly Fetch[] {
-    if (visibleEnd === this.#takenTo) return none
-    this.#takenTo = visibleEnd
+  /** Replies to the fetches for which there is news. */
+  wake (out: Outbox): void {
     const waiters = this.#waiters
-    if (waiters.length === 0) return none
-    this.#waiters = waiters.filter(waiter => waiter.beyond >= visibleEnd)
-    if (this.#waiters.length === 0) return waiters
-    return waiters.filter(waiter => waiter.beyond < visibleEnd)
-  }
-
-  takeAll (): readonly Fetch[] {
-    const waiters = this.#waiters
-    this.#waiters = []
-    return waiters
+    if (waiters.length === 0 || !(this.#reads.takeChange() || this.#hasNew)) return
+    this.#hasNew = false
+    let kept = 0
+    for (const fetch of waiters) {
+      if (this.#reads.hasNews(fetch)) this.#reads.respondToFetch(fetch, out)
+      else waiters[kept++] = fetch
+    }
+    while (waiters.length > kept) waiters.pop()
   }
 }

@@ -2,44 +2,34 @@
  * Handles fetches and requests for offsets. A reply may have to wait until there is something to read, or until this
  * replica has confirmed that it still leads.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ConfirmedRejections } from '../writing/confirmed-rejections.ts'
 import { FetchWaiters } from './fetch-waiters.ts'
 import type { EpochEnd, Fetch, ListOffset, Unwatch } from '../messages.ts'
 import type { Reads } from './reads.ts'
 
-/** The maximum number of fetches that wait at one partition, per isolation level. */
-const fetchWaitersMax = 10_000
+/** The maximum number of fetches that wait at one partition. */
+const fetchWaitersMax = 20_000
 /** The maximum number of searches by time that wait at one partition. Further ones are told to retry. */
 const searchesMax = 1000
 
 export class Fetches {
   readonly #reads: Reads
   readonly #rejections: ConfirmedRejections
-  readonly #watching = new FetchWaiters(fetchWaitersMax)
-  /** The read-committed fetches. Writes of an open transaction do not wake them. */
-  readonly #watchingStable = new FetchWaiters(fetchWaitersMax)
+  readonly #watching: FetchWaiters
   /** Searches by time, each of which waits until the log's files reach its `end`. */
   readonly #searches: Array<{ readonly request: ListOffset, readonly end: number }> = []
 
   constructor (reads: Reads, rejections: ConfirmedRejections) {
     this.#reads = reads
     this.#rejections = rejections
+    this.#watching = new FetchWaiters(reads, fetchWaitersMax)
   }
 
   receive (fetch: Fetch, out: Outbox): void {
-    if (fetch.beyond >= 0 && this.#maybeWatch(fetch)) return
+    if (fetch.beyond >= 0 && this.#watching.add(fetch)) return
     if (this.#reads.isBeyond(fetch)) this.#rejections.reject(fetch, out)
     else this.#reads.respondToFetch(fetch, out)
-  }
-
-  /** Returns true if the fetch now waits for records. */
-  #maybeWatch (fetch: Fetch): boolean {
-    const committedOnly = fetch.committedOnly === true
-    const end = committedOnly ? this.#reads.visibleLastStableOffset : this.#reads.visibleEnd
-    const watching = committedOnly ? this.#watchingStable : this.#watching
-    return end <= fetch.beyond && this.#reads.fetchProblem(fetch) === ErrorCode.NONE && watching.add(fetch)
   }
 
   epochEnd (request: EpochEnd, out: Outbox): void {
@@ -61,27 +51,20 @@ export class Fetches {
 
   unwatch ({ replyTo, correlation }: Unwatch): void {
     this.#watching.remove(replyTo, correlation)
-    this.#watchingStable.remove(replyTo, correlation)
     this.#rejections.remove(replyTo, correlation)
   }
 
-  /** Wakes waiting requests after the high watermark or the durable end offset may have moved. */
+  /** Wakes waiting requests after the log's start or readable end, or the replica's role or leader, may have changed. */
   advanced (out: Outbox): void {
     while (this.#searches.length > 0 && this.#searches[0]!.end <= this.#reads.readableEnd) {
       this.#reads.listOffset(this.#searches.shift()!.request, out)
     }
-    if (this.#watching.count + this.#watchingStable.count === 0) return
-    for (const fetch of this.#watching.take(this.#reads.visibleEnd)) this.#reads.respondToFetch(fetch, out)
-    for (const fetch of this.#watchingStable.take(this.#reads.visibleLastStableOffset)) {
-      this.#reads.respondToFetch(fetch, out)
-    }
+    this.#watching.wake(out)
   }
 
   deposed (out: Outbox): void {
     for (const { request } of this.#searches.splice(0)) this.#reads.listOffset(request, out, true)
-    for (const fetch of [...this.#watching.takeAll(), ...this.#watchingStable.takeAll()]) {
-      this.#reads.respondToFetch(fetch, out)
-    }
+    this.#watching.wake(out)
   }
 
   /** Answers a request that waited for a leadership check. `confirmed` says whether this replica still leads. */

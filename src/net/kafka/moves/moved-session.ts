@@ -57,7 +57,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
 }
 
 /** Applies the saved state to a session that has moved here. The caller restores `login` and `itinerary`. */
-export function restoreSession (session: Session, moved: MovedSession, { security, quotas }: Gateway): void {
+export function restoreSession (session: Session, moved: MovedSession, { security, quotas, metadata }: Gateway): void {
   const { caller, fetchSession } = moved
   session.caller = caller
   session.throttle = quotas?.reopen(caller, moved.throttleMs, () => session.connection.resume())
@@ -72,6 +72,6 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.redirectedFetches = new RedirectedFetches(moved.redirects)
   // If ACLs may have changed during the move, drop the fetch session, so that its partitions are authorized anew.
   if (fetchSession !== undefined && moved.securityVersion === security?.tables.version) {
-    session.fetchSession = FetchSession.restore(fetchSession)
+    session.fetchSession = FetchSession.restore(fetchSession, metadata)
   }
 }

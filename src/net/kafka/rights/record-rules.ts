@@ -47,13 +47,13 @@ const closesIfUnacknowledged: Rule<'produce'> = next => (exchange, request, cont
 const guardsSession: Rule<'fetch'> = next => {
   const checked = eachTopic<'fetch'>(reads, notFetched)((exchange, request, context) => {
     if (!exchange.isDenied) return next(exchange, request, context)
-    exchange.session.fetchSession = undefined
+    exchange.session.endFetchSession()
     return next(exchange, request.sessionEpoch === 0 ? { ...request, sessionEpoch: -1 } : request, context)
   })
   return (exchange, request, context) => {
     const isTaken = checked(exchange, request, context)
     // If all partitions are denied, the callback above never runs, so the fetch session must be dropped here too.
-    if (exchange.isDenied) exchange.session.fetchSession = undefined
+    if (exchange.isDenied) exchange.session.endFetchSession()
     return isTaken
   }
 }

@@ -31,13 +31,13 @@ export function reviewSessions (sessions: Iterable<Session>, context: RequestCon
     if (rightsOf(context).isSuperUser(session.caller)) continue
     // A fetch session lets a client omit partitions that it has named before. Dropping the session makes the client
     // name them all again, so that they are checked against the new ACLs.
-    if (!mayKeepFetchSession(session, context)) session.fetchSession = undefined
+    if (!mayKeepFetchSession(session, context)) session.endFetchSession()
     for (const exchange of session.exchanges()) review(exchange, context)
   }
 }
 
 function mayKeepFetchSession ({ fetchSession, caller }: Session, context: RequestContext): boolean {
-  const names = new Set(fetchSession?.targets().map(one => one.topic || context.metadata.byId(one.topicId)?.name))
+  const names = new Set(fetchSession?.topics().map(one => one.name || context.metadata.byId(one.topicId)?.name))
   return names.values().every(name =>
     name !== undefined && rightsOf(context).allows(caller, 'fetch', Operation.Read, ResourceType.Topic, name)
   )

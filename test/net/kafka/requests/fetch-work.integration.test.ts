@@ -148,7 +148,9 @@ t.test('what comes while a fetch waits costs no look at all its partitions', asy
     }
   })
   const client = await kit.connect(t)
-  fetchFrom(client, Array.from({ length: count }, (_, partition) => ({ topic, partition })), forLong).catch(() => {})
+  // The partitions share a few actors, so their offsets must differ for each to get a watch of its own.
+  const targets = Array.from({ length: count }, (_, partition) => ({ topic, partition, offset: partition }))
+  fetchFrom(client, targets, forLong).catch(() => {})
   await until(() => watched === count)
   kit.system.tell(partitionId, { kind: 'moved' } as AnyMessage)
   await until(() => watched === count * 2)

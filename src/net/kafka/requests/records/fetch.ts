@@ -1,6 +1,6 @@
 /**
- * Fetch: asks each partition where its bytes are (the plan), waits until there are enough, reads them on this thread,
- * and responds.
+ * Fetch: asks the session's due partitions where their bytes are (the plan), waits until there are enough, reads them
+ * on this thread, and responds. See docs/internals/fetch.md.
  *
  * ```
  *  plan ----> enough, or nothing to wait for ----> read ----> respond
@@ -13,37 +13,33 @@
  * even after its wait is over, because a client advances its offset only by the batches that it receives.
  */
 import { noActor, noNode } from '../../../../actors/controller/messages.ts'
-import type { Fetch, Fetched, Unwatch } from '../../../../actors/partition/messages.ts'
+import type { Fetch, Fetched } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
 import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
-import type { ActorId, NodeId, TopicId } from '../../../../base/ids.ts'
+import type { NodeId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { fetch } from '../../../../protocol/apis/fetch.ts'
-import type { Reply, TimerId, Undeliverable } from '../../../../runtime/actor.ts'
+import type { Reply, RequestBody, TimerId, Undeliverable } from '../../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../../gateway/metadata-cache.ts'
-import type { FileRange } from '../../../file-socket.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
-import {
-  FetchSession,
-  fetchTargets,
-  sessionlessTargets,
-  sessionPartitionsMax,
-  type FetchTarget
-} from '../../fetch-session.ts'
+import type { FetchPart } from '../../fetch-part.ts'
+import { type FetchMode, FetchSession, type SessionFetch, sessionPartitionsMax } from '../../fetch-session.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
-import { fetchWaitMsMax, type Watcher } from '../../../gateway/shared-watches.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
-import type { FetchReader, ReadLease } from '../../fetch-reader.ts'
+import type { FetchReader } from '../../fetch-reader.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { preferredReplica } from './read-replica.ts'
 
 type Request = RequestOf<typeof fetch>
 type Response = ResponseOf<typeof fetch>
 type PartitionResponse = Response['topics'][number]['partitions'][number]
+type Lease = NonNullable<FetchPart['lease']>
 
+/** The longest time for which a fetch may wait. */
+const fetchWaitMsMax = 300_000
 /** The maximum response size, whatever the client requests. It limits the read memory that one response holds. */
 const responseBytesMax = 8 * 1024 * 1024
 /** The delay before a partition that is moving to another thread, or replacing a file, is asked again. */
@@ -55,59 +51,18 @@ const skipMsMax = 5000
 /** A shorter `skipMsMax` for a fetch that already has records from another partition, so as not to delay them. */
 const skipBesideRecordsMsMax = 50
 
-interface Part {
-  readonly target: FetchTarget
-  /** The partition's actor, or {@link noActor} if the partition is unknown, not on this broker, or internal. */
-  readonly actor: ActorId
-  readonly topicId: TopicId | undefined
-  errorCode: number
-  highWatermark: number
-  lastStableOffset: number
-  logStartOffset: number
-  plan: Fetched['plan']
-  diverging: NonNullable<Fetched['diverging']> | null
-  /** The replica that the client should read from instead, or {@link noNode} to stay here. */
-  readReplica: NodeId
-  /** What this partition currently adds to the request's totals `#updatedParts` and (below) `#plannedBytes`. */
-  hasUpdate: boolean
-  plannedBytes: number
-  lease: ReadLease<Uint8Array | FileRange> | undefined
-  /** Whether a request to the partition is in flight. */
-  waiting: boolean
-  /** The correlation id of the request in flight to the partition, which is needed to cancel it. */
-  correlation: number
-  /** Set instead if other fetches share that request. */
-  watcher: Watcher | undefined
-  /** The partition holds back its reply until it has records for this client beyond this offset. */
-  beyond: number
-  /** How far this fetch has skipped over batches that the client must not see. The next read starts there. */
-  passed: Fetch['passed']
-  /** A transaction abort record that is sent if no records follow skipped batches, to move the client past them. */
-  marker: Part['lease']
-}
-
 const noBytes = new Uint8Array(0)
 const none: readonly never[] = []
 
 export function handleFetch (exchange: Exchange, request: Request, context: RequestContext): boolean {
   const { session } = exchange
   const { sessionId, sessionEpoch } = request
-  if (!session.beginFetch()) return false
-  let fetchSession: FetchSession | undefined
-  let incremental = false
-  if (sessionEpoch === -1) {
-    if (sessionId !== 0) session.fetchSession = undefined
-  } else if (sessionEpoch === 0) {
-    const targets = fetchTargets(request.topics)
-    session.fetchSession = targets.size <= sessionPartitionsMax
-      ? new FetchSession(context.nextFetchSessionId(), targets)
-      : undefined
-    fetchSession = session.fetchSession
-  } else {
-    fetchSession = session.fetchSession
-    const errorCode = fetchSession === undefined || fetchSession.id !== sessionId
+  const incremental = sessionEpoch !== -1 && sessionEpoch !== 0
+  if (!session.beginFetch(incremental)) return false
+  if (incremental) {
+    const errorCode = session.fetchSession?.id !== sessionId
       ? ErrorCode.FETCH_SESSION_ID_NOT_FOUND
-      : fetchSession.epoch !== sessionEpoch
+      : session.fetchSession.epoch !== sessionEpoch
       ? ErrorCode.INVALID_FETCH_SESSION_EPOCH
       : ErrorCode.NONE
     if (errorCode !== ErrorCode.NONE) {
@@ -115,47 +70,53 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
       exchange.respond({ errorCode, sessionId: 0, topics: [] } satisfies Response)
       return true
     }
-    fetchSession!.update(request)
-    incremental = true
+  } else if (sessionEpoch === 0 || sessionId !== 0) session.endFetchSession()
+  const fetchSession = incremental ? session.fetchSession! : new FetchSession(context.metadata)
+  fetchSession.update(request, exchange.startedAt)
+  if (sessionEpoch === 0 && fetchSession.size <= sessionPartitionsMax) {
+    fetchSession.id = context.nextFetchSessionId()
+    session.fetchSession = fetchSession
   }
-  const targets = fetchSession?.targets() ?? sessionlessTargets(request.topics)
-  new FetchRequest(exchange, request, context, targets, fetchSession, incremental).plan()
+  new FetchRequest(exchange, request, context, fetchSession, incremental).plan()
   return true
 }
 
-class FetchRequest implements Requester, TimeWaiter, Work {
+function modeOf ({ isolationLevel, rackId }: Request, { options, metadata }: RequestContext): FetchMode {
+  const rack = options.enableFollowerRead === true ? rackId : ''
+  // A follower whose disk or link has failed would look to the client like a partition without new messages.
+  const replicaOk = rack !== '' && !metadata.isInDoubt && !metadata.broker(metadata.cluster.self)?.unfit
+  return { committedOnly: isolationLevel === 1, rack, replicaOk }
+}
+
+class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   readonly #exchange: Exchange
   readonly #context: RequestContext
-  readonly #session: FetchSession | undefined
+  readonly #session: FetchSession
   readonly #incremental: boolean
+  readonly #mode: FetchMode
   readonly #bytesMin: number
   readonly #bytesMax: number
   #waitMs: number
-  /** Whether the isolation level is read_committed, which excludes aborted and open transactions. */
-  readonly #committedOnly: boolean
-  /** The client's rack; '' if follower reads are disabled or the request names no rack. */
-  readonly #rack: string
-  readonly #parts: Part[]
+  /** The session's due partitions. Until the read begins, the session adds those whose watches end. */
+  #parts: FetchPart[]
+  /** The memory and files that the response refers to. */
+  readonly #leases: Lease[] = []
   /** The number of pending partition replies or file reads, plus 1 until all are started, so it cannot hit 0 early. */
   #open = 1
-  #phase: 'plan' | 'watch' | 'read' = 'plan'
+  /** In the phase `gather`, the wait is over, and the fetch takes what else arrives in this event loop turn. */
+  #phase: 'plan' | 'watch' | 'gather' | 'read' = 'plan'
   #timer: TimerId | undefined
-  /**
-   * The indexes in `#parts` of the partitions that moved to another thread while this fetch waited for their records.
-   */
-  #moved: number[] = []
-  /**
-   * Running totals, so that the check after each reply is cheap. `#updatedParts` counts the partitions with something
-   * to report at once: an error, a diverged log or a redirect. `#plannedBytes` sums the bytes available in the rest.
-   */
-  #updatedParts = 0
+  #willWatchAgain = false
+  /** Whether a partition has a result that must be reported at once. */
+  #isUrgent = false
+  /** The bytes that are available in all partitions. It is a running total, so that each reply is cheap. */
   #plannedBytes = 0
   /** The number of bytes copied so far from the partitions' in-memory records. */
   #copiedBytes = 0
   /** The bytes of the response's size limit that are not assigned to a partition yet. */
   #bytesLeft = 0
   /** The first partition with data. It gets at least one batch, however large. */
-  #first: Part | undefined
+  #first: FetchPart | undefined
   #hasRecords = false
   /** The time at which this fetch began to skip batches or retry reads, which it may do only for a limited time. */
   #skippingSince: number | undefined
@@ -164,8 +125,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     exchange: Exchange,
     request: Request,
     context: RequestContext,
-    targets: readonly FetchTarget[],
-    session: FetchSession | undefined,
+    session: FetchSession,
     incremental: boolean
   ) {
     this.#exchange = exchange
@@ -176,127 +136,133 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#bytesMin = request.minBytes
     this.#bytesMax = Math.min(Math.max(0, request.maxBytes), responseBytesMax)
     this.#waitMs = Math.min(Math.max(0, request.maxWaitMs), fetchWaitMsMax)
-    this.#committedOnly = request.isolationLevel === 1
-    this.#rack = context.options.enableFollowerRead === true ? request.rackId : ''
-    this.#parts = targets.map(target => this.#part(target))
-    for (const part of this.#parts) this.#count(part)
-  }
-
-  #part (target: FetchTarget): Part {
-    const image = this.#context.metadata.find(target.topic, target.topicId)
-    const partition = openPartition(image, target.index)
-    const { session } = this.#exchange
-    const isInternal = partition === undefined && seemsEmpty(image, target.index)
-    if (isInternal) this.#context.noteInternalFetch(session, image!.name)
-    // An internal topic looks empty to clients whose subscription pattern may match it by accident, because an error
-    // would stop them. The Java client does get the error, since its patterns skip internal topics by default.
-    const isEmpty = isInternal && !session.isJava
-    let errorCode: ErrorCode = ErrorCode.NONE
-    if (isEmpty) errorCode = target.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
-    else if (partition === undefined) errorCode = noPartition(image, target.topic === '')
-    else if (partition.actor === noActor || session.thread?.isHere(partition.actor) === false) {
-      errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
-    }
-    return {
-      target,
-      actor: partition?.actor ?? noActor,
-      topicId: image?.id,
-      errorCode,
-      highWatermark: isEmpty ? 0 : -1,
-      lastStableOffset: isEmpty ? 0 : -1,
-      logStartOffset: isEmpty ? 0 : -1,
-      plan: null,
-      diverging: null,
-      readReplica: noNode,
-      hasUpdate: false,
-      plannedBytes: 0,
-      lease: undefined,
-      waiting: false,
-      correlation: 0,
-      watcher: undefined,
-      beyond: -1,
-      passed: undefined,
-      marker: undefined
-    }
+    this.#mode = modeOf(request, context)
+    this.#parts = session.due
   }
 
   plan (): void {
-    for (let i = 0; i < this.#parts.length; i++) {
-      if (this.#parts[i]!.errorCode === ErrorCode.NONE) this.#ask(i, -1, planDeadlineMs)
+    this.#session.begin(this, this.#mode)
+    const mayWait = this.#waitMs > 0 && this.#bytesMin > 0
+    for (let i = 0, count = this.#parts.length; i < count; i++) {
+      const part = this.#parts[i]!
+      if (!this.#locate(part)) this.#count(part)
+      else if (!(mayWait && this.#isAtEnd(part) && this.#watch(part))) this.#ask(i)
     }
     this.#planned()
   }
 
-  #ask (i: number, beyond: number, deadlineMs: number, isShared = false): void {
-    const part = this.#parts[i]!
-    if (part.actor === noActor) return
-    this.#open++
-    part.waiting = true
-    part.beyond = beyond
-    const bytesMax = Math.min(Math.max(0, part.target.bytesMax), this.#bytesMax)
-    const { offset, leaderEpoch, lastFetchedEpoch } = part.target
-    // A follower whose disk or link has failed would look to the client like a partition without new messages.
-    const { gateway, metadata } = this.#context
-    const replicaOk = this.#rack !== '' && !metadata.isInDoubt && !metadata.broker(metadata.cluster.self)?.unfit
-    const request = {
+  /** Finds the partition's actor. Returns false if there is none to ask, and sets the result instead. */
+  #locate (part: FetchPart): boolean {
+    const { image, name } = part.topic
+    const partition = openPartition(image, part.index)
+    const { session } = this.#exchange
+    part.actor = partition?.actor ?? noActor
+    if (part.actor !== noActor && session.thread?.isHere(part.actor) !== false) return true
+    const isInternal = partition === undefined && seemsEmpty(image, part.index)
+    if (isInternal) this.#context.noteInternalFetch(session, image!.name)
+    // An internal topic looks empty to clients whose subscription pattern may match it by accident, because an error
+    // would stop them. The Java client does get the error, since its patterns skip internal topics by default.
+    const isEmpty = isInternal && !session.isJava
+    if (isEmpty) part.errorCode = part.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
+    else part.errorCode = partition === undefined ? noPartition(image, name === '') : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    part.highWatermark = part.lastStableOffset = part.logStartOffset = isEmpty ? 0 : -1
+    part.mustAsk = !isEmpty
+    return false
+  }
+
+  /** Returns the exclusive end of the offsets that the client may read from this partition. */
+  #readableEnd ({ highWatermark, lastStableOffset }: FetchPart): number {
+    return this.#mode.committedOnly ? lastStableOffset : highWatermark
+  }
+
+  /** Whether the client has read all that the partition is known to have, so that a watch can replace asking. */
+  #isAtEnd (part: FetchPart): boolean {
+    return !part.mustAsk && part.offset >= this.#readableEnd(part) && part.offset <= part.highWatermark
+  }
+
+  #requestFor (part: FetchPart, beyond: number): RequestBody<Fetch> {
+    const { isLasting } = this.#session
+    part.askedBytesMax = Math.min(Math.max(0, part.bytesMax), this.#bytesMax)
+    return {
       kind: 'fetch',
-      offset,
-      bytesMax,
-      leaderEpoch,
+      offset: part.offset,
+      bytesMax: part.askedBytesMax,
       beyond,
-      replicaOk,
-      lastFetchedEpoch,
-      committedOnly: this.#committedOnly,
+      knownStart: isLasting ? part.logStartOffset : -1,
+      knownEnd: isLasting ? part.highWatermark : -1,
+      leaderEpoch: part.leaderEpoch,
+      lastFetchedEpoch: part.lastFetchedEpoch,
+      replicaOk: this.#mode.replicaOk,
+      committedOnly: this.#mode.committedOnly,
       passed: part.passed
-    } as const
-    // `handleResponse` may run before this call returns, so the state that it needs is set above.
-    if (!isShared) part.correlation = gateway.request(this, i, part.actor, request, 0, deadlineMs)
-    else part.watcher = gateway.sharedWatches.join(this, i, part.actor, request) ?? part.watcher
+    }
+  }
+
+  /** Asks a partition for an immediate reply, which may arrive before this returns. */
+  #ask (i: number): void {
+    const part = this.#parts[i]!
+    this.#open++
+    this.#context.gateway.request(this, i, part.actor, this.#requestFor(part, -1), 0, planDeadlineMs)
   }
 
   handleResponse (i: number, reply: Reply): void {
-    const part = this.#parts[i]!
-    part.waiting = false
-    part.watcher = undefined
+    this.#take(this.#parts[i]!, reply)
+    if (this.#phase === 'read') this.#readOn(i)
+    else this.#planned()
+  }
+
+  /** Makes sure that the session learns of the partition's next change. Returns false if there is no room for that. */
+  #watch (part: FetchPart): boolean {
+    return part.watch !== undefined || part.actor === noActor ||
+      this.#context.gateway.sharedWatches.join(part, part.actor, this.#requestFor(part, this.#readableEnd(part)))
+  }
+
+  woken (part: FetchPart, reply: Reply): boolean {
+    if (this.#phase === 'read') return false
+    const reason = reply.kind === 'fetched' ? undefined : (reply as Undeliverable).reason
+    if (reason === 'moved' || reason === 'expired') {
+      // After a move, the next fetch may have to send the client to another thread's address.
+      part.mustAsk ||= reason === 'moved'
+      this.#watchAgainSoon()
+      return true
+    }
+    const { highWatermark, lastStableOffset, logStartOffset } = part
+    this.#take(part, reply)
+    if (this.#phase !== 'watch') return true
+    // A partition that replies without a change has too many waiting fetches. Asking it again would be a busy loop.
+    const isRefused = highWatermark === part.highWatermark && lastStableOffset === part.lastStableOffset &&
+      logStartOffset === part.logStartOffset
+    if (this.#enough()) this.#gather()
+    else if (isRefused || !this.#watch(part)) this.#shortenWait()
+    return true
+  }
+
+  #take (part: FetchPart, reply: Reply): void {
+    this.#dropCopy(part)
     if (reply.kind === 'fetched') {
-      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging } = reply as Fetched
+      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, plan } = reply as Fetched
       part.errorCode = errorCode
       part.highWatermark = highWatermark
       part.lastStableOffset = lastStableOffset
       part.logStartOffset = logStartOffset
+      part.mustAsk = false
       part.diverging = diverging ?? null
-      part.readReplica = errorCode === ErrorCode.NONE && this.#rack !== '' ? this.#readReplica(part.target) : noNode
-      const plan = part.readReplica === noNode && part.diverging === null ? (reply as Fetched).plan : null
-      this.#dropCopy(part)
-      part.plan = plan
-      if (plan?.memory !== undefined) this.#copy(part, plan, plan.memory)
-    } else if ((reply as Undeliverable).reason === 'moved' && this.#phase === 'watch') {
-      // The partition is moving to another thread. Shortly, the fetch asks it again there to report new records.
-      this.#open--
-      if (this.#moved.push(i) === 1) this.#context.gateway.onTimer(retryMs, { timeUp: () => this.#watchMoved() })
-      return
+      part.readReplica = errorCode === ErrorCode.NONE && this.#mode.rack !== '' ? this.#readReplica(part) : noNode
+      part.plan = part.isUrgent ? null : plan
+      if (part.plan?.memory !== undefined) this.#copy(part, part.plan, part.plan.memory)
     } else {
-      this.#dropCopy(part)
       // The partition is unreachable. Report "not leader", the only error on which consumers reliably refresh and
       // retry.
       part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
     this.#count(part)
-    if (this.#phase === 'watch') {
-      this.#open--
-      this.#watched(i)
-    } else if (this.#phase === 'read') {
-      this.#readOn(i)
-    } else {
-      this.#planned()
-    }
   }
 
-  #readReplica ({ topic, topicId, index }: FetchTarget): NodeId {
+  #readReplica ({ topic, index }: FetchPart): NodeId {
     const { metadata } = this.#context
-    const image = metadata.find(topic, topicId)
+    const image = metadata.find(topic.name, topic.topicId)
     const partition = image?.partitions[index]
-    const nodeId = partition === undefined ? noNode : preferredReplica(partition, this.#rack, index, metadata)
+    const nodeId = partition === undefined ? noNode : preferredReplica(partition, this.#mode.rack, index, metadata)
     const { session, startedAt } = this.#exchange
     if (onListener(metadata.broker(nodeId), session.listener) === undefined) return noNode
     return session.redirectedFetches.sends(`${image!.id}/${index}`, startedAt) ? nodeId : noNode
@@ -306,15 +272,17 @@ class FetchRequest implements Requester, TimeWaiter, Work {
    * Copies the records that a partition returned from its own memory, because they are valid only during this call.
    * Records that do not fit into the response are not copied; they can still be read from the log file.
    */
-  #copy (part: Part, plan: NonNullable<Part['plan']>, memory: Uint8Array): void {
-    if (this.#copiedBytes === 0 || this.#copiedBytes + memory.length <= this.#bytesMax) {
+  #copy (part: FetchPart, plan: NonNullable<FetchPart['plan']>, memory: Uint8Array): void {
+    // The first batch may exceed the limit, but not a run of batches that was cut to an earlier fetch's higher limit.
+    const mayExceed = this.#copiedBytes === 0 && part.askedBytesMax <= this.#bytesMax
+    if (mayExceed || this.#copiedBytes + memory.length <= this.#bytesMax) {
       part.lease = this.#context.reader.copy(memory)
     }
     if (part.lease === undefined) part.plan = { ...plan, memory: undefined }
     else this.#copiedBytes += memory.length
   }
 
-  #dropCopy (part: Part): void {
+  #dropCopy (part: FetchPart): void {
     this.#copiedBytes -= part.lease?.bytes.length ?? 0
     part.lease?.release()
     part.lease = undefined
@@ -322,55 +290,47 @@ class FetchRequest implements Requester, TimeWaiter, Work {
 
   #planned (): void {
     if (--this.#open > 0) return
-    if (this.#enough() || this.#waitMs === 0 || this.#parts.length === 0 || this.#exchange.session.connection.closed) {
-      this.#read()
-      return
-    }
+    if (this.#exchange.session.connection.closed || (this.#enough() && !this.#incremental)) return this.#read()
+    if (this.#enough() || this.#waitMs === 0 || this.#session.size === 0) return this.#gather()
     this.#phase = 'watch'
     this.#timer = this.#context.gateway.onTimer(this.#waitMs, this)
-    // Ask each partition to report new data. A reply can arrive synchronously and end the wait, so recheck the phase.
-    for (let i = 0; i < this.#parts.length && this.#phase === 'watch'; i++) this.#watch(i)
+    this.#watchAll()
   }
 
-  #watch (i: number): void {
+  #watchAll (): void {
+    // A reply can arrive synchronously and end the wait, so recheck the phase.
+    for (let i = 0; i < this.#parts.length && this.#phase === 'watch'; i++) {
+      if (!this.#watch(this.#parts[i]!)) this.#shortenWait()
+    }
+  }
+
+  #watchAgainSoon (): void {
+    if (this.#willWatchAgain) return
+    this.#willWatchAgain = true
+    this.#context.gateway.onTimer(retryMs, {
+      timeUp: () => {
+        this.#willWatchAgain = false
+        this.#watchAll()
+      }
+    })
+  }
+
+  #shortenWait (): void {
     const { gateway } = this.#context
-    const isShared = gateway.pollBudget <= 0
-    if (!isShared || !gateway.sharedWatches.isFull) {
-      this.#ask(i, this.#readableEnd(this.#parts[i]!), this.#waitMs + planDeadlineMs, isShared)
-    } else if (this.#waitMs > unwatchedMsMax) {
-      this.#waitMs = unwatchedMsMax
-      gateway.cancelTimer(this.#timer!)
-      this.#timer = gateway.onTimer(this.#waitMs, this)
-    }
+    if (this.#exchange.startedAt + this.#waitMs <= gateway.now + unwatchedMsMax) return
+    this.#waitMs = unwatchedMsMax
+    gateway.cancelTimer(this.#timer!)
+    this.#timer = gateway.onTimer(unwatchedMsMax, this)
   }
 
-  /** Returns the exclusive end of the offsets that the client may read from this partition. */
-  #readableEnd ({ highWatermark, lastStableOffset }: Part): number {
-    return this.#committedOnly ? lastStableOffset : highWatermark
+  #gather (): void {
+    this.#phase = 'gather'
+    this.#context.gateway.respondAtTurnEnd(this)
   }
 
-  #watchMoved (): void {
-    const moved = this.#moved
-    this.#moved = []
-    for (let n = 0; n < moved.length && this.#phase === 'watch'; n++) this.#watch(moved[n]!)
-  }
-
-  #watched (i: number): void {
-    if (this.#enough()) {
-      this.#stopWatching()
-      this.#read()
-    } else if (this.#readableEnd(this.#parts[i]!) > this.#parts[i]!.beyond) {
-      this.#watch(i)
-    }
-    // If the partition replied without new data, it had too many waiting fetches to accept this one. Do not ask again,
-    // because it would keep replying at once, in a busy loop until the timeout.
-  }
-
-  /** Ends the wait after the timeout or a disconnect. A cancelled timer may still fire, so late calls are ignored. */
+  /** Ends the wait. A cancelled timer may still fire, so late calls are ignored. */
   timeUp (): void {
-    if (this.#phase !== 'watch') return
-    this.#stopWatching()
-    this.#read()
+    if (this.#phase === 'watch' || this.#phase === 'gather') this.#read()
   }
 
   abandoned (): void {
@@ -378,7 +338,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
   }
 
   polled (): Polled {
-    return { topics: this.#parts.map(({ target }) => ({ name: target.topic, topicId: target.topicId })) }
+    return { topics: this.#session.topics() }
   }
 
   interrupt (): void {
@@ -386,53 +346,30 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.timeUp()
   }
 
-  #stopWatching (): void {
-    // Set the phase first, because forgetting a request can cause other replies to be handled synchronously.
-    this.#phase = 'read'
-    if (this.#timer !== undefined) this.#context.gateway.cancelTimer(this.#timer)
-    for (const part of this.#parts) {
-      if (!part.waiting) continue
-      part.waiting = false
-      if (part.watcher !== undefined) {
-        this.#context.gateway.sharedWatches.leave(part.watcher)
-        continue
-      }
-      this.#context.gateway.forget(part.correlation)
-      this.#context.gateway.tell<Unwatch>(part.actor, {
-        kind: 'unwatch',
-        replyTo: this.#context.gateway.self,
-        correlation: part.correlation
-      })
-    }
-    this.#open = 0
-  }
-
-  /** Whether to respond now: `minBytes` are available, or a partition has an error, a diverged log or a redirect. */
   #enough (): boolean {
-    return this.#updatedParts > 0 || this.#plannedBytes >= this.#bytesMin
+    return this.#isUrgent || this.#plannedBytes >= this.#bytesMin
   }
 
   /** Updates the totals that decide when to respond, after the result for one partition has changed. */
-  #count (part: Part): void {
-    const { errorCode, plan, diverging, readReplica, target } = part
-    const hasUpdate = errorCode !== ErrorCode.NONE || readReplica !== noNode || diverging !== null
-    let bytes = 0
-    if (!hasUpdate && plan !== null) {
-      bytes = Math.max(0, plan.continues ? this.#bytesMin : Math.min(plan.bytes, target.bytesMax))
-    }
-    this.#updatedParts += Number(hasUpdate) - Number(part.hasUpdate)
+  #count (part: FetchPart): void {
+    const { plan, bytesMax } = part
+    const bytes = plan === null ? 0 : Math.max(0, plan.continues ? this.#bytesMin : Math.min(plan.bytes, bytesMax))
+    this.#isUrgent ||= part.isUrgent
     this.#plannedBytes += bytes - part.plannedBytes
-    part.hasUpdate = hasUpdate
     part.plannedBytes = bytes
   }
 
   #read (): void {
+    // Set the phase first, because ending a watch can cause other replies to be handled synchronously.
     this.#phase = 'read'
+    if (this.#timer !== undefined) this.#context.gateway.cancelTimer(this.#timer)
+    this.#parts = this.#session.takeDue()
+    for (const part of this.#parts) if (!this.#session.isLasting || !this.#isAtEnd(part)) part.unwatch()
     // The count of outstanding reads starts at 1, so that it cannot reach 0 before all reads have started.
     this.#open = 1
     if (this.#exchange.session.connection.closed) {
       for (const part of this.#parts) this.#dropCopy(part)
-      return
+      return this.#end()
     }
     this.#bytesLeft = this.#bytesMax
     for (let i = 0; i < this.#parts.length; i++) this.#readPart(i)
@@ -445,7 +382,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     if (plan === null || part.errorCode !== ErrorCode.NONE) return
     const isFiller = plan.fillerTerm !== undefined
     const isFirst = isFiller || (this.#first ??= part) === part
-    const bytes = Math.max(0, Math.min(plan.bytes, part.target.bytesMax, this.#bytesLeft))
+    const bytes = Math.max(0, Math.min(plan.bytes, part.bytesMax, this.#bytesLeft))
     if (part.lease !== undefined) {
       if (!isFirst && part.lease.bytes.length > bytes) return this.#dropCopy(part)
       this.#bytesLeft -= part.lease.bytes.length
@@ -457,7 +394,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#bytesLeft -= bytes
     const reader: FetchReader = this.#context.reader
     const method = this.#exchange.session.connection.sendsFiles ? 'readOrLend' : 'read'
-    const directory = this.#context.options.partitionDirectory(part.topicId!, part.target.index)
+    const directory = part.directory ??= this.#context.options.partitionDirectory(part.topic.image!.id, part.index)
     reader[method](directory, plan, bytes, isFirst, (error, lease, position = 0) => {
       // The log file was replaced or removed, so ask the partition again where to read. An empty response would make
       // some clients think that they have reached the end of the log.
@@ -474,7 +411,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
    * Asks the partition where to read next, after a read found only batches that the client must not see. The partition
    * remembers the progress for later fetches.
    */
-  #skip (i: number, lease: NonNullable<Part['lease']>, assignedBytes: number): void {
+  #skip (i: number, lease: Lease, assignedBytes: number): void {
     const part = this.#parts[i]!
     part.passed = lease.passed
     if (lease.bytes.length > 0) part.marker = lease
@@ -486,7 +423,7 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     this.#context.gateway.onTimer(delayMs, {
       timeUp: () => {
         this.#bytesLeft += assignedBytes
-        this.#ask(i, -1, planDeadlineMs)
+        this.#ask(i)
         this.#settle()
       }
     })
@@ -506,7 +443,8 @@ class FetchRequest implements Requester, TimeWaiter, Work {
     const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
     let hints: LeaderHints | undefined
     for (const part of this.#parts) {
-      const { target, errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, readReplica } = part
+      const { name, topicId } = part.topic
+      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, readReplica } = part
       const lease = part.lease ?? part.marker
       const records = errorCode === ErrorCode.NONE && lease !== undefined ? lease.bytes : noBytes
       if (errorCode !== ErrorCode.NONE) this.#context.countError(errorCode)
@@ -515,30 +453,29 @@ class FetchRequest implements Requester, TimeWaiter, Work {
           part.plan?.memory === undefined ? metrics.fetchedFileBytes : metrics.fetchedMemoryBytes,
           records.length
         )
-        this.#context.options.topicMetrics?.of(part.topicId!).add(topicMetrics.fetchedBytes, records.length)
+        this.#context.options.topicMetrics?.of(part.topic.image!.id).add(topicMetrics.fetchedBytes, records.length)
       }
       if (
-        this.#incremental && records.length === 0 && errorCode === ErrorCode.NONE && readReplica === noNode &&
-        diverging === null &&
-        highWatermark === target.sentHighWatermark && logStartOffset === target.sentLogStartOffset
+        this.#incremental && records.length === 0 && !part.isUrgent &&
+        highWatermark === part.sentHighWatermark && logStartOffset === part.sentLogStartOffset
       ) continue
-      target.sentHighWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
-      target.sentLogStartOffset = logStartOffset
-      if (records.length > 0) this.#session?.rotate(target)
+      part.sentHighWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
+      part.sentLogStartOffset = logStartOffset
+      if (records.length > 0) this.#session.rotate(part)
       let topic = topics[topics.length - 1]
-      if (topic === undefined || topic.name !== target.topic || topic.topicId !== target.topicId) {
-        topics.push(topic = { name: target.topic, topicId: target.topicId, partitions: [] })
+      if (topic === undefined || topic.name !== name || topic.topicId !== topicId) {
+        topics.push(topic = { name, topicId, partitions: [] })
       }
       let currentLeader: PartitionResponse['currentLeader'] = null
       if (errorCode !== ErrorCode.NONE && this.#exchange.session.takesHints) {
         hints ??= new LeaderHints(this.#context, this.#exchange.session.listener)
         currentLeader = hints.of(
           errorCode,
-          this.#context.metadata.find(target.topic, target.topicId)?.partitions[target.index]
+          this.#context.metadata.find(name, topicId)?.partitions[part.index]
         )
       }
       topic.partitions.push({
-        index: target.index,
+        index: part.index,
         errorCode,
         highWatermark,
         lastStableOffset,
@@ -546,21 +483,33 @@ class FetchRequest implements Requester, TimeWaiter, Work {
         divergingEpoch: diverging,
         currentLeader,
         // The broker filters out aborted records itself, because some clients drop the wrong ones if given this list.
-        abortedTransactions: this.#committedOnly ? none : null,
+        abortedTransactions: this.#mode.committedOnly ? none : null,
         preferredReadReplica: readReplica,
         // This may be a file range. The cast is safe: the encoder writes only its length and passes it on unread.
         records: records as Uint8Array
       })
     }
+    this.#end()
     this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
     this.#exchange.respond(
-      { sessionId: this.#session?.id ?? 0, topics, nodeEndpoints: hints?.endpoints ?? none } satisfies Response
+      { sessionId: this.#session.id, topics, nodeEndpoints: hints?.endpoints ?? none } satisfies Response
     )
+  }
+
+  /** Returns the partitions to the session, each watched or due, and without a plan or bytes. */
+  #end (): void {
+    const session = this.#session
+    for (const part of this.#parts) {
+      if (part.lease !== undefined) this.#leases.push(part.lease)
+      part.clearResult()
+      if (session.isLasting && !(this.#isAtEnd(part) && this.#watch(part))) session.markDue(part)
+    }
+    session.end(this.#context.gateway.now)
   }
 
   /** Called when the response has been sent or never will be. */
   release (): void {
-    for (const part of this.#parts) part.lease?.release()
+    for (const lease of this.#leases) lease.release()
     this.#exchange.session.fetchEnded()
   }
 }
