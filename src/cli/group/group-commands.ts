@@ -127,11 +127,10 @@ async function partitionsToReset (
   const topics = new Map(
     (await cluster.existingTopics([...new Set(choices.map(({ topic }) => topic))])).map(topic => [topic.name, topic])
   )
-  const found = new Map<string, ResetPartition>()
-  for (const { topic: name, partitions } of choices) {
+  const found = await Promise.all(choices.map(async ({ topic: name, partitions }) => {
     const topic = topics.get(name)
     if (topic === undefined) {
-      if (skipsGone) continue
+      if (skipsGone) return []
       throw new CliError(
         `there is no topic ${name}; list the topics: ${commandLine('topic list', config)}`,
         exitCode.notFound
@@ -144,11 +143,9 @@ async function partitionsToReset (
         exitCode.notFound
       )
     }
-    for (const one of await resetPartitionsOf(cluster, topic, partitions, committed, target)) {
-      found.set(`${name}/${one.partition}`, one)
-    }
-  }
-  return [...found.values()]
+    return await resetPartitionsOf(cluster, topic, partitions, committed, target)
+  }))
+  return [...new Map(found.flat().map(one => [`${one.topic}/${one.partition}`, one])).values()]
 }
 
 const topicsOf = (offsets: readonly GroupOffset[]): TopicChoice[] =>

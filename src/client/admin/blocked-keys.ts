@@ -2,6 +2,7 @@
  * Finds the keys that hold up messages in a share group. A leader identifies a key only by the offset of its first
  * unfinished message, so that the key itself stays hidden from clients that may not read the topic.
  */
+import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { spanAsText } from '../../base/text/span.ts'
 import { groupProtocolsLevel } from '../../base/versions.ts'
 import { describeShareKeys } from '../../protocol/apis/describe-share-keys.ts'
@@ -65,9 +66,7 @@ export async function findHoldups (cluster: Cluster, group: string, keysMax = ke
   const offsets = await new GroupAdmin(cluster).offsets(group, 'share')
   const ask = async (topic: TopicInfo): Promise<Holdups[]> =>
     await Promise.all(leadersOf(topic).map(async leader => await holdupsAt(cluster, group, topic, leader, keysMax)))
-  const parts: Holdups[] = []
-  for (const topic of topicsOf(offsets)) parts.push(...await cluster.askLeaders(topic, ask))
-  return joinHoldups(parts)
+  return joinHoldups(await askEach(topicsOf(offsets), topicsAtOnce, async name => await cluster.askLeaders(name, ask)))
 }
 
 export const leadersOf = ({ partitions }: TopicInfo): number[] => [...new Set(partitions.map(({ leader }) => leader))]

@@ -1,6 +1,7 @@
 /** Measures a group's lag in each partition, both in offsets and as the age of the first unread message. */
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { askEach } from '../cluster/shared-lookups.ts'
 import { retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { byPartition, type Group, type GroupOffset } from './group-admin.ts'
@@ -42,6 +43,14 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
   const byTopic = Map.groupBy(positions, ({ topic }) => topic)
   return await retrying(cluster.timeoutMs, async () => {
     const topics = new Map((await cluster.existingTopics([...byTopic.keys()])).map(topic => [topic.name, topic]))
+    const rangesByTopic = new Map(
+      await Promise.all(
+        topics.values().map(async topic => {
+          const led = topic.partitions.filter(({ leader }) => leader >= 0).map(({ index }) => index)
+          return [topic, await cluster.offsets(topic, led, 'read-uncommitted', { acceptsStale: true })] as const
+        })
+      )
+    )
     const reads: Array<() => Promise<PartitionLag>> = []
     const gone: string[] = []
     let omitted = 0
@@ -52,16 +61,9 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
         continue
       }
       const present = wanted.filter(({ partition }) => topic.partitions[partition] !== undefined)
-      gone.push(
-        ...wanted.filter(position => !present.includes(position)).map(({ partition }) => `${name}/${partition}`)
-      )
-      const ranges = await cluster.offsets(
-        topic,
-        topic.partitions.filter(({ leader }) => leader >= 0).map(({ index }) => index),
-        'read-uncommitted',
-        { acceptsStale: true }
-      )
       const listed = new Set(present.map(({ partition }) => partition))
+      for (const { partition } of wanted) if (!listed.has(partition)) gone.push(`${name}/${partition}`)
+      const ranges = rangesByTopic.get(topic)!
       omitted += topic.partitions.filter(({ index }) => !listed.has(index)).map(({ index }) => ranges.get(index))
         .filter(range => range === undefined || range.start < range.end).length
       for (const position of present) {
@@ -88,10 +90,7 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
         })
       }
     }
-    const partitions: PartitionLag[] = []
-    while (reads.length > 0) {
-      partitions.push(...await Promise.all(reads.splice(0, readsAtOnce).map(async read => await read())))
-    }
+    const partitions = await askEach(reads, readsAtOnce, async read => [await read()])
     return { partitions: partitions.sort(byPartition), gone: gone.sort(), omitted }
   }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
 }

@@ -2,6 +2,7 @@
  * The requests behind the `transactions` commands. Coordinators report which transactions exist, and partition leaders
  * report how far each transaction holds back read-committed consumers.
  */
+import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { describeProducers } from '../../protocol/apis/describe-producers.ts'
@@ -120,8 +121,7 @@ export class TransactionAdmin {
       const known = new Map(
         (await this.#cluster.existingTopics(topics.map(({ topic }) => topic))).map(topic => [topic.name, topic])
       )
-      const held: HeldPartition[] = []
-      for (const { topic: name, partitions } of topics) {
+      return await askEach(topics, topicsAtOnce, async ({ topic: name, partitions }) => {
         const topic = known.get(name)
         // Query only partitions that have a leader. Skip internal topics, because no consumer reads them.
         const led = topic === undefined || topic.internal
@@ -144,18 +144,17 @@ export class TransactionAdmin {
         const stableEnds = led.length === 0
           ? undefined
           : await this.#cluster.offsetsAt(topic!, led, -1, 'read-committed')
-        for (const partition of partitions) {
+        return partitions.map(partition => {
           const firstOffset = first.get(partition) ?? -1
-          held.push({
+          return {
             topic: name,
             partition,
             firstOffset: firstOffset < 0 ? null : firstOffset,
             stableEnd: stableEnds?.get(partition) ?? null,
             end: ends?.get(partition) ?? null
-          })
-        }
-      }
-      return held
+          }
+        })
+      })
     })
   }
 

@@ -20,6 +20,10 @@ import {
 import { BrokerList, isSameAddress } from './broker-list.ts'
 import type { Metadata } from './leader-epochs.ts'
 import { Lookups, metadataRequest } from './lookups.ts'
+import { SharedLookups } from './shared-lookups.ts'
+import { byTopic } from './by-topic.ts'
+import type { AssignedPartition } from '../consumer/assignment.ts'
+import { partitionName } from '../consumer/finished-offsets.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
@@ -86,6 +90,11 @@ export interface ClusterOptions extends SecurityOptions {
   readonly rack?: string | undefined
 }
 
+type TopicConfigs = ResponseToRead<typeof describeConfigs>['results'][number]
+type ListedOffset = ResponseToRead<typeof listOffsets>['topics'][number]['partitions'][number]
+
+/** The maximum number of lookups of single topics that share one request. */
+const namesAtOnce = 200
 /** The maximum number of partitions in one ListOffsets request. */
 const offsetsAtOnce = 1000
 
@@ -109,6 +118,9 @@ export class Cluster {
   readonly #forStalled = new Map<string, Connection>()
   /** The dedicated connections, each of which has a single user. */
   #dedicated: Connection[] = []
+  readonly #topicLookups = new SharedLookups<string, Metadata['topics'][number]>(namesAtOnce, name => name)
+  readonly #configLookups = new SharedLookups<string, TopicConfigs>(namesAtOnce, name => name)
+  readonly #offsetLookups = new SharedLookups<AssignedPartition, ListedOffset>(offsetsAtOnce, partitionName)
   readonly #closed = new AbortController()
   /** Stops waiting for a silent broker once the others consider it down, because they then lead in its place. */
   readonly #watch: SilenceWatch = {
@@ -289,16 +301,23 @@ export class Cluster {
     names: readonly string[] | null,
     create = false,
     connection?: Connection
-  ): Promise<Metadata> {
-    if (connection === undefined) return await this.lookups.metadata(names, create)
-    const response = await metadataRequest(names, create)(connection)
-    if (!response.isInDoubt) this.#list.replace(response.brokers)
-    return response
+  ): Promise<Metadata['topics']> {
+    if (connection !== undefined) {
+      const response = await metadataRequest(names, create)(connection)
+      if (!response.isInDoubt) this.#list.replace(response.brokers)
+      return response.topics
+    }
+    if (names?.length !== 1 || !canShare(names[0]!)) return (await this.lookups.metadata(names, create)).topics
+    return await this.#topicLookups.ask(String(create), names, async all => {
+      const { topics } = await this.lookups.metadata(all, create)
+      return topics.map(topic => [topic.name!, topic])
+    })
   }
 
   /** Returns all live brokers. */
   async brokers (): Promise<BrokerInfo[]> {
-    return (await this.#metadata([])).brokers.map(({ nodeId, host, port }) => ({ id: nodeId, host, port }))
+    const { brokers } = await this.lookups.metadata([], false)
+    return brokers.map(({ nodeId, host, port }) => ({ id: nodeId, host, port }))
   }
 
   /**
@@ -306,7 +325,7 @@ export class Cluster {
    * @throws BrokerError  if a topic does not exist, unless `create` lets the broker create it
    */
   async topics (names: readonly string[] | null, create = false): Promise<TopicInfo[]> {
-    const { topics } = await this.#metadata(names, create)
+    const topics = await this.#metadata(names, create)
     // The denial may only mean that the topic is missing and the client may not create it, so ask without `create`.
     if (create && topics.some(({ errorCode }) => errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)) {
       return await this.topics(names)
@@ -324,7 +343,7 @@ export class Cluster {
    * @param connection  selects the broker whose metadata is used; any broker by default
    */
   async existingTopics (names: readonly string[], connection?: Connection): Promise<TopicInfo[]> {
-    return (await this.#metadata(names, false, connection)).topics.filter(({ errorCode }) => !absent.has(errorCode))
+    return (await this.#metadata(names, false, connection)).filter(({ errorCode }) => !absent.has(errorCode))
       .map(topic => topicInfo(topic, this.username))
   }
 
@@ -367,10 +386,7 @@ export class Cluster {
   /** Returns the settings that were set on this topic, without the defaults. */
   async topicSettings (name: string): Promise<Array<{ name: string, value: string }>> {
     const topicSource = 1
-    const response = await (await this.any()).request(describeConfigs, 4, {
-      resources: [{ resourceType: topicResource, resourceName: name }]
-    })
-    return response.results.flatMap(result => {
+    return (await this.#configs(name, null)).flatMap(result => {
       checkTopic(name, result.errorCode, result.errorMessage, 'DescribeConfigs', this.username)
       return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({
         name,
@@ -381,11 +397,28 @@ export class Cluster {
 
   /** Returns the values that apply to a topic, whether they were set on it or are defaults. */
   async effectiveSettings (name: string, configurationKeys: readonly string[]): Promise<Map<string, string | null>> {
-    const { results: [result] } = await (await this.any()).request(describeConfigs, 4, {
-      resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
-    })
+    const [result] = await this.#configs(name, configurationKeys)
     checkTopic(name, result!.errorCode, result!.errorMessage, 'DescribeConfigs', this.username)
     return new Map(result!.configs.map(({ name, value }) => [name, value]))
+  }
+
+  /** @param isUrgent  whether to ask the next broker too if the first is slow */
+  async #configs (
+    name: string,
+    configurationKeys: readonly string[] | null,
+    isUrgent = false
+  ): Promise<TopicConfigs[]> {
+    const describe = async (names: string[]): Promise<readonly TopicConfigs[]> => {
+      const resources = names.map(resourceName => ({ resourceType: topicResource, resourceName, configurationKeys }))
+      const request = (connection: Connection) => connection.request(describeConfigs, 4, { resources })
+      return (isUrgent ? await this.lookups.ask(request) : await request(await this.any())).results
+    }
+    if (!canShare(name)) return [...await describe([name])]
+    return await this.#configLookups.ask(
+      JSON.stringify([configurationKeys, isUrgent]),
+      [name],
+      async names => (await describe(names)).map(result => [result.resourceName, result])
+    )
   }
 
   /** Changes settings of a topic atomically. A value of null restores the default. */
@@ -408,10 +441,8 @@ export class Cluster {
 
   /** Returns the size of the largest record batch that a topic accepts. */
   async sizeLimit (name: string): Promise<SizeLimit> {
-    const configurationKeys = ['max.message.bytes']
-    const resources = [{ resourceType: topicResource, resourceName: name, configurationKeys }]
     // Every lookup of leaders waits for this, so a slow broker must not hold it up.
-    const { results: [result] } = await this.lookups.ask(one => one.request(describeConfigs, 4, { resources }))
+    const [result] = await this.#configs(name, ['max.message.bytes'], true)
     return {
       bytesMax: Number(result?.configs[0]?.value ?? defaultMessageBytesMax),
       isLimitHidden: result?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
@@ -469,6 +500,7 @@ export class Cluster {
 
   /**
    * Returns the offset of each partition's first record at or after `timestamp`, or -1 if there is no such record.
+   * Concurrent calls share one request for each leader, and each fails only for its own partitions.
    * @param timestamp  milliseconds since 1970, or -1 for the end offset, or -2 for the start offset
    */
   async offsetsAt (
@@ -478,22 +510,25 @@ export class Cluster {
     isolation: Isolation = 'read-uncommitted',
     freshness: Freshness = {}
   ): Promise<Map<number, number>> {
-    const found = new Map<number, number>()
-    for (const [node, indexes] of Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)) {
-      for (let at = 0; at < indexes.length; at += offsetsAtOnce) {
-        const requested = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
-        const response = await (await this.to(node)).request(listOffsets, 6, {
-          isolationLevel: isolationLevels[isolation],
-          ...freshness,
-          topics: [{ name: topic.name, partitions: requested }]
-        })
-        for (const partition of response.topics.flatMap(({ partitions }) => partitions)) {
-          checkTopic(topic.name, partition.errorCode, null, 'Describe', this.username)
-          found.set(partition.index, partition.offset)
-        }
-      }
+    const listAt = async (node: number, all: AssignedPartition[]): Promise<Array<[string, ListedOffset]>> => {
+      const { topics } = await (await this.to(node)).request(listOffsets, 6, {
+        isolationLevel: isolationLevels[isolation],
+        ...freshness,
+        topics: byTopic(all, ({ partition }) => ({ index: partition, timestamp }))
+      })
+      return topics.flatMap(({ name, partitions }) =>
+        partitions.map((row): [string, ListedOffset] => [partitionName({ topic: name, partition: row.index }), row])
+      )
     }
-    return found
+    const byLeader = Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)
+    const lookups = Array.from(byLeader, async ([node, indexes]) => {
+      const kind = JSON.stringify([node, timestamp, isolation, freshness])
+      const own = indexes.map(partition => ({ topic: topic.name, partition }))
+      return await this.#offsetLookups.ask(kind, own, async all => await listAt(node, all))
+    })
+    const rows = (await Promise.all(lookups)).flat()
+    for (const { errorCode } of rows) checkTopic(topic.name, errorCode, null, 'Describe', this.username)
+    return new Map(rows.map(({ index, offset }) => [index, offset]))
   }
 
   /** Requests a producer id and epoch. `topic` is used only in the error message if the request is denied. */
@@ -521,6 +556,9 @@ export class Cluster {
     }
   }
 }
+
+/** Whether a name is plain enough that it cannot fail a shared request, and that the response repeats it exactly. */
+const canShare = (name: string): boolean => /^[\w.-]{1,249}$/.test(name)
 
 /** The error codes for a topic that does not exist or whose name is invalid. */
 const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])

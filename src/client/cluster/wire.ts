@@ -1,18 +1,18 @@
 /**
- * Produce and Fetch requests, with record batches as opaque bytes. Both identify topics by name, unless they are
- * given topic ids.
+ * Produce and Fetch requests, with record batches as opaque bytes. Readers that keep fetching use a session instead;
+ * see `reader/fetch-session.ts`.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'
 import { produce } from '../../protocol/apis/produce.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Connection } from './connection.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
-import type { TopicIds } from './topic-ids.ts'
 
 const produceVersions = { byName: 9, byId: 13 }
-const fetchVersions = { byName: 12, byId: 13 }
+export const fetchVersions = { byName: 12, byId: 13 }
 
 /** One topic of a request or response. The API's version decides whether the name or the id identifies it. */
 export interface TopicPart<Partition> {
@@ -96,7 +96,7 @@ export interface FetchLimits {
   readonly rackId?: string
 }
 
-const none = new Uint8Array(0)
+export const noRecords = new Uint8Array(0)
 
 /**
  * Fetches from one partition, without a fetch session.
@@ -114,62 +114,58 @@ export async function fetchPartition (
   throw new BrokerError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, 'the client has exceeded its consumer_byte_rate')
 }
 
-/** Fetches from partitions of one topic, without a fetch session. */
+/**
+ * Fetches from partitions of one topic, without a fetch session. The first partition that has data returns at least one
+ * batch, even if that batch exceeds the size limits.
+ */
 export async function fetchBatches (
   connection: Connection,
   topic: string,
   positions: readonly FetchPosition[],
   limits: FetchLimits
 ): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
-  return await fetchTopics(connection, new Map([[topic, positions]]), limits)
+  const { partitionMaxBytes, isolation } = limits
+  const requested = positions.map(({ partition, offset }) => ({
+    index: partition,
+    fetchOffset: offset,
+    partitionMaxBytes
+  }))
+  const { errorCode, topics } = await connection.request(fetch, fetchVersions.byName, {
+    ...fetchFields(limits),
+    topics: [{ name: topic, partitions: requested }]
+  })
+  const partitions = topics.flatMap(({ partitions }) => partitions.map(one => fetchedPartition(topic, one, isolation)))
+  return { errorCode, partitions }
 }
 
-/**
- * Fetches from partitions of several topics, without a fetch session. The first partition that has data returns at
- * least one batch, even if that batch exceeds the size limits.
- * @param ids  the expected topic ids, which make the broker reject the fetch for a recreated topic
- */
-export async function fetchTopics (
-  connection: Connection,
-  topics: ReadonlyMap<string, readonly FetchPosition[]>,
-  { partitionMaxBytes, isolation = 'read-uncommitted', ...limits }: FetchLimits,
-  ids?: TopicIds
-): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
-  const requested = Array.from(topics, ([name, positions]) => ({
-    name,
-    topicId: ids?.get(name) ?? zeroUuid,
-    partitions: positions.map(({ partition, offset }) => ({
-      index: partition,
-      fetchOffset: offset,
-      partitionMaxBytes
-    }))
-  }))
-  const names = new Map(requested.map(({ topicId, name }) => [topicId, name]))
-  const isById = !names.has(zeroUuid)
-  const { errorCode, topics: response } = await connection.request(
-    fetch,
-    isById ? fetchVersions.byId : fetchVersions.byName,
-    { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: requested }
-  )
-  const partitions = response.flatMap(({ name, topicId, partitions }) =>
-    partitions.map(fetched => {
-      const { index: partition, errorCode, records, abortedTransactions, highWatermark, lastStableOffset } = fetched
-      if ((abortedTransactions?.length ?? 0) > 0) {
-        throw new BrokerError(
-          ErrorCode.UNSUPPORTED_VERSION,
-          'the broker is not RingMQ: its fetch response includes aborted messages, which this client cannot filter'
-        )
-      }
-      const readableEnd = isolation === 'read-committed' ? lastStableOffset : highWatermark
-      return {
-        topic: isById ? names.get(topicId)! : name,
-        partition,
-        errorCode,
-        records: records ?? none,
-        readableEnd,
-        readReplica: fetched.preferredReadReplica
-      }
-    })
-  )
-  return { errorCode, partitions }
+/** Returns the fields of a Fetch request that concern all its partitions. */
+export const fetchFields = ({ maxWaitMs, maxBytes, isolation = 'read-uncommitted', rackId = '' }: FetchLimits) => ({
+  maxWaitMs,
+  minBytes: 1,
+  maxBytes,
+  isolationLevel: isolationLevels[isolation],
+  rackId
+})
+
+/** Reads one partition of a Fetch response. */
+export function fetchedPartition (
+  topic: string,
+  fetched: ResponseToRead<typeof fetch>['topics'][number]['partitions'][number],
+  isolation: Isolation | undefined
+): FetchedPartition {
+  const { index: partition, errorCode, records, abortedTransactions, highWatermark, lastStableOffset } = fetched
+  if ((abortedTransactions?.length ?? 0) > 0) {
+    throw new BrokerError(
+      ErrorCode.UNSUPPORTED_VERSION,
+      'the broker is not RingMQ: its fetch response includes aborted messages, which this client cannot filter'
+    )
+  }
+  return {
+    topic,
+    partition,
+    errorCode,
+    records: records ?? noRecords,
+    readableEnd: isolation === 'read-committed' ? lastStableOffset : highWatermark,
+    readReplica: fetched.preferredReadReplica
+  }
 }

@@ -21,7 +21,7 @@ import { partitionName } from './finished-offsets.ts'
 import { firstCountIn } from './first-partitions.ts'
 import { type Generation, GroupMember, type GroupMemberOptions, isGenerationError } from './group-member.ts'
 import type { Isolation } from '../cluster/isolation.ts'
-import { findOffsets } from '../reader/find-offsets.ts'
+import { LatestStarts } from './latest-starts.ts'
 import { MessageFeed, type MessageBatch } from '../reader/message-feed.ts'
 import type { PartitionControl } from './partition-control.ts'
 import { fetchTimeoutMs, type PartitionStart } from '../reader/partition-fetcher.ts'
@@ -36,7 +36,6 @@ import type { RunSignals } from '../runs.ts'
 import { untilAborted } from '../timers.ts'
 import { idOf, idsOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
-import type { NextOffset } from './consumed-message.ts'
 
 export interface ConsumerLoopOptions extends GroupMemberOptions, FailurePolicyOptions {
   readonly isolation: Isolation
@@ -145,7 +144,8 @@ export class ConsumerLoop {
   }
 
   async #findTopics (): Promise<void> {
-    for (const topic of this.#options.topics) this.#known.set(topic, await this.#router.findFor('Read', topic, true))
+    const lookups = this.#options.topics.map(async name => await this.#router.findFor('Read', name, true))
+    for (const topic of await Promise.all(lookups)) this.#known.set(topic.name, topic)
   }
 
   /** Consumes the partitions of one assignment (generation), until the member has to rejoin the group or stop. */
@@ -159,13 +159,14 @@ export class ConsumerLoop {
       this.#options,
       AbortSignal.any([generation.lost, stop])
     )
+    const latest = new LatestStarts(this.#router.cluster, this.#options, until)
     try {
       while (!until.aborted) {
         try {
           const present = await untilAborted(this.#presentIds(generation), until)
           if (present === undefined || hasNewTopic(generation, present)) return
           if (this.#options.start === 'latest') await untilAborted(this.#findFirstCounts(generation, present), until)
-          if (!until.aborted) await this.#read(generation, offsets, until)
+          if (!until.aborted) await this.#read(generation, offsets, latest, until)
         } catch (error) {
           if (error instanceof FinalFailure) throw error.error
           offsets.rewind()
@@ -206,14 +207,22 @@ export class ConsumerLoop {
     }
   }
 
-  /** Processes messages from the committed offsets on, until `until` aborts or the program pauses or seeks. */
-  async #read (generation: Generation, offsets: AssignmentOffsets, until: AbortSignal): Promise<void> {
+  /**
+   * Processes messages from the committed offsets on, until `until` aborts, the program pauses or seeks, or a partition
+   * that had to be left out can be read.
+   */
+  async #read (
+    generation: Generation,
+    offsets: AssignmentOffsets,
+    latest: LatestStarts,
+    until: AbortSignal
+  ): Promise<void> {
     const { isolation, messagesMax, onError, control } = this.#options
     const { expired } = this.#signals
     await untilAborted(this.#assign(generation, offsets), expired)
     await this.#seek(generation, offsets)
-    const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets), until)
-    if (starts === undefined) return
+    const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets, latest), until)
+    if (starts === undefined || latest.changed.aborted) return
     // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#router.cluster.apart(fetchTimeoutMs)
     const feedOptions = {
@@ -229,7 +238,7 @@ export class ConsumerLoop {
       signal: AbortSignal.any([until, failed.signal]),
       abandoned: AbortSignal.any([generation.lost, expired])
     }
-    const over = AbortSignal.any([context.signal, interrupted.signal])
+    const over = AbortSignal.any([context.signal, interrupted.signal, latest.changed])
     setMaxListeners(0, over, context.signal, context.abandoned) // each running handler may add listeners
     const work = this.#begin({
       generation,
@@ -312,36 +321,19 @@ export class ConsumerLoop {
     control.forget(control.seeksIn(partitionsOf(assignment.generation.topics)))
   }
 
-  async #starts (generation: Generation, offsets: AssignmentOffsets): Promise<PartitionStart[]> {
+  async #starts (generation: Generation, offsets: AssignmentOffsets, latest: LatestStarts): Promise<PartitionStart[]> {
     const committed = await offsets.load()
     this.#options.control.recreated.reach(committed.values())
     const partitions = partitionsOf(generation.topics)
-    const atEnd = partitions.filter(one =>
+    const needsEnd = (one: AssignedPartition): boolean =>
       !committed.has(partitionName(one)) && one.partition < (generation.firstCounts.get(one.topic) ?? 0)
-    )
-    if (atEnd.length > 0) {
-      // These partitions have no committed offset, so reading starts at their current end. Commit that offset now, or a
-      // consumer that takes over would start at a later end and miss the messages in between.
-      const ends = await this.#ends(atEnd)
-      await this.#member.commit(generation, ends)
-      for (const next of ends) committed.set(partitionName(next), next)
-    }
-    return partitions.map(one => ({ ...one, from: committed.get(partitionName(one))?.offset }))
-  }
-
-  async #ends (partitions: readonly AssignedPartition[]): Promise<NextOffset[]> {
-    const ends: NextOffset[] = []
-    for (const [topic, same] of Map.groupBy(partitions, ({ topic }) => topic)) {
-      const offsets = await findOffsets(
-        this.#router.cluster,
-        topic,
-        same.map(({ partition }) => partition),
-        'latest',
-        this.#options.isolation
-      )
-      for (const [partition, offset] of offsets) ends.push({ topic, partition, offset })
-    }
-    return ends
+    // These partitions have no committed offset, so reading starts at their current end. Commit that offset now, or a
+    // consumer that takes over would start at a later end and miss the messages in between.
+    const ends = await latest.find(partitions.filter(needsEnd))
+    if (ends.length > 0) await this.#member.commit(generation, ends)
+    for (const next of ends) committed.set(partitionName(next), next)
+    return partitions.filter(one => !needsEnd(one))
+      .map(one => ({ ...one, from: committed.get(partitionName(one))?.offset }))
   }
 }
 

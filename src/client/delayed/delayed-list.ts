@@ -1,4 +1,5 @@
 /** Lists the pending messages of a topic by merging pages from all its partitions in order of due time. */
+import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { delayedList } from '../../protocol/apis/delayed-list.ts'
 import type { Admission } from '../admission.ts'
@@ -96,18 +97,16 @@ async function delayedStats (router: TopicRouter, name: string | undefined): Pro
   const all = name !== undefined
     ? []
     : await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topics(null)))
-  const totals: PartitionTotals[][] = []
-  for (const each of name === undefined ? all.filter(({ internal }) => !internal).map(({ name }) => name) : [name]) {
+  const names = name === undefined ? all.filter(({ internal }) => !internal).map(({ name }) => name) : [name]
+  const partitions = await askEach(names, topicsAtOnce, async each => {
     try {
-      totals.push(await partitionTotals(router, await router.find(each, false)))
+      return await partitionTotals(router, await router.find(each, false))
     } catch (error) {
       // When counting all topics, skip one that was deleted after the topics were listed.
-      if (name !== undefined || !(error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')) {
-        throw error
-      }
+      if (name === undefined && error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return []
+      throw error
     }
-  }
-  const partitions = totals.flat()
+  })
   const sum = (count: keyof PartitionTotals): number => partitions.reduce((sum, partition) => sum + partition[count], 0)
   const nextDueMs = partitions.reduce(
     (least, { nextDueMs }) => nextDueMs < 0 ? least : Math.min(least, nextDueMs),

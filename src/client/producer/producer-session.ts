@@ -7,6 +7,7 @@ import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
 import { brokerTimeoutMs } from '../deadlines.ts'
+import { lookupFailure } from '../errors/broker-error.ts'
 import { SharedRequests } from './shared-requests.ts'
 
 export class ProducerSession {
@@ -15,8 +16,8 @@ export class ProducerSession {
   readonly acks: -1 | 0 | 1
   readonly requests: SharedRequests<ProduceResult>
   #identity: ProducerIdentity | undefined
-  /** The producer id requests in flight. There is one per topic, so that an access error names the right topic. */
-  readonly #lookups = new Map<string, Promise<ProducerIdentity>>()
+  /** The request for a producer id that is in flight. */
+  #lookup: Promise<ProducerIdentity> | undefined
 
   constructor (router: TopicRouter, acks: -1 | 0 | 1, countsDuplicates = false) {
     this.router = router
@@ -32,9 +33,10 @@ export class ProducerSession {
   async identity (topic: string, spent: ProducerIdentity | undefined): Promise<ProducerIdentity> {
     if (this.#identity === spent) this.forgetIdentity()
     if (this.#identity !== undefined) return this.#identity
-    const lookup = this.#lookups.get(topic) ?? this.#lookUp(topic)
-    this.#lookups.set(topic, lookup)
-    return await lookup
+    // The request may have begun for another topic, whereas an access error must name this one.
+    return await (this.#lookup ??= this.#lookUp(topic)).catch(error => {
+      throw lookupFailure(error, topic, 'Write', this.router.cluster.username)
+    })
   }
 
   /** Makes later writers use a new producer id. Call it when a writer is discarded with its sequence numbers. */
@@ -48,7 +50,7 @@ export class ProducerSession {
       this.#identity ??= identity
       return this.#identity
     } finally {
-      this.#lookups.delete(topic)
+      this.#lookup = undefined
     }
   }
 }

@@ -14,17 +14,18 @@ import { systemClock } from '../../base/clock.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
-import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
+import { BrokerError, brokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { retryDelayMs, retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
+import { FetchSession } from './fetch-session.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
-import { idOf, idsOf, type TopicIds } from '../cluster/topic-ids.ts'
-import { type FetchedPartition, fetchTopics } from '../cluster/wire.ts'
+import { idOf, type TopicIds } from '../cluster/topic-ids.ts'
+import type { FetchedPartition } from '../cluster/wire.ts'
 
 export interface PartitionStart extends AssignedPartition {
   /** The first offset to read; the log start offset by default. */
@@ -60,9 +61,11 @@ interface Broker {
   readonly node: number
   /**
    * The broker's partitions, in request order. A batch above the size limit is returned only for the first partition
-   * with data. So a partition that returns data moves to the end, and each gets a chance to be first.
+   * with data. So a partition that returns data moves to the end, and each gets a chance to be first. Within a session,
+   * the broker does the same.
    */
   readonly sources: Set<Source>
+  readonly session: FetchSession<Source>
   isRequested: boolean
 }
 
@@ -130,6 +133,7 @@ export class PartitionFetcher {
   readonly #sources = new Map<string, Source>()
   readonly #brokers = new Map<number, Broker>()
   readonly #topics = new Map<string, TopicInfo>()
+  readonly #topicIds = new Map<string, string>()
   /** The partitions whose leader must be looked up. */
   readonly #leaderless = new Set<Source>()
   readonly #absent = new Set<string>()
@@ -236,6 +240,7 @@ export class PartitionFetcher {
   close (): void {
     this.#isClosed = true
     this.#chunks = []
+    for (const { session } of this.#brokers.values()) session.close()
     this.#wake()
   }
 
@@ -310,6 +315,7 @@ export class PartitionFetcher {
       : topicIds.get(topic.name) !== idOf(topic)
     if (isReplaced) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic.name} was deleted and recreated`)
     this.#topics.set(topic.name, topic)
+    this.#topicIds.set(topic.name, idOf(topic))
   }
 
   /** Attaches a partition to its current leader. */
@@ -340,7 +346,10 @@ export class PartitionFetcher {
     this.#followers?.moved(source, isRedirected)
     source.broker?.sources.delete(source)
     let broker = this.#brokers.get(node)
-    if (broker === undefined) this.#brokers.set(node, broker = { node, sources: new Set(), isRequested: false })
+    if (broker === undefined) {
+      broker = { node, sources: new Set(), session: new FetchSession(this.#topicIds), isRequested: false }
+      this.#brokers.set(node, broker)
+    }
     this.#leaderless.delete(source)
     broker.sources.add(source)
     source.broker = broker
@@ -370,12 +379,17 @@ export class PartitionFetcher {
     broker.isRequested = true
     try {
       for (let wanted = this.#fetchableOf(broker); wanted.length > 0; wanted = this.#fetchableOf(broker)) {
-        await this.#fetch(broker, wanted)
+        if (wanted.some(({ next }) => next === undefined)) wanted = await this.#locate(broker, wanted)
+        if (wanted.length > 0) await this.#fetch(broker, wanted)
+        if (this.#followers !== undefined) { for (const other of this.#brokers.values()) this.#readFrom(other) }
+        if (this.#leaderless.size > 0) realDelay(this.#backOffMs()).then(async () => await this.#findLeaders())
       }
     } catch (error) {
       this.fail(error)
     } finally {
       broker.isRequested = false
+      // The fetch that was in flight at `close` may have opened a session.
+      if (this.#isClosed) broker.session.close()
     }
   }
 
@@ -387,8 +401,6 @@ export class PartitionFetcher {
 
   async #fetch (broker: Broker, wanted: readonly Source[]): Promise<void> {
     try {
-      await this.#locate(wanted)
-      const positions = wanted.map(source => ({ source, partition: source.partition, offset: source.next! }))
       const partitionMaxBytes = Math.min(
         partBytesMax,
         Math.max(partBytesMin, Math.floor(sharedBytes / this.#sources.size))
@@ -402,29 +414,25 @@ export class PartitionFetcher {
         rackId: this.#followers?.beginFetch(wanted) ?? ''
       }
       const sentAtMs = systemClock.wallMs()
-      const { errorCode, partitions } = await fetchTopics(
-        await this.#cluster.to(broker.node),
-        Map.groupBy(positions, ({ source }) => source.topic),
-        limits,
-        this.#options.topicIds ?? idsOf([...this.#topics.values()])
-      )
-      check(errorCode)
-      for (const response of partitions) {
-        const source = this.#sources.get(nameOf(response))
-        if (source === undefined || this.#reroutes(source, broker, response)) continue
-        const hasEnded = source.end !== Infinity && await this.#endsEarly(source, response)
-        this.#take(source, response, sentAtMs, hasEnded)
+      const connection = await this.#cluster.to(broker.node)
+      for (const { source, fetched } of await broker.session.fetch(connection, wanted, limits)) {
+        if (this.#reroutes(source, broker, fetched)) continue
+        const hasEnded = source.end !== Infinity && await this.#endsEarly(source, fetched)
+        this.#take(source, fetched, sentAtMs, hasEnded)
       }
     } catch (error) {
-      if (!(error instanceof RingMQError)) throw error
-      for (const source of wanted.filter(source => source.broker === broker)) {
-        if (this.#followers?.isRedirected(source)) this.#release(source)
-        else if (error.canRetry) this.#detach(source, error)
-        else throw error
-      }
+      this.#handleFailure(broker, wanted, error)
     }
-    if (this.#followers !== undefined) { for (const other of this.#brokers.values()) this.#readFrom(other) }
-    if (this.#leaderless.size > 0) realDelay(this.#backOffMs()).then(async () => await this.#findLeaders())
+  }
+
+  /** Has the leaders of these partitions looked up again after a failed request. @throws the error if it is fatal */
+  #handleFailure (broker: Broker, sources: readonly Source[], error: unknown): void {
+    if (!(error instanceof RingMQError)) throw error
+    for (const source of sources.filter(source => source.broker === broker)) {
+      if (this.#followers?.isRedirected(source)) this.#release(source)
+      else if (error.canRetry) this.#detach(source, error)
+      else throw error
+    }
   }
 
   /** Switches to reading from a follower, or back to the leader, if the response requires it. Returns true if so. */
@@ -467,7 +475,7 @@ export class PartitionFetcher {
     }
     source.failingSinceMs = undefined
     source.failures = 0
-    const end = hasEnded ? source.end : endOf(records, offset)
+    const end = hasEnded ? source.end : records.length === 0 ? offset : endOf(records, offset)
     const { atEndMs } = source
     const isAtEnd = end >= readableEnd
     if (isAtEnd) source.atEndMs = sentAtMs
@@ -513,19 +521,22 @@ export class PartitionFetcher {
     source.next = undefined
   }
 
-  async #locate (sources: readonly Source[]): Promise<void> {
-    const unknown = sources.filter(({ next }) => next === undefined)
-    for (const [topic, same] of Map.groupBy(unknown, ({ topic }) => topic)) {
-      const offsets = await this.#cluster.offsetsAt(
-        this.#topics.get(topic)!,
-        same.map(({ partition }) => partition),
-        firstOffset
-      )
-      for (const source of same) {
-        source.next = offsets.get(source.partition)!
-        source.position ??= source.next
-      }
-    }
+  /** Looks up the missing start offsets in one shared request, and returns the partitions that can now be fetched. */
+  async #locate (broker: Broker, sources: readonly Source[]): Promise<Source[]> {
+    await Promise.all(
+      sources.filter(({ next }) => next === undefined).map(async source => {
+        const { topic, partition } = source
+        try {
+          source.next = (await this.#cluster.offsetsAt(this.#topics.get(topic)!, [partition], firstOffset)).get(
+            partition
+          )
+          source.position ??= source.next
+        } catch (error) {
+          this.#handleFailure(broker, [source], error)
+        }
+      })
+    )
+    return sources.filter(source => source.broker === broker && source.next !== undefined)
   }
 }
 

@@ -36,7 +36,7 @@ export async function consumeRetrying (
   const writer = await untilAborted(
     outlastOutage(
       async () => {
-        for (const each of names) await openRetryTopics(router, each)
+        await openRetryTopics(router, names)
         return await writerOf(client, options.transactions, loop.onError)
       },
       loop.onError,

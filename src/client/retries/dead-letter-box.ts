@@ -67,7 +67,7 @@ export class DeadLetterBox {
     await this.#request(async () => await checkDeadLetters(router.cluster, this.#names))
     const isReady = settlement === 'drop' ||
       await this.#request(async () => await hasRetryTopic(router.cluster, this.#names))
-    if (!isReady) await openRetryTopics(router, this.#names)
+    if (!isReady) await openRetryTopics(router, [this.#names])
     const transactions = runTransactions({
       transactionalId: settlementIdOf(this.#names),
       transactionMs

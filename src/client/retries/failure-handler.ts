@@ -48,7 +48,7 @@ export class FailureHandler {
   async store (failed: Failure, transaction?: Transaction): Promise<{ readonly due: Date | null }> {
     const stored = messageOf(failed, this.#policy)
     try {
-      await (this.#topics ??= openRetryTopics(this.#client.router, this.#names))
+      await (this.#topics ??= openRetryTopics(this.#client.router, [this.#names]))
       await raiseSizeLimitFor(this.#client.router, stored)
       await (transaction ?? (this.#writer ??= this.#client.produce(failureSettings).writer.messages)).send(stored)
     } catch (error) {

@@ -68,7 +68,7 @@ export class FailureStore {
   ): Promise<void> {
     if (isAgain) {
       if (await isCommitted(next, generation, member)) return
-      for (const names of new Set(failures.map(({ names }) => names))) await openRetryTopics(this.#router, names)
+      await openRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
     }
     const messages = failures.map(failure => messageOf(failure, this.#policy))
     for (const message of messages) await raiseSizeLimitFor(this.#router, message)

@@ -38,15 +38,34 @@ export const failureSettings = producerSettings({ compression: 'gzip', compressi
 
 type Settings = Readonly<Record<string, string>>
 
+interface WantedTopic {
+  readonly name: string
+  readonly origin: KnownTopic
+  readonly wanted: Settings
+}
+
 /** Creates or checks the retry and dead-letter topics. It throws INVALID_CONFIG if one serves another purpose. */
-export async function openRetryTopics (router: TopicRouter, names: RetryNames): Promise<void> {
-  const origin = await router.findFor('Read', names.topic, true)
+export async function openRetryTopics (router: TopicRouter, all: readonly RetryNames[]): Promise<void> {
+  const { cluster } = router
+  const origins = await Promise.all(all.map(async ({ topic }) => await router.findFor('Read', topic, true)))
+  const topics = all.flatMap((names, i) => wantedTopics(names, origins[i]!))
+  const names = topics.map(({ name }) => name)
+  const found = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(names)))
+  const existing = new Set(found.map(({ name }) => name))
+  // The checks share their requests. Each creation needs a connection of its own, so those take turns.
+  await Promise.all(topics.filter(({ name }) => existing.has(name)).map(async topic => await openTopic(router, topic)))
+  for (const topic of topics) if (!existing.has(topic.name)) await openTopic(router, topic)
+}
+
+function wantedTopics (names: RetryNames, origin: KnownTopic): WantedTopic[] {
   const shared = {
     'ringmq.retry.of': retryOf(names),
     [bytesSetting]: String(Math.min(origin.bytesMax + headerBytes, bytesMax))
   }
-  await openTopic(router, names.retries, origin, { ...shared, 'ringmq.delay': 'true' })
-  await openTopic(router, names.deadLetters, origin, shared)
+  return [
+    { name: names.retries, origin, wanted: { ...shared, 'ringmq.delay': 'true' } },
+    { name: names.deadLetters, origin, wanted: shared }
+  ]
 }
 
 /**
@@ -65,7 +84,7 @@ export async function raiseSizeLimitFor (router: TopicRouter, message: RawMessag
   router.learn({ ...topic, bytesMax: raised })
 }
 
-async function openTopic (router: TopicRouter, name: string, origin: KnownTopic, wanted: Settings): Promise<void> {
+async function openTopic (router: TopicRouter, { name, origin, wanted }: WantedTopic): Promise<void> {
   const { cluster } = router
   await retrying(cluster.timeoutMs, async () => {
     if ((await cluster.existingTopics([name])).length === 0) await createTopic(cluster, name, origin, wanted)

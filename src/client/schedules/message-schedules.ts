@@ -1,4 +1,5 @@
 /** Sends the requests that manage the message schedules of topics. Each may be retried after a change of leader. */
+import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { bytesOrNull } from '../../base/buffers.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
@@ -104,16 +105,16 @@ export class MessageSchedules {
       if (topic !== undefined) return await this.#listTopic(topic)
       const { cluster } = this.#router
       const all = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topics(null)))
-      const lists: Schedule[][] = []
-      for (const name of all.filter(({ internal }) => !internal).map(({ name }) => name).sort()) {
+      const names = all.filter(({ internal }) => !internal).map(({ name }) => name).sort()
+      return await askEach(names, topicsAtOnce, async name => {
         try {
-          lists.push(await this.#listTopic(name))
+          return await this.#listTopic(name)
         } catch (error) {
           const isDeleted = error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'
-          if (!isDeleted && !isDenial(error)) throw error
+          if (isDeleted || isDenial(error)) return []
+          throw error
         }
-      }
-      return lists.flat()
+      })
     })
   }
 
@@ -141,8 +142,9 @@ export class MessageSchedules {
     ask: (place: { topic: string, partition: number, name: string }) => Promise<Page>
   ): Promise<Array<Page & { partition: number }>> {
     return await this.#admit(async () =>
-      await inEach(
+      await askEach(
         await this.#partitions(right, topic, partition),
+        partitionsAtOnce,
         async partition => [{ ...await ask({ topic, partition, name }), partition }].filter(wasFound)
       )
     )
@@ -150,7 +152,7 @@ export class MessageSchedules {
 
   async #listTopic (topic: string): Promise<Schedule[]> {
     const partitions = await this.#partitions('Read', topic, undefined)
-    return await inEach(partitions, async partition => await this.listPartition(topic, partition))
+    return await askEach(partitions, partitionsAtOnce, async partition => await this.listPartition(topic, partition))
   }
 
   /** Returns the given partition, or all if none is given. Fetches fresh metadata in case partitions were added. */
@@ -190,14 +192,6 @@ export class MessageSchedules {
       this.#admission.leave(0)
     }
   }
-}
-
-async function inEach<T> (partitions: readonly number[], ask: (partition: number) => Promise<T[]>): Promise<T[]> {
-  const results: T[][] = []
-  for (let start = 0; start < partitions.length; start += partitionsAtOnce) {
-    results.push(...await Promise.all(partitions.slice(start, start + partitionsAtOnce).map(ask)))
-  }
-  return results.flat()
 }
 
 function describe (topic: string, partition: number, row: ScheduleRow): Schedule {

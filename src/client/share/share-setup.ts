@@ -68,7 +68,7 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
       throw new RingMQError('INVALID_CONFIG', message, { cause: error })
     })
   }
-  for (const topic of topics) await openRetryTopics(router, retryNames(topic, group))
+  await openRetryTopics(router, topics.map(topic => retryNames(topic, group)))
   const policy = checkedPolicy({ initialDelay: retryDelayMs })
   return { ...policy, maxRetries: options.maxRetries ?? (orderBy === 'key' ? Infinity : policy.maxRetries) }
 }

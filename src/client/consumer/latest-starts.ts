@@ -1,0 +1,87 @@
+/**
+ * Finds the ends at which a consumer with `start: 'latest'` begins, for one assignment. The search for a partition that
+ * is unavailable continues in the background, so that the consumer can read the others meanwhile.
+ */
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import type { Isolation } from '../cluster/isolation.ts'
+import { retrying } from '../deadlines.ts'
+import { endsWithin } from '../timers.ts'
+import type { AssignedPartition } from './assignment.ts'
+import type { NextOffset } from './consumed-message.ts'
+import { isOutage, outlastOutage } from './failure-policy.ts'
+import { partitionName } from './finished-offsets.ts'
+
+interface Options {
+  readonly isolation: Isolation
+  readonly onError: (error: unknown) => void
+}
+
+/** How long the partitions whose ends are known wait for the others. That is enough for an election. */
+const waitMsMax = 1000
+/** The special timestamp with which ListOffsets asks for a partition's end offset. */
+const endOffset = -1
+
+export class LatestStarts {
+  readonly #cluster: Cluster
+  readonly #options: Options
+  readonly #until: AbortSignal
+  readonly #found = new Map<string, NextOffset>()
+  #isSearching = false
+  #failure: { readonly error: unknown } | undefined
+  #changed = new AbortController()
+
+  constructor (cluster: Cluster, options: Options, until: AbortSignal) {
+    this.#cluster = cluster
+    this.#options = options
+    this.#until = until
+  }
+
+  /** Aborted when {@link find} has more to report than at its last call. */
+  get changed (): AbortSignal {
+    return this.#changed.signal
+  }
+
+  /** Returns the ends that are known soon. @throws the error that ended the search; the next call starts another */
+  async find (partitions: readonly AssignedPartition[]): Promise<NextOffset[]> {
+    if (!this.#isSearching && this.#failure === undefined && this.#missing(partitions).length > 0) {
+      await endsWithin(this.#search(partitions), waitMsMax)
+    }
+    const failure = this.#failure
+    this.#failure = undefined
+    if (failure !== undefined) throw failure.error
+    this.#changed = new AbortController()
+    return partitions.flatMap(partition => this.#found.get(partitionName(partition)) ?? [])
+  }
+
+  #missing (partitions: readonly AssignedPartition[]): AssignedPartition[] {
+    return partitions.filter(partition => !this.#found.has(partitionName(partition)))
+  }
+
+  async #search (partitions: readonly AssignedPartition[]): Promise<void> {
+    const canRetry = (error: unknown): boolean => isOutage(error) && !this.#until.aborted
+    const attempt = async (): Promise<void> =>
+      await retrying(this.#cluster.timeoutMs, async () => await this.#askLeaders(this.#missing(partitions)), canRetry)
+    this.#isSearching = true
+    await outlastOutage(attempt, this.#options.onError, this.#until).catch(error => {
+      this.#failure = { error }
+      this.#changed.abort()
+    })
+    this.#isSearching = false
+  }
+
+  async #askLeaders (partitions: readonly AssignedPartition[]): Promise<void> {
+    const byTopic = Map.groupBy(partitions, ({ topic }) => topic)
+    const lookups = (await this.#cluster.topics([...byTopic.keys()])).flatMap(topic =>
+      byTopic.get(topic.name)!.map(async ({ partition }) => await this.#ask(topic, partition))
+    )
+    await Promise.allSettled(lookups)
+    await Promise.all(lookups)
+  }
+
+  async #ask (topic: TopicInfo, partition: number): Promise<void> {
+    const ends = await this.#cluster.offsetsAt(topic, [partition], endOffset, this.#options.isolation)
+    const next = { topic: topic.name, partition, offset: ends.get(partition)! }
+    this.#found.set(partitionName(next), next)
+    if (!this.changed.aborted) this.#changed.abort()
+  }
+}
