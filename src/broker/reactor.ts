@@ -98,7 +98,8 @@ const decompressedBytesMax = 64 * 1024 * 1024
 
 /** Returns the program of a reactor thread that reaches the outside world through the result of `openPorts`. */
 export function reactorProgram (
-  openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts
+  openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts,
+  openSecurity = loadSecurity
 ): Program<ReactorInit> {
   return {
     codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs, ...transactionCodecs, ...shareCodecs],
@@ -107,11 +108,15 @@ export function reactorProgram (
       new MetricRow(context.init.metrics, 1 + context.thread).resetGauges()
       const ports = openPorts(context)
       const isOff = context.init.config.securityMode === 'off'
-      const security = isOff ? undefined : (await import('./security/reactor-security.ts')).openSecurity(context, ports)
+      const security = isOff ? undefined : await openSecurity(context, ports)
       const tls = await ports.openTls?.(security?.audit ?? noAudit)
       return new Reactor(context, ports, security, tls).program(await ports.loadMonitor?.())
     }
   }
+}
+
+async function loadSecurity (context: ThreadContext<ReactorInit>, ports: ReactorPorts): Promise<ReactorSecurity> {
+  return (await import('./security/reactor-security.ts')).openSecurity(context, ports)
 }
 
 class Reactor {

@@ -235,3 +235,17 @@ export async function whenLed (client: RawClient, topic: string): Promise<void> 
   }
   throw new Error(`topic ${topic} has partitions without leaders`)
 }
+
+/** Opens a fetch session, and returns the function that sends its next fetch. */
+export async function openFetchSession (
+  client: RawClient,
+  from: readonly FetchFrom[]
+): Promise<(changed?: readonly FetchFrom[], options?: FetchOptions) => Promise<FetchedPartition[]>> {
+  const { sessionId } = await fetchFrom(client, from, { sessionEpoch: 0 })
+  let epoch = 0
+  return async (changed = [], options = {}) => {
+    const response = await fetchFrom(client, changed, { ...options, sessionId, sessionEpoch: ++epoch })
+    if (response.errorCode !== 0) throw new Error(`fetch session: error ${response.errorCode}`)
+    return [...partitionsOf(response).values()]
+  }
+}

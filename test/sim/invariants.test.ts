@@ -501,3 +501,21 @@ t.test('OneOfEachId', async t => {
     'nobody had asked for the end of the first one when the second was put'
   )
 })
+
+t.test('WatchesMissNothing', async t => {
+  const observed = (more: object): boolean => {
+    const stage = new Stage()
+    stage.group.committed.push(entry(0, 1), entry(1, 1))
+    stage.replica(1, []).role = 'leader'
+    const asked = { who: 'c', broker: 1, term: 1, isEstablished: true, isUpgraded: true, settledEnd: 2 }
+    const client = { position: 2, committedOnly: false, needsLeader: true, toldStart: 0, toldEnd: 2 }
+    for (let atMs = 0; atMs < 5000; atMs += 500) {
+      const seen = { ...asked, ...client, atMs, isOmitted: true, isEmpty: true, ...more }
+      stage.tell(invariant => invariant.sessionSeen?.(stage.group, seen))
+    }
+    return stage.said.includes('WatchesMissNothing')
+  }
+  t.notOk(observed({}))
+  t.notOk(observed({ position: 1, isEmpty: false }), 'other partitions may fill the response')
+  for (const missed of [{ position: 1 }, { toldEnd: 1 }, { broker: 2 }]) t.ok(observed(missed))
+})

@@ -66,6 +66,7 @@ import { TombstoneSeen } from './invariants/tombstone-seen.ts'
 import { TruthfulResponse } from './invariants/truthful-response.ts'
 import { VotersKeepTheirLogs } from './invariants/voters-keep-their-logs.ts'
 import { VotesKept } from './invariants/votes-kept.ts'
+import { WatchesMissNothing } from './invariants/watches-miss-nothing.ts'
 import { WithinLimits } from './invariants/within-limits.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
 
@@ -138,6 +139,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new FetchesSkipNothing(violate),
     new NoFalseDivergence(violate),
     new ReadersComeToRest(violate),
+    new WatchesMissNothing(violate),
     ...promises.isSound === undefined ? [] : [new LeaderStays(violate, promises.isSound)]
   ]
 }

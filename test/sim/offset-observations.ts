@@ -45,3 +45,18 @@ export interface EpochEndTold extends Asked {
   /** The offset of the fetch that diverges. */
   readonly position?: number
 }
+
+/** One partition of a fetch session, at a response. */
+export interface SessionSeen extends Asked {
+  readonly broker: number
+  readonly atMs: number
+  readonly position: number
+  readonly committedOnly: boolean
+  readonly needsLeader: boolean
+  readonly isOmitted: boolean
+  /** Whether the response names no partition at all. */
+  readonly isEmpty: boolean
+  /** The log start and the high watermark in the latest earlier response that named the partition. */
+  readonly toldStart: number
+  readonly toldEnd: number
+}

@@ -31,6 +31,7 @@ import {
   type ReactorInit,
   type ReactorSpec
 } from '../../src/broker/actor-specs.ts'
+import { Partition } from '../../src/actors/partition/partition.ts'
 import { ShareGroups } from '../../src/actors/share/share-groups.ts'
 import { PendingJobs } from '../../src/actors/jobs/pending-jobs.ts'
 import { Schedules } from '../../src/actors/pending/schedules/schedules.ts'
@@ -41,6 +42,8 @@ import { openJobs } from '../../src/broker/reactor/open-jobs.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
 import type { ReactorPorts } from '../../src/broker/reactor/reactor-ports.ts'
 import { decompress } from '../../src/record/compression.ts'
+import type { ActorId } from '../../src/base/ids.ts'
+import { ActorState } from '../../src/runtime/actors/placement.ts'
 import { LocalRuntime } from '../../src/runtime/local-runtime.ts'
 import type { ActorSpec } from '../../src/runtime/program.ts'
 import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
@@ -52,6 +55,7 @@ import { DiskFaults } from './disk-faults.ts'
 import { Incarnation } from './incarnation.ts'
 import type { PeerNetwork } from './peer-network.ts'
 import { simLogger } from './sim-logger.ts'
+import { simSecurity } from './sim-security.ts'
 import type { World } from './world.ts'
 // What the product loads late is to be there from the start: loading takes real time.
 import '../../src/discovery/listed-brokers.ts'
@@ -115,6 +119,8 @@ export class SimBroker {
   #directory: DataDirectory | undefined
   /** The run that was told to stop. Its start fails if it has not finished, which is no reason to start again. */
   #stopping: Incarnation | undefined
+  /** The partitions that the present run has started, each with a function that starts it again. */
+  readonly #partitions = new Map<ActorId, () => Promise<void>>()
   #incarnations = 0
   #boots = 1
 
@@ -235,6 +241,15 @@ export class SimBroker {
     remove().finally(() => this.#adopt(disk)).catch(() => {})
   }
 
+  /** Takes its partitions through the steps of a move between threads, which ends on the only thread that it has. */
+  movePartitions (): void {
+    const { system } = this.runtime!
+    for (const [id, start] of this.#partitions) {
+      system.placement.set(id, system.thread, ActorState.moving)
+      system.leave(id).then(start)
+    }
+  }
+
   get freeBytes (): number {
     const { disk } = this
     return disk.capacity === Infinity ? Infinity : disk.capacity - disk.usedBytes
@@ -329,7 +344,7 @@ export class SimBroker {
     }
     const ports = this.#ports(incarnation)
     const runtime = await LocalRuntime.start({
-      program: reactorProgram(() => ports),
+      program: reactorProgram(() => ports, async () => simSecurity),
       init,
       gateway: { type: 'network' },
       scheduler,
@@ -337,6 +352,7 @@ export class SimBroker {
       limits: { asksMax }
     })
     this.runtime = runtime
+    this.#notePartitions(runtime)
     const place = async (name: string, spec: ReactorSpec): Promise<void> => {
       await runtime.place(name, spec as ActorSpec)
     }
@@ -349,6 +365,18 @@ export class SimBroker {
       place(listenerName('default', 0), { type: 'listener', name: 'default', ...client, reusePort: false })
     ])
     this.#world.note('runs', this.number, () => `run ${incarnation.number}`)
+  }
+
+  #notePartitions ({ system }: LocalRuntime): void {
+    const start = system.start.bind(system)
+    this.#partitions.clear()
+    system.start = (id, factory) => start(id, context => {
+      const created = factory(context)
+      created.then(actor => {
+        if (actor instanceof Partition) this.#partitions.set(id, () => start(id, factory))
+      }, () => {})
+      return created
+    })
   }
 
   #scheduler (incarnation: Incarnation): Scheduler {

@@ -23,6 +23,7 @@ import { Operator } from './clients/operator.ts'
 import { Producer } from './clients/producer.ts'
 import { LastReader } from './clients/last-reader.ts'
 import { Pruner } from './clients/pruner.ts'
+import { sessionConsumers } from './clients/session-consumer.ts'
 import { SimClient } from './clients/sim-client.ts'
 import { SlotClient } from './clients/slot-client.ts'
 import { Sparse } from './clients/sparse.ts'
@@ -367,6 +368,7 @@ export class Simulation {
       bytesMax: 16_384,
       onBatch
     }))
+    const sessions = this.#scenario === undefined || this.#scenario.hasSessions ? sessionConsumers(shape, client) : []
     const producers = shape.producers.map((producer, i) => new Producer({
       client: client(`producer-${i}`),
       ledger,
@@ -595,7 +597,7 @@ export class Simulation {
       workflows,
       sparse,
       start: () => {
-        for (const one of [...producers, ...consumers, ...operators, ...slotClients]) one.start()
+        for (const one of [...producers, ...consumers, ...sessions, ...operators, ...slotClients]) one.start()
         groups?.start()
         delays?.start()
         transactions?.start()
@@ -619,7 +621,7 @@ export class Simulation {
         probes.every(probe => probe.acknowledged > 0) && delays?.takesWrites !== false && jobs?.takesWrites !== false &&
         compacted?.takesWrites !== false && workflows?.takesWrites !== false,
       stop: () => {
-        for (const one of [...producers, ...consumers, ...pruners, ...slotClients]) one.stop()
+        for (const one of [...producers, ...consumers, ...sessions, ...pruners, ...slotClients]) one.stop()
         groups?.stop()
         delays?.stop()
         transactions?.stop()

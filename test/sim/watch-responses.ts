@@ -7,6 +7,7 @@ import { fetch } from '../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../src/protocol/apis/list-offsets.ts'
 import { offsetForLeaderEpoch } from '../../src/protocol/apis/offset-for-leader-epoch.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
+import type { SessionPosition } from './clients/session-consumer.ts'
 import type { SimClient } from './clients/sim-client.ts'
 import { entriesIn } from './entries.ts'
 import type { GroupView } from './group-view.ts'
@@ -70,7 +71,8 @@ export class ResponseWatch {
     const read = this.#readers.get(api)
     if (read === undefined) return () => {}
     const sentMs = this.#world.nowMs
-    const parts = partsOf(request).flatMap(sent => {
+    const { wanted } = request as { readonly wanted?: readonly SessionPosition[] }
+    const parts = (wanted ?? partsOf(request)).flatMap(sent => {
       const group = this.#groupIn(`${client.topicId}-${sent.index}`)
       const who = `${client.name} at broker ${broker}, ${client.topic}/${sent.index}`
       return group === undefined ? [] : [{ group, sent, asked: askedOf(group, broker, who, this.#beginsUpgraded) }]
@@ -79,9 +81,34 @@ export class ResponseWatch {
       const tookMs = this.#world.nowMs - sentMs
       for (const { group, sent, asked } of parts) {
         const reply = partsOf(response).find(({ index }) => index === sent.index)
-        if (reply !== undefined) read({ group, asked: asked(), tookMs, request, response, sent, reply })
+        const exchange = { group, asked: asked(), tookMs, request, response, sent, reply }
+        if (wanted !== undefined) this.#fetchedInSession(broker, exchange as Exchange<typeof fetch>)
+        else if (reply !== undefined) read(exchange)
       }
     }
+  }
+
+  #fetchedInSession (broker: number, exchange: Exchange<typeof fetch>): void {
+    const { group, asked, request, response, sent, reply } = exchange
+    if (response.errorCode !== ErrorCode.NONE) return
+    const { told } = sent as SessionPosition
+    const seen = {
+      ...asked,
+      broker,
+      atMs: this.#world.nowMs,
+      position: sent.fetchOffset,
+      committedOnly: request.isolationLevel === 1,
+      needsLeader: request.rackId === '',
+      isOmitted: reply === undefined,
+      isEmpty: response.topics.length === 0,
+      toldStart: told?.logStartOffset ?? -1,
+      toldEnd: told?.highWatermark ?? -1
+    }
+    for (const invariant of this.#observed.sessionSeen) invariant.sessionSeen(group, seen)
+    // A partition that returns to the session may repeat its last offsets, while its watch is still on its way.
+    const isRepeated = request.sessionEpoch !== 0 && reply?.errorCode === ErrorCode.NONE && !reply.records?.length &&
+      reply.highWatermark === seen.toldEnd && reply.logStartOffset === seen.toldStart
+    if (reply !== undefined && !isRepeated) this.#fetched(exchange)
   }
 
   #fetched ({ group, asked, tookMs, request, response, sent, reply }: Exchange<typeof fetch>): void {

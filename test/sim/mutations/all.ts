@@ -47,6 +47,7 @@ import {
 } from './transactions.ts'
 import { trustOldMetadata } from './trust-old-metadata.ts'
 import { voteWithoutPersisting } from './vote-without-persisting.ts'
+import { sessions } from './sessions.ts'
 import { workflows } from './workflows.ts'
 
 export const mutations: readonly Mutation[] = [
@@ -109,6 +110,7 @@ export const mutations: readonly Mutation[] = [
   ...journal,
   ...diskFailures,
   ...offsets,
+  ...sessions,
   ...workflows,
   ...backups,
   ...groups,

@@ -10,6 +10,7 @@ import { offsets } from './offsets.ts'
 import { racks } from './racks.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
+import { sessions } from './sessions.ts'
 import { workflows } from './workflows.ts'
 
 export type ScenarioName =
@@ -23,6 +24,7 @@ export type ScenarioName =
   keyof typeof offsets |
   keyof typeof racks |
   keyof typeof regressions |
+  keyof typeof sessions |
   keyof typeof workflows
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
@@ -32,6 +34,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...diskFailures,
   ...compaction,
   ...offsets,
+  ...sessions,
   ...racks,
   ...workflows,
   ...backups,

@@ -65,6 +65,8 @@ export interface Scenario {
   readonly shape?: Partial<Shape>
   /** `main` by default. */
   readonly subject?: Subject
+  /** Whether consumers with fetch sessions take part, as they do without a scenario. */
+  readonly hasSessions?: boolean
   readonly script: readonly Step[]
   /** The number of brokers that start and found the cluster; all by default. */
   readonly founders?: number

@@ -54,7 +54,7 @@ export class Fetches {
     this.#rejections.remove(replyTo, correlation)
   }
 
-  /** Wakes waiting requests after the log's start or readable end, or the replica's role or leader, may have changed. */
+  /** Wakes waiting requests after the log's start or readable end, or the leader, may have changed. */
   advanced (out: Outbox): void {
     while (this.#searches.length > 0 && this.#searches[0]!.end <= this.#reads.readableEnd) {
       this.#reads.listOffset(this.#searches.shift()!.request, out)
