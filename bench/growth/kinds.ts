@@ -1,5 +1,6 @@
 /** The things of which a broker can hold many, each with its usual number and the operations that are measured. */
 import assert from 'node:assert/strict'
+import { spacingMs } from '../../src/actors/partition/checkpoint-pace.ts'
 import { forEach } from '../../src/backup/copy/concurrency.ts'
 import { RingMQ } from '../../src/client/ringmq.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
@@ -35,7 +36,8 @@ async function partitions (broker: MeasuredBroker, count: number): Promise<void>
   const messages = range(count).map(partition => ({ topic: 'wide', partition, value: 'x' }))
   const writeAll = async (): Promise<void> => {
     await withClient(client => client.producer().sendBatch(messages))
-    await broker.rest(3 + count / 1000)
+    // A thread spaces out its checkpoints, so the last one may be a minute late.
+    await broker.rest(3 + count * spacingMs / 1000)
   }
   await broker.rest(2)
   const { residentKiB, openFiles } = broker

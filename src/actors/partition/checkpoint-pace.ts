@@ -2,7 +2,7 @@
  * Spaces out the routine checkpoints of one thread. A checkpoint serves only the next recovery, but costs more disk
  * operations than a small write. Thousands at once would delay the writes and the opening of logs.
  */
-const spacingMs = 20
+export const spacingMs = 20
 /** The checkpoints of this much time may start together, so a thread with few partitions never waits. */
 const burstMs = 2000
 
