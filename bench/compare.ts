@@ -3,7 +3,8 @@
  * that the rows of `compare/rows.ts` and `compare/replica-rows.ts` cost this checkout, divided by what they cost an
  * earlier commit (by default the newest) and, for bulk work and clusters, Apache Kafka. Further commits run beside
  * them. Brokers have their default threads, or run once for each number in `--threads`. A row such as `flood/1` then
- * leaves out those with another number.
+ * leaves out those with another number. `--warm-up N` limits the turns of a cluster's warm-up, which takes Kafka
+ * minutes.
  *
  * - All servers run at the same time and take turns under load, so each has the same good and bad moments. A ratio
  *   divides two figures of the same round.
@@ -22,6 +23,7 @@ import { benchOptions, figure, projectRoot, settleDisk, takeCount, takeOption, w
 
 const threadCounts = takeOption('--threads')?.split(',').map(Number) ?? [undefined]
 const givenStarts = takeCount('--starts')
+const clusterWarmUpTurns = takeCount('--warm-up') ?? 20
 const options = benchOptions()
 const [revision = 'HEAD', ...laterRevisions] = options.names
 const earlier = { name: 'earlier', root: checkOut(revision) }
@@ -41,7 +43,7 @@ const compilingShareMax = 0.05
 const warmUpTurns = {
   short: { min: 20, max: 40 },
   bulk: { min: 4, max: 24 },
-  cluster: { min: 3, max: 16 },
+  cluster: { min: 2, max: clusterWarmUpTurns },
   // The cluster is warm by then.
   clusterRow: { min: 1, max: 3 }
 }
@@ -73,7 +75,7 @@ async function openWarm (row: Row, targets: readonly Target[], kind: keyof typeo
     for (const work of cold) {
       const { ranSeconds, compilingSeconds = 0 } = await work.turn()
       const share = compilingSeconds / ranSeconds
-      if (share > 0) report(`${row.name}, turn ${done} of the warm-up: compilers take ${figure(100 * share)}%`)
+      if (share > 0) report(`${row.name}, unmeasured turn ${done}: ${figure(100 * share)}% of CPU for JVM compilers`)
       if (done >= min && share < compilingShareMax) cold.delete(work)
     }
   }
@@ -123,6 +125,7 @@ async function runGroup (group: Group): Promise<void> {
     const starting = contestants.map(async contestant => await startTarget(contestant, group))
     try {
       const targets = await Promise.all(starting)
+      report('the servers have started')
       if (group.isBulk && !options.smoke) await sleep(firstRestMs)
       if (group.warmUp !== undefined && !options.smoke) {
         for (const work of await openWarm(group.warmUp, targets, 'cluster')) await work.close?.()

@@ -10,7 +10,7 @@ import { type NetworkKind, openNetwork } from '../../test/cluster/network.ts'
 import { freePort } from '../../test/ports.ts'
 import type { SecurityFolder } from '../../test/security/kit.ts'
 import { lightJavaFlags } from '../peers/jvm.ts'
-import { kafkaClasspath, kafkaTool, runKafkaTool } from '../peers/kafka.ts'
+import { kafkaClasspath, kafkaTool, runKafkaTool, startsWithinMs } from '../peers/kafka.ts'
 import { certificateSettings } from '../peers/secured-kafka.ts'
 import { Server } from '../process-stats.ts'
 import { dataFolder } from '../subjects.ts'
@@ -65,6 +65,7 @@ export async function startKafkaCluster (
         `inter.broker.listener.name=${security ? 'SSL' : 'PLAINTEXT'}`,
         ...security ? certificateSettings(dataDir, security) : [],
         `log.dirs=${join(dataDir, 'log')}`,
+        `initial.broker.registration.timeout.ms=${startsWithinMs}`,
         'num.partitions=1',
         'offsets.topic.replication.factor=3',
         'offsets.topic.num.partitions=4',
@@ -101,7 +102,7 @@ export async function startKafkaCluster (
         logFile: join(folder, `node-${index + 1}`, 'server.log')
       },
       async () => await responses(addresses[index]!),
-      120_000
+      startsWithinMs
     )
   }
   const end = async (index: number, signal: NodeJS.Signals, withinMs: number): Promise<void> => {

@@ -23,7 +23,12 @@ export interface Contestant {
 }
 
 /** Kafka must remove a turn's topic before the next turn begins, and must move no leaders on an overloaded machine. */
-const settings = ['log.segment.delete.delay.ms=20', 'log.initial.task.delay.ms=1000', 'broker.session.timeout.ms=60000']
+const settings = [
+  'log.segment.delete.delay.ms=20',
+  'log.initial.task.delay.ms=1000',
+  'broker.session.timeout.ms=60000',
+  'controller.quorum.fetch.timeout.ms=10000'
+]
 let targets = 0
 
 export async function startTarget (contestant: Contestant, group: Group): Promise<Target> {
@@ -64,7 +69,7 @@ async function securityIn (folder: string): Promise<SecurityFolder> {
 }
 
 async function startCluster (contestant: Contestant, group: Group, parent: string): Promise<ClusterSubject> {
-  const { root, threads, hasTlsLinks = group.hasTlsLinks } = contestant
+  const { root, threads, flags = [], hasTlsLinks = group.hasTlsLinks } = contestant
   const { flush, roundTripMs } = group
   const security = hasTlsLinks === true ? await securityIn(parent) : undefined
   const folder = `${parent}/data`
@@ -78,7 +83,7 @@ async function startCluster (contestant: Contestant, group: Group, parent: strin
     threads,
     folder,
     env: countingEnv(),
-    flags: ['--jobs-port', '0', ...security === undefined ? [] : [...secured, security.paths.brokerDir]],
+    flags: [...flags, '--jobs-port', '0', ...security === undefined ? [] : [...secured, security.paths.brokerDir]],
     shape: roundTripMs === undefined ? undefined : async network => await delayed(network, roundTripMs)
   })
 }

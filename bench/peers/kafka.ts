@@ -12,7 +12,7 @@ import { lightJavaFlags, mavenClasspath } from './jvm.ts'
 
 export const kafkaVersion = '4.3.1'
 /** On a machine that does much else. */
-const startsWithinMs = 300_000
+export const startsWithinMs = 300_000
 
 /** Returns the class path of Kafka's server and tools, fetched by Maven into .peers/kafka/lib at the first call. */
 export async function kafkaClasspath (): Promise<string> {

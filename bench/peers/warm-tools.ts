@@ -49,3 +49,9 @@ export async function runWarmClass (
   jvm = undefined
   throw new Error(`${name} failed, or did not end within ${withinMs} ms: ${errors}${stdout.slice(-1000)}`)
 }
+
+/** Ends the JVM, which otherwise keeps this process alive. */
+export function stopWarmTools (): void {
+  jvm?.child.kill('SIGKILL')
+  jvm = undefined
+}
