@@ -67,7 +67,7 @@ import { BulkWatch } from './reactor/bulk-watch.ts'
 import { CleanerQueue } from './partitions/cleaner-queue.ts'
 import { SharedSlots } from '../runtime/threads/shared-slots.ts'
 import { Scans } from './partitions/scans.ts'
-import { creditRequests, keptOpenMax, requestMemoryBytes } from './reactor/thread-budgets.ts'
+import { burstFactor, creditRequests, keptOpenMax, requestMemoryBytes } from './reactor/thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
 
 /** The bytes that one thread's connections may have in flight to one partition. */
@@ -215,6 +215,7 @@ class Reactor {
       run: init.incarnation,
       thread,
       threads,
+      burstFactor: burstFactor(init),
       random: ports.random,
       isAllowed: () => featureLevel() >= journalLevel,
       markUse: askMain && (async () => await askMain({ kind: 'mark-journal-use' } satisfies MainRequest)),

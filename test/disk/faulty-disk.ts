@@ -363,7 +363,7 @@ function statOf (file: FaultyFile): FileStat {
   return { size: file.current.size, id: file.id, modifiedMs: file.modifiedMs }
 }
 
-class OpenFaultyFile implements DiskFile {
+export class OpenFaultyFile implements DiskFile {
   readonly path: string
   readonly #disk: FaultyDisk
   readonly #file: FaultyFile

@@ -22,12 +22,18 @@ class Folder {
   journals!: ThreadJournals
   hosts: LogHost[] = []
   isAllowed = true
+  resources = { threads: 1, burstFactor: 1 }
   readonly records: number[] = []
   #run = 0
 
-  static async open (t: Test): Promise<Folder> {
-    t.teardown(adjust(journalPace, { fileBytes: 16_384 }))
+  static async open (
+    t: Test,
+    resources: Partial<Folder['resources']> = {},
+    pace: Partial<typeof journalPace> = {}
+  ): Promise<Folder> {
+    t.teardown(adjust(journalPace, { fileBytes: 16_384, ...pace }))
     const folder = new Folder()
+    Object.assign(folder.resources, resources)
     await folder.openDirectory()
     folder.start()
     for (let i = 0; i < 4; i++) folder.hosts.push(await folder.openLog(i))
@@ -44,7 +50,7 @@ class Folder {
       dataDir: '/d',
       run: ++this.#run,
       thread: 0,
-      threads: 1,
+      ...this.resources,
       random: seededRandom(this.#run),
       findGroups,
       isAllowed: () => this.isAllowed,
@@ -59,10 +65,10 @@ class Folder {
   }
 
   /** Appends one batch to each log in the same turn, `rounds` times. */
-  async write (rounds: number, hosts = this.hosts): Promise<void> {
+  async write (rounds: number, bytes = 100): Promise<void> {
     for (let round = 0; round < rounds; round++) {
-      for (const host of hosts) host.append(batchOf(1, 100))
-      await Promise.all(hosts.map(async host => await host.flush()))
+      for (const host of this.hosts) host.append(batchOf(1, bytes))
+      await Promise.all(this.hosts.map(async host => await host.flush()))
       await turn()
     }
   }
@@ -79,6 +85,10 @@ class Folder {
     this.disk = this.disk.crash()
     this.hosts = []
     this.start()
+  }
+
+  get journalSizes (): number[] {
+    return this.files('journal-').map(path => this.disk.sizes.get(path)!)
   }
 
   files (part: string): string[] {
@@ -118,6 +128,59 @@ t.test('logs that sync together share one synced write, and a clean stop leaves 
   await folder.journals.close()
   t.same([...folder.files('journal-'), ...folder.files('.ticket')], [])
   t.equal(folder.disk.descriptors.size, 0)
+})
+
+/** Four batches of `burstBytes` make a record that fills a file. */
+const burstPace = { recordBytes: 4096, groupBytes: 1024, burstRecordsMax: 4, crowdLogsMin: 4 }
+const burstBytes = 3500
+
+for (const calmRounds of [0, 30]) {
+  t.test(`a burst grows records and files, and survives a power loss ${calmRounds} small records later`, async t => {
+    const folder = await Folder.open(t, { burstFactor: 4 }, burstPace)
+    await folder.write(40)
+    t.same(folder.journalSizes, Array(4).fill(16_384), 'small records grow no file')
+    folder.records.length = 0
+    await folder.write(30, burstBytes)
+    t.same(folder.records, Array(30).fill(4), 'the journal takes every group')
+    await folder.write(calmRounds)
+    t.same(folder.journalSizes, Array(4).fill(calmRounds === 0 ? 65_536 : 16_384))
+    folder.losePower()
+    for (let i = 0; i < 4; i++) t.equal((await stored(await folder.openLog(i), folder.disk)).length, 70 + calmRounds)
+  })
+}
+
+for (const [name, resources] of Object.entries({ memory: { burstFactor: 1 }, threads: { threads: 16 }, space: {} })) {
+  t.test(`the growth of files is limited by ${name}`, async t => {
+    const folder = await Folder.open(t, { burstFactor: 4, ...resources }, { burstRecordsMax: 4 })
+    await folder.write(40)
+    if (name === 'space') folder.disk.capacity = folder.disk.usedBytes + 250_000
+    await folder.tick(journalPace.idleTicks)
+    folder.records.length = 0
+    await folder.write(8, burstBytes)
+    t.same(folder.records, Array(8).fill(4))
+    t.same(folder.journalSizes, Array(4).fill(16_384))
+  })
+}
+
+t.test('the large groups of a few logs are not written twice', async t => {
+  const folder = await Folder.open(t, { burstFactor: 4 }, { ...burstPace, crowdLogsMin: 5 })
+  await folder.write(40)
+  folder.records.length = 0
+  await folder.write(5, burstBytes)
+  t.same(folder.records, [])
+})
+
+t.test('the memory of a large record is freed once it has been written and is no longer used', async t => {
+  const builder = new RecordBuilder(1 << 20)
+  builder.add(1, [new Uint8Array(500_000).fill(1)], 500_000, 0)
+  const record = builder.finish(1, 0, 0)
+  for (let i = 0; i < 2; i++) builder.trim()
+  t.equal([...recordsOf(record, 1, 0)].length, 1)
+  builder.clear()
+  builder.trim()
+  t.ok(record.buffer.byteLength > 500_000)
+  builder.trim()
+  t.equal(record.buffer.byteLength, 4096)
 })
 
 for (const ending of ['close', 'kill']) {

@@ -1,18 +1,20 @@
 /** The journals of a run: their limits, a count of their work, and a short shape that concentrates on them. */
+import { blockBytes } from '../../src/log/journal/journal-format.ts'
 import { Journal } from '../../src/log/journal/journal.ts'
 import { journalPace } from '../../src/log/journal/thread-journals.ts'
-import { FaultyDisk } from '../disk/faulty-disk.ts'
+import { FaultyDisk, OpenFaultyFile } from '../disk/faulty-disk.ts'
 import { override } from './mutations/mutation.ts'
 import { faultKindOf } from './nemesis.ts'
 import { newestLevel, type Shape, shapeOf } from './swarm.ts'
 import { adjust, undoAll } from './undo.ts'
 import type { World } from './world.ts'
 
-/** The groups that journals took, their reused files, their failures, and the files that replays read. */
-export type JournalCounts = [groups: number, reuses: number, failures: number, reads: number]
+/** The groups that journals took, their reused files and failures, and the files that were replayed and cut back. */
+export type JournalCounts = [groups: number, reuses: number, failures: number, reads: number, cuts: number]
 
-export function journalLine ([groups, reuses, failures, reads]: JournalCounts): string {
-  return `${groups} journaled groups, ${reuses} reused files, ${failures} failed journals, ${reads} files replayed`
+export function journalLine ([groups, reuses, failures, reads, cuts]: JournalCounts): string {
+  return `${groups} journaled groups, ${reuses} reused files, ${cuts} grown files cut back, ` +
+    `${failures} failed journals, ${reads} files replayed`
 }
 
 /**
@@ -25,8 +27,15 @@ export function paceJournals (world: World, counts: JournalCounts, isEager: bool
   const pick = (...items: readonly number[]): number => items[Math.floor(random.next() * items.length)]!
   const fileBytes = pick(8192, 16_384, 65_536)
   const eager = isEager ? { logsMin: pick(1, 1, 2), groupsBeforeTicket: pick(1, 1, 3) } : {}
+  const fileBlocks = fileBytes / blockBytes
   return undoAll(
     adjust(journalPace, { fileBytes, ...eager, idleTicks: pick(1, 5), unusedTicks: pick(0, 1, 60, 60), retryTicks: 1 }),
+    adjust(journalPace, {
+      burstRecordsMax: pick(0, 1, 1, 3) * fileBlocks,
+      recordBytes: pick(blockBytes, fileBytes),
+      groupBytes: pick(512, 65_536, 65_536),
+      crowdLogsMin: 2
+    }),
     override(Journal.prototype, 'add', add =>
       function (this: Journal, ...group) {
         const isTaken = add.apply(this, group)
@@ -37,6 +46,11 @@ export function paceJournals (world: World, counts: JournalCounts, isEager: bool
       function (this: FaultyDisk, from, to) {
         if (to.includes('/journal-')) counts[1]++
         return rename.call(this, from, to)
+      }),
+    override(OpenFaultyFile.prototype, 'truncate', truncate =>
+      function (this: OpenFaultyFile, size) {
+        if (this.path.includes('/journal-')) counts[4]++
+        return truncate.call(this, size)
       }),
     override(Journal.prototype, 'fail', fail =>
       function (this: Journal, error) {

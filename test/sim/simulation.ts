@@ -119,7 +119,7 @@ export class Simulation {
   readonly #watch: Watch
   readonly #mutation: Mutation | undefined
   readonly #scenario: Scenario | undefined
-  readonly #journalCounts: JournalCounts = [0, 0, 0, 0]
+  readonly #journalCounts: JournalCounts = [0, 0, 0, 0, 0]
   readonly #endless: Endless | undefined
   #backups: Backups | undefined
   #direct: ((client: SimClient) => void) | undefined

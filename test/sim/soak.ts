@@ -109,7 +109,7 @@ async function soak (): Promise<void> {
   const rows = rowsIn(path)
   const total = (column: number): number => rows.reduce((sum, row) => sum + Number(row[column] ?? 0), 0)
   if (total(6) > 0) console.log(compactionLine([total(6), total(7), total(8), total(9)]))
-  console.log(journalLine([total(10), total(11), total(12), total(13)]))
+  console.log(journalLine([total(10), total(11), total(12), total(13), total(14)]))
   for (const line of namedCountLines(rows)) console.log(line)
   if (isWorkerLost) console.error('A worker ended before the soak did.')
   if (failures > 0 || isWorkerLost) process.exitCode = 1

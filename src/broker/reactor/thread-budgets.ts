@@ -34,6 +34,13 @@ export const requestMemoryBytes = (resources: Resources): number => partOf(64 * 
 /** Returns a thread's memory for frames from other brokers that span several reads. */
 export const peerAssemblyBytes = (resources: Resources): number => partOf(256 * mib, resources)
 
+/**
+ * Returns by what factor a thread's reusable buffers may grow in a burst, from 1 to 8. Each step needs 256 MiB of
+ * memory for every thread and for the process, so the buffers do not grow in a small container.
+ */
+export const burstFactor = ({ threads, memoryBytes = Infinity }: Resources): number =>
+  Math.max(1, Math.min(8, Math.floor(memoryBytes / (threads + 1) / (256 * mib))))
+
 const partOf = (totalBytes: number, { threads, memoryBytes = Infinity }: Resources): number =>
   Math.max(32 * mib, Math.floor(Math.min(totalBytes, memoryBytes / 8) / threads))
 

@@ -14,6 +14,7 @@
  * from being mistaken for a journal record.
  */
 import { join } from 'node:path'
+import { assert } from '../../base/assert.ts'
 import type { Offset } from '../../base/ids.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { Disk } from '../../disk/disk.ts'
@@ -25,6 +26,8 @@ export const recordHeaderBytes = 24
 export const groupHeaderBytes = 16
 /** A journal grows to this many files, and then reuses the oldest. Replay relies on the number. */
 export const filesMax = 4
+/** No record is larger. Replay relies on that to read a file in pieces. */
+export const recordBytesCeiling = 8 << 20
 
 export interface JournalOwner {
   /** A random number that differs for each start of the process. */
@@ -82,17 +85,22 @@ export async function removeTicket (disk: Disk, directory: string, ticket: Ticke
 
 export const paddedBytes = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes
 
-/** Builds one journal record from the writes of several logs, in a reused buffer. */
+/** Builds one journal record from the writes of several logs, in a reused buffer that grows on demand. */
 export class RecordBuilder {
+  readonly #buffer: ArrayBuffer
   readonly #bytes: Uint8Array
   readonly #view: DataView
+  /** The length of the longest record that was cleared since the last {@link trim}. */
+  #longest = 0
   length = recordHeaderBytes
 
   /** @param bytesMax  a multiple of {@link blockBytes} */
   constructor (bytesMax: number) {
-    // V8 maps a resizable buffer at a page boundary, which direct I/O needs.
-    this.#bytes = new Uint8Array(new ArrayBuffer(bytesMax, { maxByteLength: bytesMax }), 0, bytesMax)
-    this.#view = new DataView(this.#bytes.buffer)
+    assert(bytesMax <= recordBytesCeiling, 'replay can read every record')
+    // V8 maps a resizable buffer at a page boundary, which direct I/O needs, and resizes it in place.
+    this.#buffer = new ArrayBuffer(blockBytes, { maxByteLength: bytesMax })
+    this.#bytes = new Uint8Array(this.#buffer)
+    this.#view = new DataView(this.#buffer)
   }
 
   /**
@@ -101,7 +109,11 @@ export class RecordBuilder {
    */
   add (ticketNumber: number, parts: readonly Uint8Array[], bytes: number, position: number): boolean {
     let at = this.length
-    if (at + groupHeaderBytes + bytes > this.#bytes.length) return false
+    const end = at + groupHeaderBytes + bytes
+    if (end > this.#bytes.length) {
+      if (end > this.#buffer.maxByteLength) return false
+      this.#buffer.resize(paddedBytes(end))
+    }
     this.#view.setUint32(at, ticketNumber)
     this.#view.setUint32(at + 4, bytes)
     this.#view.setFloat64(at + 8, position)
@@ -126,7 +138,14 @@ export class RecordBuilder {
   }
 
   clear (): void {
+    this.#longest = Math.max(this.#longest, this.length)
     this.length = recordHeaderBytes
+  }
+
+  /** Frees the memory that no record has needed since the last call. A record that is being written stays intact. */
+  trim (): void {
+    this.#buffer.resize(paddedBytes(Math.max(this.#longest, this.length)))
+    this.#longest = 0
   }
 }
 

@@ -1,7 +1,17 @@
 /** Finds one log's writes in a journal that is no longer written to. Each journal is scanned once for all logs. */
-import { readWhole } from '../../disk/checked-file.ts'
-import type { Disk } from '../../disk/disk.ts'
-import { filesMax, journalPath, listJournals, recordsOf, saltOf, type TicketName } from './journal-format.ts'
+import { readAt } from '../../disk/checked-file.ts'
+import { briefly, type Disk } from '../../disk/disk.ts'
+import {
+  filesMax,
+  type FoundRecord,
+  journalPath,
+  listJournals,
+  paddedBytes,
+  recordBytesCeiling,
+  recordsOf,
+  saltOf,
+  type TicketName
+} from './journal-format.ts'
 
 interface Found<Groups> {
   readonly files: ReadonlyArray<{ readonly path: string, readonly groups: Groups }>
@@ -20,7 +30,7 @@ export class JournalIndexes {
   readonly #disk: Disk
   readonly #folder: string
   readonly #indexes = new Map<string, Promise<JournalIndex>>()
-  /** Serializes the scans, because each holds a whole file in memory. */
+  /** Serializes the scans, because each holds up to 16 MiB of a file in memory. */
   #scanning: Promise<unknown> = Promise.resolve()
   #wasUsed = false
 
@@ -67,15 +77,43 @@ async function scanJournal (disk: Disk, folder: string, id: string): Promise<Jou
   for (const index of indexes) {
     const path = journalPath(folder, id, index)
     const groups = new Map<number, number[]>()
-    for (const record of recordsOf(await readWhole(disk, path) ?? new Uint8Array(0), saltOf(id), index)) {
-      isWhole &&= expected === undefined ? index === oldest && record.at === 0 : record.number === expected
+    await readRecords(disk, path, saltOf(id), index, (record, start) => {
+      isWhole &&= expected === undefined ? index === oldest && start + record.at === 0 : record.number === expected
       expected = record.number + 1
       for (const { ticketNumber, at, bytes, position } of record.groups) {
         if (!groups.has(ticketNumber)) groups.set(ticketNumber, [])
-        groups.get(ticketNumber)!.push(at, bytes, position)
+        groups.get(ticketNumber)!.push(start + at, bytes, position)
       }
-    }
+    })
     files.push({ path, groups })
   }
   return { files, problem: isWhole ? undefined : `journal ${id} in ${folder} has lost records` }
+}
+
+/** Reads a file in overlapping pieces, and visits each record once. Its positions count from its piece's `start`. */
+async function readRecords (
+  disk: Disk,
+  path: string,
+  salt: number,
+  index: number,
+  visit: (record: FoundRecord, start: number) => void
+): Promise<void> {
+  const file = await disk.open(path, 'read', briefly)
+  try {
+    const { size } = await file.stat()
+    const piece = new Uint8Array(Math.min(size, 2 * recordBytesCeiling))
+    for (let start = 0;;) {
+      // A record that begins in the first half ends within the piece.
+      let scannedBytes = recordBytesCeiling
+      for (const record of recordsOf(piece.subarray(0, await readAt(file, piece, start)), salt, index)) {
+        visit(record, start)
+        const { at, bytes } = record.groups.at(-1)!
+        scannedBytes = Math.max(scannedBytes, paddedBytes(at + bytes))
+      }
+      if (start + piece.length >= size) return
+      start += scannedBytes
+    }
+  } finally {
+    await file.close()
+  }
 }

@@ -6,6 +6,9 @@
  *   oldest                               current        spare
  *   [ records ][ records ][ records |  …      ]         the oldest file, renamed once its logs are synced
  * ```
+ * Reusing a file costs a sync of every log in it. A burst, which fills a file with few records, therefore writes on
+ * beyond the file's end. After the burst, each file is cut back when it is reused.
+ *
  * After its first failure, a journal accepts no more writes and overwrites none of its files, because they may hold
  * batches that a log has lost.
  */
@@ -14,7 +17,11 @@ import { syncFile, writeAt } from '../../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { filesMax, journalPath, paddedBytes, RecordBuilder, saltOf, type TicketName } from './journal-format.ts'
 
-const recordBytesMax = 1 << 20
+const zerosBytesMax = 1 << 20
+/** A file with this many groups does not grow, because replay needs memory and two system calls for each. */
+const burstGroupsMax = 65_536
+/** The logs that sync at a time in a burst. Its turns are long, so one at a time would free the next file too late. */
+const burstSyncsMax = 4
 const openOptions = { isDirect: true, isUrgent: true }
 
 /** What the journal needs from a log that uses it. */
@@ -56,8 +63,14 @@ export interface JournalOptions {
   readonly disk: Disk
   readonly folder: string
   readonly id: string
-  /** The size of each journal file, which must be a multiple of 4 KiB. */
+  /** The initial size of each journal file, which must be a multiple of 4 KiB. */
   readonly fileBytes: number
+  /** Returns the size to which a file may grow at present. */
+  readonly fileBytesMax: () => Promise<number>
+  /** At most `fileBytes`, so that any record fits into a new file. Replay would take an empty file for damage. */
+  readonly recordBytesMax: number
+  /** A file with this many records does not grow, because a sync that extends a file is slow for a small record. */
+  readonly burstRecordsMax: number
   /** Called when a journal record is durable, with the number of log writes that it holds. */
   readonly onRecord: (groups: number) => void
   readonly onFailure: (error: unknown) => void
@@ -73,6 +86,11 @@ export class Journal {
   #current: DiskFile | undefined
   #index = 0
   #position = 0
+  #fileRecords = 0
+  #fileGroups = 0
+  #fileBytesMax = 0
+  /** `#sizes[i % filesMax]` is the size of file i. */
+  readonly #sizes: number[]
   #spare: DiskFile | undefined
   #isSpareRequested = false
   /** The next journal record, which is still collecting writes, and the tickets of the logs that wait for it. */
@@ -97,9 +115,11 @@ export class Journal {
     this.id = options.id
     this.#options = options
     this.#salt = saltOf(options.id)
-    this.#next = new RecordBuilder(Math.min(recordBytesMax, options.fileBytes))
-    this.#previous = new RecordBuilder(Math.min(recordBytesMax, options.fileBytes))
+    this.#sizes = new Array<number>(filesMax).fill(options.fileBytes)
+    this.#next = new RecordBuilder(options.recordBytesMax)
+    this.#previous = new RecordBuilder(options.recordBytesMax)
     this.#inBackground(async () => {
+      await this.#checkSpace()
       this.#current = await this.#createFile(0)
     })
   }
@@ -111,6 +131,11 @@ export class Journal {
 
   get hasTickets (): boolean {
     return this.#tickets.size > 0
+  }
+
+  get #hasGrown (): boolean {
+    for (let i = 0; i < filesMax; i++) if (this.#sizes[i]! > this.#options.fileBytes) return true
+    return false
   }
 
   /** Lets a log use the journal for one segment. It must record that in a durable `.ticket` file before writing. */
@@ -171,10 +196,14 @@ export class Journal {
     this.#previous = record
     this.#writing = tickets
     if (this.hasEnded || !this.#makeRoom(paddedBytes(record.length))) return this.#complete(false)
-    for (let i = 0; i < tickets.length; i++) tickets[i]!.ends[this.#index % filesMax] = tickets[i]!.end
+    const slot = this.#index % filesMax
+    for (let i = 0; i < tickets.length; i++) tickets[i]!.ends[slot] = tickets[i]!.end
     const bytes = record.finish(this.#salt, this.#index, this.#recordCount++)
     this.#current!.write([bytes], this.#position, true, this.#onWritten)
     this.#position += bytes.length
+    this.#fileRecords++
+    this.#fileGroups += tickets.length
+    this.#sizes[slot] = Math.max(this.#sizes[slot]!, this.#position)
   }
 
   readonly #onWritten = (error: Error | undefined): void => {
@@ -196,31 +225,43 @@ export class Journal {
 
   /** Moves to the next journal file if `bytes` do not fit in this one. Returns false if the next file is not ready. */
   #makeRoom (bytes: number): boolean {
-    const { fileBytes } = this.#options
-    if (this.#position + bytes > fileBytes && this.#spare !== undefined) {
+    const { fileBytes, burstRecordsMax } = this.#options
+    const end = this.#position + bytes
+    const mayGrow = this.#fileRecords < burstRecordsMax && this.#fileGroups < burstGroupsMax
+    const fits = end <= (mayGrow ? this.#fileBytesMax : fileBytes)
+    // After a burst, files are left early, so that the grown ones are soon reused and cut back.
+    if (this.#spare !== undefined && (!fits || (!mayGrow && this.#hasGrown))) {
       const full = this.#current!
       this.#current = this.#spare
       this.#spare = undefined
-      this.#isSpareRequested = false
       this.#index++
-      this.#position = 0
       this.#inBackground(async () => await full.close())
+      this.#prepareSpare(this.#position > fileBytes)
+      this.#position = this.#fileRecords = this.#fileGroups = 0
+      return true
     }
-    // Prepare the next file in advance. A journal may never fill its first file, so wait until that one is half full.
-    if (!this.#isSpareRequested && (this.#index > 0 || this.#position + bytes > fileBytes / 2)) {
-      this.#isSpareRequested = true
-      const index = this.#index + 1
-      this.#inBackground(async () => {
-        this.#spare = index < filesMax ? await this.#createFile(index) : await this.#reuseFile(index)
-      })
-    }
-    return this.#position + bytes <= fileBytes
+    // A journal may never fill its first file, so the second is created only once that one is half full.
+    if (!this.#isSpareRequested && end > fileBytes / 2) this.#prepareSpare(false)
+    return fits
+  }
+
+  #prepareSpare (isBurst: boolean): void {
+    this.#isSpareRequested = true
+    const index = this.#index + 1
+    this.#inBackground(async () => {
+      await this.#checkSpace()
+      this.#spare = index < filesMax ? await this.#createFile(index) : await this.#reuseFile(index, isBurst)
+    })
+  }
+
+  async #checkSpace (): Promise<void> {
+    this.#fileBytesMax = Math.max(this.#options.fileBytes, await this.#options.fileBytesMax())
   }
 
   /** Creates a journal file filled with zeros, so that later syncs need not write file metadata such as its size. */
   async #createFile (index: number): Promise<DiskFile> {
     const { disk, folder, id, fileBytes } = this.#options
-    const zeros = new Uint8Array(Math.min(recordBytesMax, fileBytes))
+    const zeros = new Uint8Array(Math.min(zerosBytesMax, fileBytes))
     const file = await disk.open(journalPath(folder, id, index), 'write', openOptions)
     try {
       for (let at = 0; at < fileBytes; at += zeros.length) await writeAt(file, [zeros], at, false)
@@ -233,30 +274,47 @@ export class Journal {
     return file
   }
 
-  async #reuseFile (index: number): Promise<DiskFile | undefined> {
-    const { disk, folder, id } = this.#options
-    await this.syncLogs(ticket => ticket.ends[index % filesMax]!)
+  async #reuseFile (index: number, isBurst: boolean): Promise<DiskFile | undefined> {
+    const { disk, folder, id, fileBytes } = this.#options
+    const slot = index % filesMax
+    await this.syncLogs(ticket => ticket.ends[slot]!, isBurst ? burstSyncsMax : 1)
     if (this.hasEnded) return undefined
     await disk.rename(journalPath(folder, id, index - filesMax), journalPath(folder, id, index))
     await disk.syncFolder(folder)
-    return await disk.open(journalPath(folder, id, index), 'write', openOptions)
-  }
-
-  /** Syncs, one by one, each log that is not synced up to the offset that `endOf` returns for it. */
-  async syncLogs (endOf: (ticket: Ticket) => number): Promise<void> {
-    for (const ticket of this.#tickets) {
-      if (this.hasEnded) return
-      if (ticket.holder.syncedEnd() < endOf(ticket)) await ticket.holder.sync()
+    const file = await disk.open(journalPath(folder, id, index), 'write', openOptions)
+    const size = isBurst ? this.#fileBytesMax : fileBytes
+    if (this.#sizes[slot]! > size) {
+      // The new name must be durable by now. Under the old one, replay would miss the records that are cut off.
+      await file.truncate(size).catch((error: unknown) => this.fail(error))
+      this.#sizes[slot] = size
     }
+    return file
   }
 
-  /** Syncs the logs that have written nothing since the last call, so that they no longer depend on the journal. */
-  syncIdle (): void {
+  /** Syncs each log that is not synced up to the offset that `endOf` returns for it, `syncsMax` at a time. */
+  async syncLogs (endOf: (ticket: Ticket) => number, syncsMax = 1): Promise<void> {
+    const tickets = this.#tickets.values()
+    await Promise.all(Array.from({ length: syncsMax }, async () => {
+      for (const ticket of tickets) {
+        if (this.hasEnded) return
+        if (ticket.holder.syncedEnd() < endOf(ticket)) await ticket.holder.sync()
+      }
+    }))
+  }
+
+  /**
+   * Frees unused memory, and syncs the logs that have written nothing since the last call, so that they no longer
+   * depend on the journal.
+   */
+  maintain (): void {
+    this.#next.trim()
+    this.#previous.trim()
     if (this.#isSyncingIdle) return
     this.#isSyncingIdle = true
     this.#inBackground(async () => {
       await this.syncLogs(({ end, endSeen }) => end === endSeen ? end : 0)
       for (const ticket of this.#tickets) ticket.endSeen = ticket.end
+      await this.#checkSpace()
       this.#isSyncingIdle = false
     })
   }

@@ -15,7 +15,13 @@ import { Journal } from './journal.ts'
 
 /** The journal's thresholds. A tick is a second. Simulations lower them to reach every case with little traffic. */
 export const journalPace = {
+  /** The sizes of a file, of a record and of a group. A burst may exceed them by the thread's `burstFactor`. */
   fileBytes: 8 << 20,
+  recordBytes: 1 << 20,
+  groupBytes: 64 << 10,
+  burstRecordsMax: 256,
+  /** A journaled group is written twice, so one above `groupBytes` gains only if this many logs sync at a time. */
+  crowdLogsMin: 16,
   /** The journal is used once this many logs sync at the same time. With fewer, separate syncs are faster. */
   logsMin: 3,
   /** Joining the journal costs two folder syncs, so a log joins only after this many writes that would have gained. */
@@ -30,6 +36,11 @@ export const journalPace = {
  * single such write proves nothing, because the first write after each shared sync is always alone.
  */
 const loneGroupsMax = 8
+const groupFactorMax = 4
+/** A thread counts as crowded for this many ticks after `crowdLogsMin` logs have synced at a time. */
+const crowdTicks = 2
+/** The threads share this factor for the growth of their files, because one scan reads all journals after a crash. */
+const fileFactorsMax = 16
 const sweepTicksMax = 300
 /** A thread creates no journal while this many of its earlier ones cannot be deleted. */
 const endedMax = 4
@@ -38,6 +49,8 @@ export interface ThreadJournalsOptions extends JournalOwner {
   readonly disk: Disk
   readonly dataDir: string
   readonly threads: number
+  /** How many times its usual memory and disk space the journal may take in a burst. */
+  readonly burstFactor: number
   readonly random: RandomSource
   /** Whether the cluster's feature level allows writing journals. Existing journals are replayed in any case. */
   readonly isAllowed: () => boolean
@@ -60,6 +73,7 @@ export class ThreadJournals {
   #syncsInFlight = 0
   #loneGroups = loneGroupsMax
   #ticks = 0
+  #crowdedUntilTick = 0
   #createAtTick = 0
   /** When to look for unneeded journals again. The first search finds any that a crashed process or thread left. */
   #sweepAtTick = 0
@@ -81,12 +95,14 @@ export class ThreadJournals {
 
   /**
    * Records that a log has begun a write that needs an fsync. Call {@link groupEnded} when it is done.
-   * @returns whether enough logs sync concurrently that sharing one fsync through a journal is worthwhile
+   * @returns whether the write is small enough, and enough logs sync concurrently, for the journal to be worthwhile
    */
-  groupBegan (): boolean {
+  groupBegan (bytes: number): boolean {
     if (++this.#syncsInFlight >= journalPace.logsMin) this.#loneGroups = 0
     else if (this.#loneGroups < loneGroupsMax) this.#loneGroups++
-    return this.#loneGroups < loneGroupsMax
+    if (this.#syncsInFlight >= journalPace.crowdLogsMin) this.#crowdedUntilTick = this.#ticks + crowdTicks
+    const factor = this.#ticks < this.#crowdedUntilTick ? Math.min(this.#options.burstFactor, groupFactorMax) : 1
+    return this.#loneGroups < loneGroupsMax && bytes <= factor * journalPace.groupBytes
   }
 
   groupEnded (): void {
@@ -106,7 +122,7 @@ export class ThreadJournals {
   /** Runs the periodic work. Call it once a second. */
   tick (): void {
     if (++this.#ticks % journalPace.idleTicks === 0) {
-      if (this.#journal?.isOpen === true) this.#journal.syncIdle()
+      if (this.#journal?.isOpen === true) this.#journal.maintain()
       this.#indexes.forgetUnused()
     }
     if (this.#journal?.isOpen === true && ++this.#journal.unusedTicks > journalPace.unusedTicks) this.#journal.end()
@@ -131,17 +147,26 @@ export class ThreadJournals {
     })
   }
 
-  async #create (): Promise<void> {
-    const { disk, threads, thread, run, random, onRecord, onFailure } = this.#options
+  /** The journals of all threads together take at most half of the free space. */
+  readonly #fileBytesMax = async (): Promise<number> => {
+    const { disk, threads, burstFactor } = this.#options
     const { fileBytes } = journalPace
+    const bySpace = await disk.freeBytes(this.#folder) / (2 * threads * filesMax * fileBytes)
+    return fileBytes * Math.floor(Math.min(burstFactor, Math.max(1, fileFactorsMax / threads), bySpace))
+  }
+
+  async #create (): Promise<void> {
+    const { disk, thread, run, random, burstFactor, onRecord, onFailure } = this.#options
+    const { fileBytes, recordBytes, burstRecordsMax } = journalPace
     const folder = this.#folder
-    // The journals of all threads together take at most half of the free space.
-    if (await disk.freeBytes(folder) < 2 * threads * filesMax * fileBytes) return
+    if (await this.#fileBytesMax() < fileBytes) return
     const owners = [...(await listJournals(disk, folder)).keys()].map(ownerOf)
     if (owners.filter(owner => owner.run === run && owner.thread === thread).length >= endedMax) return
     await (this.#options.markUse?.() ?? markJournalUse(disk, folder))
     const id = journalIdOf(this.#options, random.uint32())
-    this.#journal = new Journal({ disk, folder, id, fileBytes, onRecord, onFailure })
+    const recordBytesMax = Math.min(burstFactor * recordBytes, fileBytes)
+    const limits = { fileBytes, fileBytesMax: this.#fileBytesMax, recordBytesMax, burstRecordsMax }
+    this.#journal = new Journal({ disk, folder, id, ...limits, onRecord, onFailure })
   }
 
   async #retire (journal: Journal): Promise<void> {

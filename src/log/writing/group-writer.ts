@@ -23,10 +23,7 @@ import type { LogWritten } from '../log-message.ts'
 import { Padding } from './padding.ts'
 import type { Segment } from '../segments/segment.ts'
 
-/**
- * Writes up to this size may be copied to the journal, where many logs share one fsync. If such a write is instead
- * fsynced alone and grows the file, it also preallocates space by appending zeros.
- */
+/** A synced write up to this size that grows the file also preallocates space by appending zeros. */
 const smallGroupBytes = 65536
 const preallocateFromBytes = 4096
 const preallocateBytesMin = 65536
@@ -121,7 +118,7 @@ export class GroupWriter {
     this.#post = post
     this.#inFlight = true
     this.#isAlways = sync
-    const isSharable = sync && this.#journals?.groupBegan() === true && this.bytes <= smallGroupBytes
+    const isSharable = sync && this.#journals?.groupBegan(this.bytes) === true
     if (isSharable && ticket === undefined) this.#sharableGroups++
     this.#ticket = isSharable ? ticket : undefined
     this.needsSync = sync && ticket !== undefined && (isSharable || !canWriteSynced)

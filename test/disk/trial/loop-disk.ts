@@ -10,7 +10,6 @@ import { promisify } from 'node:util'
 import { ffiProblem, loadFfi } from '../../../src/linux/ffi.ts'
 import { until } from '../../until.ts'
 
-const imageBytes = 256 << 20
 /** The image begins with ext4's own tables and journal. They stay writable, or ext4 would turn read-only for good. */
 const tablesBytes = 8 << 20
 const layout = '-q -b 4096 -m 0 -N 4096 -J size=4 -E packed_meta_blocks=1,lazy_itable_init=0,nodiscard'.split(' ')
@@ -38,6 +37,11 @@ export class LoopDisk implements Disposable {
     posix_fadvise: { return: 'i32', arguments: ['i32', 'i64', 'i64', 'i32'] },
     sync_file_range: { return: 'i32', arguments: ['i32', 'i64', 'i64', 'i32'] }
   }).functions
+  readonly #imageBytes: number
+
+  constructor (imageBytes = 256 << 20) {
+    this.#imageBytes = imageBytes
+  }
 
   /** Returns why this machine provides no such disk; undefined if it does. */
   static async problem (): Promise<string | undefined> {
@@ -49,9 +53,9 @@ export class LoopDisk implements Disposable {
   async format (): Promise<void> {
     process.once('exit', this[Symbol.dispose])
     fs.mkdirSync(this.#pool)
-    await run('mount', '-t', 'tmpfs', '-o', `size=${2 * imageBytes}`, 'tmpfs', this.#pool)
+    await run('mount', '-t', 'tmpfs', '-o', `size=${2 * this.#imageBytes}`, 'tmpfs', this.#pool)
     fs.writeFileSync(this.#image, '')
-    fs.truncateSync(this.#image, imageBytes)
+    fs.truncateSync(this.#image, this.#imageBytes)
     await run('mkfs.ext4', ...layout, this.#image)
     await run('fallocate', '--length', tablesBytes, this.#image)
     await this.#mount()
@@ -96,7 +100,15 @@ export class LoopDisk implements Disposable {
     await run('fstrim', this.#inside)
     if (includesZeros) {
       await run('fsfreeze', '--freeze', this.#inside)
-      await run('fallocate', '--dig-holes', '--offset', tablesBytes, '--length', imageBytes - tablesBytes, this.#image)
+      await run(
+        'fallocate',
+        '--dig-holes',
+        '--offset',
+        tablesBytes,
+        '--length',
+        this.#imageBytes - tablesBytes,
+        this.#image
+      )
         .finally(async () => await run('fsfreeze', '--unfreeze', this.#inside))
     }
     // The pool cannot shrink below its content, which may grow meanwhile.
@@ -107,13 +119,13 @@ export class LoopDisk implements Disposable {
   }
 
   async acceptWrites (): Promise<void> {
-    await this.#resizePool(2 * imageBytes)
+    await this.#resizePool(2 * this.#imageBytes)
   }
 
   /** Takes all free space, including what has been freed since the last call. */
   async fill (): Promise<void> {
     // The call fails, and keeps the space that it got.
-    await run('fallocate', '--length', imageBytes, this.#filler).catch(() => {})
+    await run('fallocate', '--length', this.#imageBytes, this.#filler).catch(() => {})
   }
 
   empty (): void {

@@ -9,6 +9,9 @@ import { flushIntervalMs, Subject, type SubjectOptions } from './subject.ts'
 /** The time that a busy machine gets for a sync that is due. It is far below the 30 s after which the kernel writes. */
 const syncMsMax = 4000
 const logMsMax = 15_000
+const floodDiskBytes = 768 << 20
+const floodValueBytesMax = 120_000
+const floodWritesMax = 30
 
 export const endings = ['power loss', 'kill', 'kill and remount', 'stop and remount'] as const
 
@@ -25,7 +28,7 @@ interface RoundsOptions extends SubjectOptions {
 }
 
 export class Rounds implements AsyncDisposable {
-  readonly #disk = new LoopDisk()
+  readonly #disk: LoopDisk
   readonly #subject: Subject
   readonly #options: RoundsOptions
   readonly #count: (what: string, count: number) => void
@@ -37,6 +40,7 @@ export class Rounds implements AsyncDisposable {
   constructor (options: RoundsOptions, count: (what: string, count: number) => void) {
     this.#options = options
     this.#count = count
+    this.#disk = new LoopDisk(options.floods === true ? floodDiskBytes : undefined)
     this.#subject = new Subject(this.#disk, options)
   }
 
@@ -70,6 +74,7 @@ export class Rounds implements AsyncDisposable {
     }
     await this.#writeSome()
     if (mode === 'always') await until(async () => await subject.write() && subject.usesJournal, 'a journal is in use')
+    if (this.#options.floods === true) await this.#flood()
     this.#mayEvict = mode !== 'always' && trouble === 'write errors'
     if (trouble !== undefined) await this.#strike(trouble)
     if (trouble !== undefined && !endsEarly) {
@@ -87,6 +92,7 @@ export class Rounds implements AsyncDisposable {
     if (endsEarly) await disk.acceptWrites()
     const files = ending === 'kill' ? undefined : await this.#remount()
     if (ending === 'power loss') this.#count(subject.usesJournal ? 'power losses with a journal' : 'power losses', 1)
+    if (ending === 'power loss' && subject.usesGrownJournal) this.#count('power losses with a journal that grew', 1)
     if (mode !== 'always') this.#count('padded logs recovered', subject.paddedCount)
     disk.empty()
     await subject.start()
@@ -96,6 +102,18 @@ export class Rounds implements AsyncDisposable {
   async #writeSome (): Promise<void> {
     await until(async () => await this.#subject.write(), 'all partitions accept writes')
     await Promise.all(this.#subject.writeAhead(this.#options.below(25)))
+  }
+
+  /** Makes the journal grow. Sometimes small writes follow until it has been cut back. */
+  async #flood (): Promise<void> {
+    const subject = this.#subject
+    for (let i = 0; i < floodWritesMax && !subject.usesGrownJournal; i++) await subject.write(floodValueBytesMax)
+    if (!subject.usesGrownJournal || this.#options.below(5) > 0) return
+    await until(async () => {
+      for (let i = 0; i < 20; i++) await subject.write(1)
+      return !subject.usesGrownJournal
+    }, 'the journal is cut back')
+    this.#count('journals cut back', 1)
   }
 
   /** Returns once the trouble has reached the broker, and leaves it in place. */
@@ -150,8 +168,9 @@ export class Rounds implements AsyncDisposable {
       await sleep(10)
       await this.#disk.commit()
     }
-    const writes = subject.writeAhead(6)
-    await Promise.race([Promise.all(writes), sleep(below(10))])
+    const { floods = false } = this.#options
+    const writes = floods ? subject.writeAhead(3, floodValueBytesMax) : subject.writeAhead(6)
+    await Promise.race([Promise.all(writes), sleep(below(floods ? 100 : 10))])
     const exit = subject.process.signal(ending === 'stop and remount' ? 'SIGTERM' : 'SIGKILL')
     if (ending === 'power loss') this.#disk.cutPower()
     const [{ code }] = await Promise.all([exit, ...writes])

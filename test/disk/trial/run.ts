@@ -16,6 +16,7 @@ import { type FlushMode, flushModes } from './subject.ts'
 
 /** Each round reads all records of its disk, so a disk is replaced after this many. */
 const diskRoundsMax = 12
+const floodRoundsMax = 4
 /** A mode's trial ends after this many rounds with faults. */
 const failedMax = 5
 
@@ -58,10 +59,15 @@ async function tryMode (mode: FlushMode): Promise<void> {
     return { trouble: lot < bursts ? 'write errors' : 'full disk', ending, endsEarly: below(4) === 0 }
   }
 
+  let disks = 0
   const tryDisk = async (): Promise<void> => {
-    await using rounds = new Rounds({ mode, root: resolve(values.root), below, evicts: () => below(4) === 0 }, count)
+    // Flooded disks last fewer rounds, so this floods half of the rounds.
+    const floods = mode === 'always' && ++disks % 4 !== 0
+    const roundsMax = floods ? floodRoundsMax : diskRoundsMax
+    const evicts = (): boolean => below(4) === 0
+    await using rounds = new Rounds({ mode, floods, root: resolve(values.root), below, evicts }, count)
     const done: string[] = []
-    for (let round = nextRound(); round !== undefined && done.length < diskRoundsMax; round = nextRound()) {
+    for (let round = nextRound(); round !== undefined && done.length < roundsMax; round = nextRound()) {
       const faults = await rounds.run(round)
       done.push(JSON.stringify(round))
       count('rounds', 1)

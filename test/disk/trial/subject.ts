@@ -4,6 +4,8 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ticketsOf } from '../../../src/log/journal/journal-format.ts'
+import { journalPace } from '../../../src/log/journal/thread-journals.ts'
 import { paddingPace } from '../../../src/log/writing/padding.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { RawClient } from '../../broker/raw-client.ts'
@@ -18,16 +20,22 @@ export type FlushMode = typeof flushModes[number]
 export const flushIntervalMs = 200
 
 const topic = 'trial'
-/** One of two threads then has the three logs that a journal needs. */
-const partitions = 5
-/** Unsynced logs need larger segments and records, because only those that grow quickly beyond 128 KiB are padded. */
-const sizesOf = (mode: FlushMode): { segmentBytes: number, valueBytesMax: number } =>
-  mode === 'always'
-    ? { segmentBytes: 128 * 1024, valueBytesMax: 8000 }
-    : { segmentBytes: 384 * 1024, valueBytesMax: 20_000 }
+
+/**
+ * With five partitions, one of two threads has the three logs that a journal needs. A flood needs sixteen. Unsynced
+ * logs need larger segments and records, because only those that grow quickly beyond 128 KiB are padded.
+ */
+function sizesOf ({ mode, floods }: SubjectOptions): Record<'partitions' | 'segmentBytes' | 'valueBytesMax', number> {
+  if (floods === true) return { partitions: 32, segmentBytes: 3 << 20, valueBytesMax: 1000 }
+  return mode === 'always'
+    ? { partitions: 5, segmentBytes: 128 * 1024, valueBytesMax: 8000 }
+    : { partitions: 5, segmentBytes: 384 * 1024, valueBytesMax: 20_000 }
+}
 
 export interface SubjectOptions {
   readonly mode: FlushMode
+  /** Whether each round writes so much at once that the journal's records and files grow. */
+  readonly floods?: boolean
   /** The checkout whose broker runs. */
   readonly root: string
   /** Returns a random integer from 0 up to `end`, exclusive. */
@@ -41,7 +49,7 @@ interface ErrorLine extends Loss {
 }
 
 export class Subject {
-  readonly ledgers = Array.from({ length: partitions }, () => new Ledger())
+  readonly ledgers: readonly Ledger[]
   process!: BrokerProcess
   acknowledgedCount = 0
   /** The log of all earlier processes. */
@@ -56,6 +64,7 @@ export class Subject {
 
   constructor ({ folder, scratch }: LoopDisk, options: SubjectOptions) {
     this.#options = options
+    this.ledgers = Array.from({ length: sizesOf(options).partitions }, () => new Ledger())
     this.#dataDir = join(folder, 'data')
     this.#env = {
       NODE_OPTIONS: `--import=${import.meta.resolve('./witness.ts')}`,
@@ -78,14 +87,15 @@ export class Subject {
     fs.writeFileSync(this.#env.WITNESS_FAILURES, '')
     this.process = BrokerProcess.spawn({ dataDir: this.#dataDir, root, env: this.#env, flags: flags.split(' ') })
     this.#client = await RawClient.connect((await this.process.ready()).address)
-    const config = { 'segment.bytes': String(sizesOf(mode).segmentBytes), 'retention.ms': '-1' }
+    const { partitions, segmentBytes } = sizesOf(this.#options)
+    const config = { 'segment.bytes': String(segmentBytes), 'retention.ms': '-1' }
     this.#topicId ??= (await createTopic(this.#client, topic, partitions, config)).replaceAll('-', '')
   }
 
   /** Sends one record to each partition, without a retry. @returns whether all were acknowledged */
-  async write (): Promise<boolean> {
+  async write (valueBytesMax = sizesOf(this.#options).valueBytesMax): Promise<boolean> {
     const { mode, below } = this.#options
-    const values = this.ledgers.map(ledger => ledger.newValue(20 + below(sizesOf(mode).valueBytesMax)))
+    const values = this.ledgers.map(ledger => ledger.newValue(20 + below(valueBytesMax)))
     const { topics } = await this.#client.call(apis.produce, 9, {
       acks: -1,
       timeoutMs: 2000,
@@ -97,14 +107,14 @@ export class Subject {
       if (mode === 'always') this.ledgers[index]!.promise()
     }
     this.acknowledgedCount += accepted.length
-    if (accepted.length < partitions) await sleep(100)
-    return accepted.length === partitions
+    if (accepted.length < values.length) await sleep(100)
+    return accepted.length === values.length
   }
 
   /** Sends `count` requests at once. The end of the process may cut them off. */
-  writeAhead (count: number): Array<Promise<unknown>> {
+  writeAhead (count: number, valueBytesMax?: number): Array<Promise<unknown>> {
     return Array.from({ length: count }, async () =>
-      await this.write().catch(error => {
+      await this.write(valueBytesMax).catch(error => {
         if (!this.#client.isClosed) throw error
       }))
   }
@@ -140,6 +150,14 @@ export class Subject {
 
   get usesJournal (): boolean {
     return this.ledgers.some((_, partition) => this.#files(partition, '.ticket').length > 0)
+  }
+
+  /** Whether a journal that a ticket names has a file above the usual size. */
+  get usesGrownJournal (): boolean {
+    const names = this.ledgers.flatMap((_, partition) => this.#files(partition, '.ticket')).map(path => basename(path))
+    return [...new Set(ticketsOf(names).map(({ journalId }) => journalId))]
+      .flatMap(id => fs.globSync(join(this.#dataDir, 'meta', `journal-${id}-*`)))
+      .some(path => (fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0) > journalPace.fileBytes)
   }
 
   /** The path of each write or sync that has failed in this process. */

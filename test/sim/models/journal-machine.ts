@@ -97,6 +97,7 @@ export class JournalMachine {
       run: this.#run,
       thread: index,
       threads: 1,
+      burstFactor: 3,
       random: this.#random,
       isAllowed: () => true,
       onRecord: groups => {

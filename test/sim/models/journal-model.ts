@@ -130,8 +130,8 @@ class JournalModel {
           work(log)
         }))
     if (kind < 55) act('', log => owner.append(log, 10 + draws.below(600)))
-    // The first size fits into no record, and the second is never offered to the journal.
-    else if (kind < 62) act('large append', log => owner.append(log, draws.pick([9000, 66_000])))
+    // The first size fills a file, the second fits into no record, and the third is never offered to the journal.
+    else if (kind < 62) act('large append', log => owner.append(log, draws.pick([5000, 5000, 9000, 66_000])))
     else if (kind < 84) {
       machine.on(owner.thread, () => {
         owner.thread.journals.tick()
@@ -152,6 +152,8 @@ export async function walkJournals (walk: JournalWalk): Promise<{ problem: strin
   const draws = new Draws(walk.seed)
   const undo = adjust(journalPace, {
     fileBytes: 8192,
+    // A file holds two small records, so with a limit of two, only a larger record makes it grow.
+    burstRecordsMax: [0, 2, 2, 4][walk.seed % 4]!,
     logsMin: draws.pick([1, 1, 2]),
     groupsBeforeTicket: 1,
     idleTicks: draws.pick([2, 50]),
