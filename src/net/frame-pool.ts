@@ -44,12 +44,20 @@ interface Kept {
   oversized: FrameWaiter | undefined
 }
 
+/** The idle buffers of one size. The most recently used is last. */
+interface Idle {
+  readonly buffers: Uint8Array[]
+  /** How many of the first buffers have not been lent since the last trim, and in the interval before that. */
+  unused: number
+  unusedBefore: number
+}
+
 export type FrameMemory = Pick<FramePool, 'acquire' | 'release' | 'wait' | 'leave' | 'turns'>
 
 export class FramePool {
   readonly #bytesMax: number
   readonly #idleBytesMax: number
-  readonly #idle = new Map<number, Uint8Array[]>()
+  readonly #idle = new Map<number, Idle>()
   /** The waiters, in arrival order. */
   readonly #waits = new Map<FrameWaiter, Wait>()
   /** The parent pool that supplies the buffers, if this is a sub-pool created by {@link share}. */
@@ -107,10 +115,26 @@ export class FramePool {
   }
 
   #allocate (size: number): Uint8Array {
-    const buffer = this.#idle.get(size)?.pop()
-    if (buffer === undefined) return new Uint8Array(Buffer.allocUnsafeSlow(size).buffer)
+    const idle = this.#idle.get(size)
+    if (idle === undefined || idle.buffers.length === 0) return new Uint8Array(Buffer.allocUnsafeSlow(size).buffer)
+    const buffer = idle.buffers.pop()!
+    idle.unused = Math.min(idle.unused, idle.buffers.length)
     this.#idleBytes -= size
     return buffer
+  }
+
+  /**
+   * Drops the buffers that have stayed idle through two intervals between calls. With a call each second, they are
+   * garbage before an idle thread collects it.
+   */
+  trim (): void {
+    for (const [size, idle] of this.#idle) {
+      const count = Math.min(idle.unused, idle.unusedBefore)
+      idle.buffers.splice(0, count)
+      this.#idleBytes -= count * size
+      idle.unusedBefore = idle.unused - count
+      idle.unused = idle.buffers.length
+    }
   }
 
   /** Takes back a buffer from {@link acquire}. Its holder must not touch it again. */
@@ -121,9 +145,9 @@ export class FramePool {
     if (this.#whole !== undefined) {
       this.#whole.release(buffer)
     } else if (this.#idleBytes + size <= this.#idleBytesMax) {
-      let stack = this.#idle.get(size)
-      if (stack === undefined) this.#idle.set(size, stack = [])
-      stack.push(buffer)
+      let idle = this.#idle.get(size)
+      if (idle === undefined) this.#idle.set(size, idle = { buffers: [], unused: 0, unusedBefore: 0 })
+      idle.buffers.push(buffer)
       this.#idleBytes += size
     }
     this.#serve()

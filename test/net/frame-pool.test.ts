@@ -136,3 +136,23 @@ t.test('whom the first in line holds up is called once it has its turn, or has g
     t.equal(served, leaves ? 3 : 1)
   }
 })
+
+t.test('trimming keeps the buffers in use, and gives the space of the others to new sizes', async t => {
+  const pool = new FramePool(1 << 20, 3 * 8192)
+  const use = (count: number, bytes = 8192): Uint8Array[] => {
+    const buffers = Array.from({ length: count }, () => pool.acquire(bytes)!)
+    for (const buffer of buffers) pool.release(buffer)
+    return buffers
+  }
+  const first = use(3)
+  const reused = (count: number): number => use(count).filter(buffer => first.includes(buffer)).length
+  for (let i = 0; i < 2; i++) pool.trim()
+  t.equal(reused(3), 3, 'a short pause frees nothing')
+  for (let i = 0; i < 3; i++) {
+    pool.trim()
+    t.equal(reused(1), 1)
+  }
+  t.equal(use(1, 16_384)[0], use(1, 16_384)[0])
+  for (let i = 0; i < 3; i++) pool.trim()
+  t.equal(reused(3), 0)
+})

@@ -11,6 +11,7 @@ import type { Actor } from '../../runtime/actor.ts'
 import { controllerId, peersId } from '../actor-specs.ts'
 import type { ReactorParts } from './reactor-parts.ts'
 import { remoteKinds } from './remote-kinds.ts'
+import { peerIdleBytes } from './thread-budgets.ts'
 
 export async function openPeers (
   { context, ports, metrics, logger, threadLinks }: ReactorParts,
@@ -33,7 +34,7 @@ export async function openPeers (
     remoteKinds,
     electionTimeoutMs: electionTimeoutMs(config),
     // A topic's `max.message.bytes` may exceed the broker's, so a batch can be as large as a request.
-    limits: peerLimits(Math.max(config.messageMaxBytes, config.maxRequestBytes))
+    limits: peerLimits(Math.max(config.messageMaxBytes, config.maxRequestBytes), peerIdleBytes(init))
   }, {
     self,
     runtime: system,

@@ -43,7 +43,7 @@ import type { ThreadContext } from '../../runtime/program.ts'
 import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
 import type { Audit } from '../../security/audit.ts'
 import { SecurityFiles } from '../../security/security-files.ts'
-import { peerAssemblyBytes } from './thread-budgets.ts'
+import { peerAssemblyBytes, peerIdleBytes } from './thread-budgets.ts'
 
 /** Decompresses a batch's records, up to `bytesMax`. It is the type of `decompress` in record/compression.ts. */
 export type Decompress = (codec: number, bytes: Uint8Array, bytesMax: number) => Uint8Array
@@ -107,6 +107,7 @@ export function nodePorts (
   const securityFiles = new SecurityFiles(init.securityFiles)
   const transport = new SocketTransport({
     assemblyBytesMax: peerAssemblyBytes(init),
+    idleBytesMax: peerIdleBytes(init),
     onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
   })
   const idleCores = new IdleCores()

@@ -41,6 +41,9 @@ export const peerAssemblyBytes = (resources: Resources): number => partOf(256 * 
 export const burstFactor = ({ threads, memoryBytes = Infinity }: Resources): number =>
   Math.max(1, Math.min(8, Math.floor(memoryBytes / (threads + 1) / (256 * mib))))
 
+/** Returns how many bytes of frame buffers a thread's busy links keep for reuse, in each direction. */
+export const peerIdleBytes = (resources: Resources): number => 4 * mib * burstFactor(resources)
+
 const partOf = (totalBytes: number, { threads, memoryBytes = Infinity }: Resources): number =>
   Math.max(32 * mib, Math.floor(Math.min(totalBytes, memoryBytes / 8) / threads))
 

@@ -27,12 +27,12 @@ export interface PeerLimits {
 const frameBytesCeiling = 127 * 1024 * 1024
 
 /** @param batchBytesMax  the largest batch that can be appended; a leader sends at least one whole batch at a time */
-export function peerLimits (batchBytesMax: number): PeerLimits {
+export function peerLimits (batchBytesMax: number, idleMemoryBytes: number): PeerLimits {
   return {
     frameBytesMax: Math.min(Math.max(batchBytesMax + 64 * 1024, 32 * 1024 * 1024), frameBytesCeiling),
     send: { unsentBytesMax: 16 * 1024 * 1024, reserveBytes: 1024 * 1024 },
     sendMemoryBytes: 256 * 1024 * 1024,
-    idleMemoryBytes: 4 * 1024 * 1024,
+    idleMemoryBytes,
     connectionsMax: 1024
   }
 }

@@ -341,6 +341,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     out.timer(sweepMs, sweep)
     this.#outgoingRequests.expire(now, out)
     this.#reception.sweep()
+    this.#peers.pool.trim()
+    this.#parts.transport.trim?.()
     this.#peers.check(this.#reception.takeHeard(this.#parts.shared?.allRely === true))
   }
 

@@ -26,9 +26,6 @@ const lingerMs = 2000
 /** TCP keep-alive detects a peer whose machine disappeared while nothing is being sent to it. */
 const keepAliveMs = 10_000
 
-/** The most bytes of idle frame buffers kept for reuse. A few frames fit, because only large batches exceed 1 MiB. */
-const assemblyIdleBytesMax = 4 * 1024 * 1024
-
 /** The record type and major version with which a TLS alert and a handshake begin. */
 const tlsRecordStarts = [0x1503, 0x1603]
 
@@ -37,6 +34,8 @@ const nothing = new Uint8Array(0)
 export interface SocketTransportOptions {
   /** The memory for frames that span several reads, for all connections together. */
   readonly assemblyBytesMax: number
+  /** How much of that stays allocated for reuse between frames. */
+  readonly idleBytesMax?: number
   /** A connection is closed if it has unsent bytes and the peer reads nothing for this long. */
   readonly stalledMs?: number
   /** Called when accepting a connection from another broker fails. */
@@ -51,8 +50,10 @@ export class SocketTransport implements Transport {
   readonly #onAcceptError: (error: Error) => void
   #security: LinkSecurity | undefined
 
-  constructor ({ assemblyBytesMax, stalledMs = 10_000, onAcceptError = () => {} }: SocketTransportOptions) {
-    this.#pool = new FramePool(assemblyBytesMax, assemblyIdleBytesMax)
+  constructor (
+    { assemblyBytesMax, idleBytesMax, stalledMs = 10_000, onAcceptError = () => {} }: SocketTransportOptions
+  ) {
+    this.#pool = new FramePool(assemblyBytesMax, idleBytesMax)
     this.#stalledMs = stalledMs
     this.#onAcceptError = onAcceptError
   }
@@ -60,6 +61,10 @@ export class SocketTransport implements Transport {
   /** The memory in use for partly received frames, for tests. */
   get lentBytes (): number {
     return this.#pool.lentBytes
+  }
+
+  trim (): void {
+    this.#pool.trim()
   }
 
   /** Makes all connections use TLS. Must be called before the first `listen` or `connect`. */

@@ -68,4 +68,6 @@ export interface Transport {
   /** @throws the system's error, EADDRINUSE among them */
   listen(at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): Promise<TransportListener>
   connect(to: HostPort, handler: FrameHandler): FrameConnection
+  /** Frees the buffers that have not been used lately. Call it once a second. */
+  trim?(): void
 }

@@ -136,7 +136,7 @@ export class Broker {
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
           remoteKinds: remoteJobKinds,
           electionTimeoutMs: 500,
-          limits: { ...peerLimits(1 << 20), ...this.#options.limits }
+          limits: { ...peerLimits(1 << 20, 4 << 20), ...this.#options.limits }
         },
         {
           self,
