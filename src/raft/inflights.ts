@@ -1,29 +1,34 @@
 /**
  * Tracks the appends in flight to one follower. Their number and their bytes are both limited, so a slow follower costs
- * bounded memory.
+ * bounded memory. The limit on their number makes small batches share a message. A large message would gain nothing
+ * from waiting, so it does not count while the link has capacity.
  */
 import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/ids.ts'
+import type { RaftLimits } from './options.ts'
 
-/** The most appends that can be in flight, whatever is configured. The configured limit must be a power of two. */
-const messagesMax = 256
+/** The most large messages that do not count, however low the size limit of a message is configured. */
+const largeCountMax = 32
 
 export class Inflights {
-  readonly #bytesMax: number
-  readonly #countMax: number
-  readonly #ends: Float64Array
-  readonly #sizes: Float64Array
+  readonly #limits: RaftLimits
+  /** Two rings, which double when they are full. */
+  #ends = [0, 0]
+  #sizes = [0, 0]
   #head = 0
   #count = 0
+  #largeCount = 0
   #bytes = 0
+  /** The latest result of {@link RaftLinks.hasCapacity}. */
+  linkHasCapacity = false
 
-  constructor (bytesMax: number, countMax: number) {
-    this.#bytesMax = bytesMax
-    this.#countMax = Math.min(countMax, messagesMax)
-    this.#ends = new Float64Array(this.#countMax)
-    this.#sizes = new Float64Array(this.#countMax)
+  constructor (limits: RaftLimits) {
+    this.#limits = limits
   }
 
+  get hasLarge (): boolean {
+    return this.#largeCount > 0
+  }
   get count (): number {
     return this.#count
   }
@@ -33,27 +38,42 @@ export class Inflights {
 
   /** Whether sending must pause. The last message may overshoot the byte limit, because one batch can be that large. */
   get full (): boolean {
-    return this.#count === this.#countMax || this.#bytes >= this.#bytesMax
+    const { inflightMessagesMax, inflightBytesMax } = this.#limits
+    const uncounted = this.linkHasCapacity ? Math.min(this.#largeCount, largeCountMax) : 0
+    return this.#count - uncounted >= inflightMessagesMax || this.#bytes >= inflightBytesMax
   }
 
   add (endOffset: Offset, bytes: number): void {
     assert(!this.full, 'the caller checks the in-flight limits first')
-    const slot = (this.#head + this.#count++) & (this.#countMax - 1)
+    if (this.#count === this.#ends.length) {
+      this.#ends = this.#ends.concat(this.#ends)
+      this.#sizes = this.#sizes.concat(this.#sizes)
+    }
+    const slot = (this.#head + this.#count++) & (this.#ends.length - 1)
     this.#ends[slot] = endOffset
     this.#sizes[slot] = bytes
     this.#bytes += bytes
+    if (this.#isLarge(bytes)) this.#largeCount++
   }
 
   /** Releases the messages that are covered by the follower's acknowledgement of `endOffset`. */
   freeUpTo (endOffset: Offset): void {
     while (this.#count > 0 && this.#ends[this.#head]! <= endOffset) {
-      this.#bytes -= this.#sizes[this.#head]!
-      this.#head = (this.#head + 1) & (this.#countMax - 1)
+      const bytes = this.#sizes[this.#head]!
+      this.#bytes -= bytes
+      if (this.#isLarge(bytes)) this.#largeCount--
+      this.#head = (this.#head + 1) & (this.#ends.length - 1)
       this.#count--
     }
   }
 
   clear (): void {
-    this.#head = this.#count = this.#bytes = 0
+    this.#head = this.#count = 0
+    this.#largeCount = this.#bytes = 0
+  }
+
+  /** A message ends between batches, so a full one may have little more than half of the limit. */
+  #isLarge (bytes: number): boolean {
+    return 2 * bytes > this.#limits.messageBytesMax
   }
 }

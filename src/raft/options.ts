@@ -16,7 +16,7 @@ export interface RaftTiming {
 }
 
 export interface RaftLimits {
-  /** The limits on bytes and messages in flight to one follower. The message limit is a power of two, at most 256. */
+  /** The limits on bytes and messages in flight to one follower; see {@link Inflights}. */
   readonly inflightBytesMax: number
   readonly inflightMessagesMax: number
   /** The size limit of one message to a follower. */

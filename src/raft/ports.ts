@@ -53,8 +53,19 @@ export interface RaftLinks {
   readonly hasFollowerReads: boolean
   /** Takes one retry from the link's budget, or returns false if that is spent for now. */
   mayRetry(to: MemberId): boolean
+  /**
+   * Counts a group's messages in flight against the link, and returns whether the link can take more. A leader calls it
+   * for as long as a large message is in flight.
+   */
+  hasCapacity(to: MemberId, inflights: InflightLoad): boolean
   /** Takes a place in the queue of campaigns, and returns the ticks to wait for it. */
   queueCampaign(): number
+}
+
+/** A live view of what a leader has in flight to one follower. */
+export interface InflightLoad {
+  readonly bytes: number
+  readonly hasLarge: boolean
 }
 
 export interface RaftPort {

@@ -33,6 +33,7 @@ export const unlimitedLinks: RaftLinks = {
   allRely: true,
   hasFollowerReads: true,
   mayRetry: () => true,
+  hasCapacity: () => true,
   queueCampaign: () => 0
 }
 

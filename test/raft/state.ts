@@ -94,8 +94,8 @@ function write (value: object, parts: string[], seen: Set<unknown>): void {
 }
 
 function writeInflights ({ _ends, _sizes, _head, _count }: Fields, parts: string[]): void {
-  const ends = _ends as Float64Array
-  const sizes = _sizes as Float64Array
+  const ends = _ends as number[]
+  const sizes = _sizes as number[]
   for (let i = 0; i < (_count as number); i++) {
     const slot = ((_head as number) + i) % ends.length
     parts.push(`${ends[slot]}+${sizes[slot]}`)

@@ -25,7 +25,7 @@ import { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 /** The most bytes in flight to one follower of one group. */
 const inflightBytesMax = 8 * 1024 * 1024
 /**
- * The most replication messages in flight to one follower. It is low so that, under load, batches pile up and share one
+ * The most small messages in flight to one follower. It is low so that, under load, batches pile up and share one
  * message, which costs about as much as sending a single batch. With a limit of one, the link would be idle between a
  * response and the next message.
  */

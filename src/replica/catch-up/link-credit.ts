@@ -144,7 +144,7 @@ export class LinkCredit {
     // Few reads may wait in the throttle, because a commit may come to depend on one of them.
     const readRate = claim.lags ? this.#options.readRate ?? Infinity : Infinity
     const windowBytes = Math.min(window.bytes, readRate / 2)
-    // A partition has two messages in flight, so it can fill the window alone.
+    // A partition may always have two messages in flight, so it can fill the window alone.
     const allowedBytes = Math.min(claim.bytesMax, Math.ceil(windowBytes / 2))
     const bytes = Math.min(claim.bytesMax, allowedBytes + window.excessBytes)
     if (window.queue(claim.rank, since, bytes, now) >= windowBytes) return false

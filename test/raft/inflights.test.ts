@@ -1,0 +1,48 @@
+/** How much a leader sends in one round trip. A batch of the kit has 100 bytes. */
+import t from 'tap'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
+import { Inflights } from '../../src/raft/inflights.ts'
+import { ThreadLinks } from '../../src/replica/pacing/thread-links.ts'
+import { Group, unlimitedLinks } from './kit.ts'
+
+const mib = 2 ** 20
+
+const cases = [
+  ['large messages fill the window of bytes', 150, true, 8],
+  ['small messages stay at two', 1000, true, 2],
+  ['large messages stay at two on a busy link', 150, false, 2]
+] as const
+for (const [name, messageBytesMax, hasCapacity, count] of cases) {
+  t.test(name, async t => {
+    const limits = { inflightBytesMax: 800, inflightMessagesMax: 2, messageBytesMax }
+    const group = new Group([1, 2], { limits, links: { ...unlimitedLinks, hasCapacity: () => hasCapacity } })
+    group.elect(1).propose('first')
+    group.settle()
+    for (let i = 0; i < 20; i++) group.at(1).propose(`${i}`)
+    group.settle(({ kind }) => kind !== 'entries-appended')
+    t.equal(group.at(2).log.endOffset, 1 + count)
+    group.run(20)
+    t.equal(group.at(1).raft.highWatermark, 21, 'although the acknowledgements were lost')
+    t.equal(group.at(1).raft.leading!.progress.get(2 as MemberId)!.inflights.bytes, 0)
+  })
+}
+
+t.test('the groups of a thread share the capacity of a link', async t => {
+  let nowMs = 0
+  const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50, () => 0)
+  const fill = (to = 2): Inflights => {
+    const inflights = new Inflights({ inflightBytesMax: 8 * mib, inflightMessagesMax: 2, messageBytesMax: mib })
+    while (!inflights.full) {
+      inflights.add(inflights.count + 1 as Offset, mib)
+      inflights.linkHasCapacity = links.hasCapacity(to as MemberId, inflights)
+    }
+    return inflights
+  }
+  const first = fill()
+  t.same([first.count, fill().count, fill(3).count], [8, 2, 8])
+  first.freeUpTo(7 as Offset)
+  t.equal(fill().count, 5, 'acknowledgements free capacity')
+  nowMs += 60_000
+  links.hasCapacity(2 as MemberId, first)
+  t.equal(fill().count, 7, 'only the groups that still lead keep theirs')
+})
