@@ -2,7 +2,6 @@
 import { globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'
-import { checkOut } from '../../../bench/earlier-commit.ts'
 import { projectRoot } from '../../../bench/harness.ts'
 import { thisMachine } from '../../../src/broker/main/sizing.ts'
 import { burstFactor } from '../../../src/broker/reactor/thread-budgets.ts'
@@ -12,7 +11,7 @@ import { RawClient } from '../../broker/raw-client.ts'
 import { batchOf, createTopic, fetchFrom, partitionsOf, readAll } from '../../broker/requests.ts'
 import { BrokerProcess } from '../../crash/broker-process.ts'
 import { until } from '../../until.ts'
-import { withoutRelease } from './release.ts'
+import { openRelease, withoutRelease } from './release.ts'
 
 t.setTimeout(600_000)
 
@@ -43,10 +42,12 @@ function eraseJournaled (dataDir: string): number[] {
 
 t.test('each version restores what only a journal holds', { skip }, async t => {
   const dataDir = t.testdir()
-  const release = checkOut('be458845')
+  const { root: release, level } = openRelease()
+  // The level stays as it does during an upgrade. The release would refuse a higher one.
+  const keepLevel = ['--import', import.meta.resolve(`../../cluster/first-level.ts?max=${level}`)]
   const start = async (root: string): Promise<[BrokerProcess, RawClient]> => {
-    const flags = ['--threads', '1', '--jobs-port', '0', ...root === release ? [] : ['--feature-level', '14']]
-    const broker = await BrokerProcess.start({ dataDir, root, flags })
+    const flags = ['--threads', '1', '--jobs-port', '0']
+    const broker = await BrokerProcess.start({ dataDir, root, flags, nodeFlags: root === release ? [] : keepLevel })
     return [broker, await RawClient.connect(broker.address)]
   }
   let [broker, client] = await start(release)
