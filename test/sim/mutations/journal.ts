@@ -1,9 +1,10 @@
 /** Bugs in the sharing of syncs through a journal. */
 import { ticketPath, ticketsOf } from '../../../src/log/journal/journal-format.ts'
 import { Journal } from '../../../src/log/journal/journal.ts'
+import { journalPace } from '../../../src/log/journal/thread-journals.ts'
 import { LogFiles } from '../../../src/log/log-files.ts'
 import { Log } from '../../../src/log/log.ts'
-import { FaultyDisk } from '../../disk/faulty-disk.ts'
+import { FaultyDisk, OpenFaultyFile } from '../../disk/faulty-disk.ts'
 import { filesOf } from '../models/journaled-log.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 
@@ -39,6 +40,15 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
     })
   },
   {
+    name: 'replay-without-growth',
+    bug: 'replay reads a grown journal file only up to its initial size',
+    inject: () => override(OpenFaultyFile.prototype, 'stat', truth =>
+      async function (this: OpenFaultyFile) {
+        const stat = await truth.call(this)
+        return this.path.includes('/journal-') ? { ...stat, size: Math.min(stat.size, journalPace.fileBytes) } : stat
+      })
+  },
+  {
     name: 'delete-named-journal',
     bug: 'a journal is deleted although a log that has not opened yet has a ticket for it',
     inject: () => override(FaultyDisk.prototype, 'list', truth =>
@@ -69,7 +79,7 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   {
     name: 'cut-journaled-groups',
     bug: 'after a failed sync, a log with a ticket is cut back to its synced offset',
-    seed: 54,
+    seed: 64,
     inject: () => override(Log.prototype, 'handle', truth =>
       function (this: Log, message, out) {
         const files = filesOf(this)
@@ -98,6 +108,7 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   {
     name: 'continue-failed-journal',
     bug: 'a journal takes more records after a failure',
+    seed: 73,
     inject: () => override(Journal.prototype, 'fail', () => () => {})
   }
 ]
