@@ -48,7 +48,6 @@ t.test('fetches wait for the high watermark to pass what they know, within a bou
   const woken: number[] = []
   const waiters = new FetchWaiters({
     hasNews: ({ beyond }) => end > beyond,
-    takeChange: () => true,
     respondToFetch: ({ correlation }) => woken.push(correlation)
   }, 2)
   const wokenAt = (offset: number): number[] => {

@@ -3,14 +3,12 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { Fetch } from '../messages.ts'
 import type { Reads } from './reads.ts'
 
-type Source = Pick<Reads, 'hasNews' | 'takeChange' | 'respondToFetch'>
+type Source = Pick<Reads, 'hasNews' | 'respondToFetch'>
 
 export class FetchWaiters {
   readonly #waiters: Fetch[] = []
   readonly #reads: Source
   readonly #max: number
-  /** Whether a fetch was added since the last check, in a state that the check may never have seen. */
-  #hasNew = false
 
   /** @param max  the maximum number of waiting fetches; further ones get an immediate reply */
   constructor (reads: Source, max: number) {
@@ -22,7 +20,6 @@ export class FetchWaiters {
   add (fetch: Fetch): boolean {
     if (this.#waiters.length >= this.#max || this.#reads.hasNews(fetch)) return false
     this.#waiters.push(fetch)
-    this.#hasNew = true
     return true
   }
 
@@ -31,11 +28,9 @@ export class FetchWaiters {
     if (i >= 0) this.#waiters.splice(i, 1)
   }
 
-  /** Replies to the fetches for which there is news. */
+  /** Replies to the fetches for which there is news. Few wait here, because each thread sends equal ones once. */
   wake (out: Outbox): void {
     const waiters = this.#waiters
-    if (waiters.length === 0 || !(this.#reads.takeChange() || this.#hasNew)) return
-    this.#hasNew = false
     let kept = 0
     for (const fetch of waiters) {
       if (this.#reads.hasNews(fetch)) this.#reads.respondToFetch(fetch, out)

@@ -24,8 +24,6 @@ export class Reads {
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #offsets: ClientOffsets
-  /** The values that {@link takeChange} saw last. */
-  #seen = { end: -1, start: -1, term: -1, lastTerm: -1, serves: -1 }
 
   constructor (replica: Replica, state: PartitionState, offsets: ClientOffsets) {
     this.#replica = replica
@@ -81,17 +79,12 @@ export class Reads {
    * @param confirmed  a majority has confirmed this replica's leadership since the fetch arrived
    */
   fetchProblem ({ leaderEpoch, lastFetchedEpoch = -1, replicaOk }: Fetch, confirmed = false): number {
-    const { readable, term } = this.#replica
+    const { readable, role, leader, established, term } = this.#replica
     // The client has read from a later term than this replica knows. Either there is a newer leader or, if this leader
     // is confirmed, the client has read a different log with the same name.
     if (lastFetchedEpoch > term) return confirmed ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.UNKNOWN_LEADER_EPOCH
-    const serves = readable || (replicaOk === true && this.#isInformedFollower)
+    const serves = readable || (replicaOk === true && role === 'follower' && leader !== 0 && established)
     return serves ? this.#epochProblem(leaderEpoch) : ErrorCode.NOT_LEADER_OR_FOLLOWER
-  }
-
-  get #isInformedFollower (): boolean {
-    const { role, leader, established } = this.#replica
-    return role === 'follower' && leader !== 0 && established
   }
 
   /** Whether the reply to a waiting fetch would tell its sender something new. */
@@ -103,18 +96,6 @@ export class Reads {
     const { reportedStart, readableEnd } = this.#offsets
     return reportedStart !== knownStart || this.#endFor(offset, readableEnd) !== knownEnd ||
       this.#diverging(fetch) !== null
-  }
-
-  /** Returns whether anything on which {@link hasNews} depends has changed since the last call. */
-  takeChange (): boolean {
-    const { readableEnd: end, reportedStart: start, excludesHidden } = this.#offsets
-    const { term, readable, log: { lastTerm } } = this.#replica
-    const serves = (readable ? 1 : this.#isInformedFollower ? 2 : 0) | (excludesHidden ? 4 : 0)
-    const seen = this.#seen
-    const isSame = seen.end === end && seen.start === start && seen.term === term && seen.lastTerm === lastTerm &&
-      seen.serves === serves
-    if (!isSame) this.#seen = { end, start, term, lastTerm, serves }
-    return !isSame
   }
 
   /** Whether this replica leads, and the client has an offset or a Raft term that this log has not reached. */

@@ -20,7 +20,7 @@ import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
 import type { NodeId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { fetch } from '../../../../protocol/apis/fetch.ts'
-import type { Reply, RequestBody, TimerId, Undeliverable } from '../../../../runtime/actor.ts'
+import type { Reply, TimerId, Undeliverable } from '../../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../../gateway/metadata-cache.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
 import type { FetchPart } from '../../fetch-part.ts'
@@ -180,11 +180,14 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     return !part.mustAsk && part.offset >= this.#readableEnd(part) && part.offset <= part.highWatermark
   }
 
-  #requestFor (part: FetchPart, beyond: number): RequestBody<Fetch> {
+  #requestFor (part: FetchPart, beyond: number): Fetch {
     const { isLasting } = this.#session
     part.askedBytesMax = Math.min(Math.max(0, part.bytesMax), this.#bytesMax)
     return {
       kind: 'fetch',
+      // The gateway fills these in. Adding them later would cost another allocation.
+      replyTo: noActor,
+      correlation: 0,
       offset: part.offset,
       bytesMax: part.askedBytesMax,
       beyond,
@@ -462,7 +465,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       part.sentHighWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
       part.sentLogStartOffset = logStartOffset
       if (records.length > 0) this.#session.rotate(part)
-      let topic = topics[topics.length - 1]
+      let topic = topics.at(-1)
       if (topic === undefined || topic.name !== name || topic.topicId !== topicId) {
         topics.push(topic = { name, topicId, partitions: [] })
       }
