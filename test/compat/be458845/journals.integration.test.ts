@@ -75,7 +75,8 @@ t.test('each version restores what only a journal holds', { skip }, async t => {
         return globSync(join(dataDir, 'topics/*/*.ticket')).length === partitions.length
       }, 'all logs use the journal')
       for (let i = 0; i < 3; i++) await write(50_000)
-      for (let i = 0; turn > 0 && i < 30 && !hasGrown(); i++) await write(150_000)
+      const burstsMax = turn > 0 ? 30 : 0
+      for (let i = 0; i < burstsMax && !hasGrown(); i++) await write(150_000)
       await broker.kill()
       t.ok(Math.max(...eraseJournaled(dataDir)) > (turn > 0 ? mib : 50_000), 'the largest record')
       t.equal(hasGrown(), turn > 0, 'a file has grown beyond the piece that replay reads at once')
