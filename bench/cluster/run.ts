@@ -2,7 +2,7 @@
  * `npm run bench cluster [-- --rows R,… --servers S,… --rounds N --threads N --again --smoke --root DIR]`: three
  * servers on one machine, RingMQ beside Kafka and, for throughput, NATS. Servers are measured one after the other, each
  * warmed first; figures of the others are kept for the machine (bench/cluster/figures.ts). `--partitions N` and
- * `--seconds N` size the rows `thousands` and `distant-…`.
+ * `--seconds N` size the rows `thousands` and `distant-…`, and `--failures N` the rows `failover-…`.
  */
 import { fileURLToPath } from 'node:url'
 import { enterNamespaces, isInside } from '../../test/cluster/namespaces.ts'
@@ -43,6 +43,7 @@ const root = takeOption('--root')
 const threads = takeCount('--threads')
 const partitions = takeCount('--partitions')
 const seconds = takeCount('--seconds')
+const failures = takeCount('--failures')
 const options = benchOptions()
 const { smoke } = options
 const size = (real: number, tiny: number): number => smoke ? tiny : real
@@ -52,7 +53,7 @@ const oursAndKafka: readonly Contestant[] = [ours, { server: 'kafka', flush: 'os
 const roundsOf = (count: number): number => smoke ? 1 : process.argv.includes('--rounds') ? options.rounds : count
 
 function failoverRow (failure: Failure, contestants: readonly Contestant[]): Row {
-  const times = size(20, 1)
+  const times = failures ?? size(20, 1)
   return {
     name: `failover-${failure}`,
     contestants,
