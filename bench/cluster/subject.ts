@@ -48,6 +48,8 @@ export interface RingmqClusterOptions {
   readonly folder?: string
   readonly flags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
+  /** Saves time where the brokers' memory is not measured. */
+  readonly skipsRestart?: boolean
   /** Changes the network before the brokers start. */
   readonly shape?: ((network: Network) => Promise<Network>) | undefined
 }
@@ -65,7 +67,7 @@ export async function startRingmqCluster (options: RingmqClusterOptions): Promis
     flags: [...flags, '--log-flush', flush, ...threads === undefined ? [] : ['--threads', String(threads)]]
   })
   // The first start of a checkout strips types, and keeps the stripper in memory; what it compiled serves the next.
-  for (const { index } of cluster.nodes) {
+  for (const { index } of options.skipsRestart === true ? [] : cluster.nodes) {
     await cluster.stop(index)
     await cluster.start(index)
   }

@@ -82,6 +82,7 @@ async function startCluster (contestant: Contestant, group: Group, parent: strin
     root,
     threads,
     folder,
+    skipsRestart: true,
     env: countingEnv(),
     flags: [...flags, '--jobs-port', '0', ...security === undefined ? [] : [...secured, security.paths.brokerDir]],
     shape: roundTripMs === undefined ? undefined : async network => await delayed(network, roundTripMs)
