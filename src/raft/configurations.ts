@@ -14,6 +14,8 @@ export interface ConfigurationEntry {
 
 export class Configurations {
   #entries: ConfigurationEntry[]
+  /** The last entry, which nearly every message needs. */
+  #newest: ConfigurationEntry
   /** Incremented by every change. */
   version = 0
 
@@ -21,6 +23,7 @@ export class Configurations {
   constructor (entries: readonly ConfigurationEntry[]) {
     assert(entries.length > 0, 'a group has a configuration')
     this.#entries = [...entries]
+    this.#newest = entries.at(-1)!
   }
 
   static initial (configuration: Configuration): Configurations {
@@ -31,7 +34,7 @@ export class Configurations {
   replace (entries: readonly ConfigurationEntry[]): void {
     assert(entries.length > 0, 'a group has a configuration')
     this.#entries = [...entries]
-    this.version++
+    this.#changed()
   }
 
   get entries (): readonly ConfigurationEntry[] {
@@ -39,19 +42,19 @@ export class Configurations {
   }
 
   get current (): Configuration {
-    return this.#entries.at(-1)!.configuration
+    return this.#newest.configuration
   }
 
   /** The offset of the current configuration. */
   get offset (): Offset {
-    return this.#entries.at(-1)!.offset
+    return this.#newest.offset
   }
 
   append (offset: Offset, configuration: Configuration): void {
     // Replaying the log at a start repeats configurations that are already known.
     if (offset <= this.offset) return
     this.#entries.push({ offset, configuration })
-    this.version++
+    this.#changed()
   }
 
   /**
@@ -60,9 +63,9 @@ export class Configurations {
    */
   truncate (end: Offset): boolean {
     const count = this.#entries.length
-    while (this.#entries.length > 1 && this.offset >= end) this.#entries.pop()
+    while (this.#entries.length > 1 && this.#entries.at(-1)!.offset >= end) this.#entries.pop()
     if (this.#entries.length === count) return false
-    this.version++
+    this.#changed()
     return true
   }
 
@@ -76,5 +79,10 @@ export class Configurations {
 
   isCommitted (highWatermark: Offset): boolean {
     return this.offset < highWatermark
+  }
+
+  #changed (): void {
+    this.#newest = this.#entries.at(-1)!
+    this.version++
   }
 }

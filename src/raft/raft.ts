@@ -86,6 +86,9 @@ export class Raft implements Member {
   #suspect: MemberId = noMember
   /** In a new group, the preferred leader, until it proves unable to campaign. The other members wait for it. */
   #founder: MemberId = noMember
+  /** The leader and configuration for which {@link reliesOnLinks} last held. It is asked after every event. */
+  #reliedLeader: MemberId = noMember
+  #reliedVersion = -1
   /** Whether `#timeout` includes the wait for this member's place in the queue of campaigns. */
   #isQueued = false
   /** The number of consecutive election timeouts in which this member could not campaign and heard no leader. */
@@ -149,9 +152,14 @@ export class Raft implements Member {
   get reliesOnLinks (): boolean {
     const leader = this.leader === noMember ? this.#founder : this.leader
     if (this.role !== 'follower' || this.port.links === undefined || leader === this.self) return false
-    const { current } = this.configurations
-    return current.voters.includes(leader) && !isJoint(current) && !this.isDown(leader) && !this.amnesia &&
-      this.configurations.isCommitted(this.highWatermark)
+    const { configurations } = this
+    if (leader === this.#reliedLeader && configurations.version === this.#reliedVersion) return true
+    const { current } = configurations
+    const relies = current.voters.includes(leader) && !isJoint(current) && !this.isDown(leader) && !this.amnesia &&
+      configurations.isCommitted(this.highWatermark)
+    this.#reliedLeader = leader
+    this.#reliedVersion = relies ? configurations.version : -1
+    return relies
   }
 
   // ---- events
@@ -271,6 +279,7 @@ export class Raft implements Member {
     // Committed entries may be gone from this log: a leader can commit before its own write is durable, and some flush
     // modes do not sync every write.
     this.highWatermark = Math.min(this.highWatermark, this.log.endOffset) as Offset
+    this.#reliedVersion = -1
   }
 
   /** Reports that {@link RaftPort.reset} has completed. */
@@ -295,6 +304,7 @@ export class Raft implements Member {
    * @param wasFalseAlarm  whether the member's process is the one that was reported down
    */
   peerStatus (member: MemberId, up: boolean, wasFalseAlarm = false): void {
+    this.#reliedVersion = -1
     if (up) this.#down.delete(member)
     else this.#down.add(member)
     if (!up) this.inSync.wentDown(member)

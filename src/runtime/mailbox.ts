@@ -33,8 +33,8 @@ export class Mailbox<T> {
     if (this.#count === 0) return undefined
     const item = this.#items[this.#first]
     this.#items[this.#first] = undefined
-    this.#first = (this.#first + 1) & (this.#items.length - 1)
-    this.#count--
+    // An empty queue starts at the front again, so that it keeps using the same cache line.
+    this.#first = --this.#count === 0 ? 0 : (this.#first + 1) & (this.#items.length - 1)
     return item
   }
 

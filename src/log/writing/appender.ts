@@ -61,9 +61,11 @@ export class Appender implements BlockHolder {
   #gatherBlock: Block | undefined
   #gatherAt = 0
   #gatherOffset = -1
+  /** Where it began, for the next follower. The offset is -1 if that was in another block. */
+  #gatherStartAt = 0
+  #gatherStartOffset = -1
   /** The position in the segment's file of the bytes that the last {@link read} returned. */
   readPosition = 0
-  readonly #parts: Uint8Array[] = []
   /** The file position and the offset at which the current write ends. The offset is -1 if that is the log end. */
   groupEndPosition = 0
   groupEndOffset = -1
@@ -156,8 +158,7 @@ export class Appender implements BlockHolder {
   takeGroup (): Uint8Array[] {
     assert(this.#unwritten !== undefined && this.#groupLast === undefined, 'one group at a time, never an empty one')
     assert(!this.#isHollow, 'a failed group is discarded')
-    const parts = this.#parts
-    parts.length = 0
+    const parts: Uint8Array[] = []
     let block: Block | undefined = this.#unwritten
     const segmentBase = block.segmentBase
     let bytes = 0
@@ -202,8 +203,6 @@ export class Appender implements BlockHolder {
       this.#unwrittenAt = 0
     }
     const keptBlocks = this.#isHollow ? 0 : tailBlocksMax
-    // Drop the views into the caller's batch, because they would keep its whole buffer from being garbage collected.
-    if (this.#isHollow) this.#parts.length = 0
     this.#isHollow = false
     while (this.#blocks > keptBlocks && this.#first!.retired) {
       const oldest = this.#first!
@@ -320,9 +319,9 @@ export class Appender implements BlockHolder {
     this.copyLent()
     let block: Block | undefined
     let at = 0
-    if (offset === this.#gatherOffset && this.#gatherBlock !== undefined) {
+    if ((offset === this.#gatherOffset || offset === this.#gatherStartOffset) && this.#gatherBlock !== undefined) {
       block = this.#gatherBlock
-      at = this.#gatherAt
+      at = offset === this.#gatherOffset ? this.#gatherAt : this.#gatherStartAt
     } else {
       for (let next = this.#first; next !== undefined && next.firstOffset <= offset; next = next.next) {
         if (next.firstOffset >= 0) block = next
@@ -359,6 +358,8 @@ export class Appender implements BlockHolder {
       at += left
     } while (end < endOffset)
     if (at > from) into.push(block!.bytes.subarray(from, at))
+    this.#gatherStartAt = from
+    this.#gatherStartOffset = at - from === bytes ? offset : -1
     this.#gatherBlock = block
     this.#gatherAt = at
     this.#gatherOffset = end

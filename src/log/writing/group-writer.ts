@@ -74,8 +74,9 @@ export class GroupWriter {
   needsSync = false
   /** Whether the current write began in flush mode `always`, and so must be made durable. */
   #isAlways = false
-  /** Set if the current write must also be copied to the shared journal. `#parts` holds the bytes to copy. */
+  /** Set if the current write must also be copied to the shared journal. */
   #ticket: Ticket | undefined
+  /** The bytes of the last write that went through the pool. */
   #parts: readonly Uint8Array[] = []
   /** How many writes could have shared an fsync with other logs. Once there are enough, the log joins the journal. */
   #sharableGroups = 0
@@ -107,7 +108,7 @@ export class GroupWriter {
     const isSlow = startMs < this.#slowUntilMs
     // Copy any bytes still in the caller's buffer: an async write or the journal could read them after it is reused.
     if (sync || isSlow) this.#appender.copyLent()
-    const parts = this.#parts = this.#appender.takeGroup()
+    const parts = this.#appender.takeGroup()
     const { groupEndOffset, groupEndPosition } = this.#appender
     this.end = {
       offset: groupEndOffset < 0 ? logEndOffset : groupEndOffset as Offset,
@@ -135,6 +136,7 @@ export class GroupWriter {
       if (padBytes > 0 && groupEndPosition + padBytes <= config.segmentBytesMax) parts.push(zerosOf(padBytes))
     }
     if (this.synced || isSlow) {
+      this.#parts = parts
       return segment.file!.write(parts, position, this.synced, this.#onWritten)
     }
     let error: unknown
@@ -145,7 +147,7 @@ export class GroupWriter {
     }
     const endMs = this.#clock.monotonicMs()
     if (endMs - startMs > slowWriteMs) this.#noteSlow(endMs, endMs - startMs)
-    if (!this.#addToJournal(error)) this.#complete(endMs)
+    if (!this.#addToJournal(parts, error)) this.#complete(endMs)
   }
 
   /** Whether the log makes plain writes on this thread, and they have been quick. */
@@ -174,16 +176,16 @@ export class GroupWriter {
   }
 
   readonly #onWritten = (error: Error | undefined): void => {
-    if (!this.#addToJournal(error)) this.#complete(this.#clock.monotonicMs())
+    if (!this.#addToJournal(this.#parts, error)) this.#complete(this.#clock.monotonicMs())
   }
 
   /** Copies a successful write to the journal, if the log uses one. Returns true if `#onRecorded` will be called. */
-  #addToJournal (error: unknown): boolean {
+  #addToJournal (parts: readonly Uint8Array[], error: unknown): boolean {
     this.#message.error = error
     const ticket = this.#ticket
     if (ticket === undefined || error !== undefined) return false
     const { bytes, end } = this
-    return ticket.journal.add(ticket, this.#parts, bytes, end.segmentSize - bytes, end.offset, this.#onRecorded)
+    return ticket.journal.add(ticket, parts, bytes, end.segmentSize - bytes, end.offset, this.#onRecorded)
   }
 
   readonly #onRecorded = (isDurable: boolean): void => {

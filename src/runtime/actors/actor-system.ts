@@ -89,7 +89,7 @@ export class ActorSystem implements CellHost {
   readonly #hasWork = (): boolean => this.#links.hasWork()
   readonly #onIncoming = (to: ActorId, message: Message): void => this.#receiveFrame(to, message)
   readonly #tellTurnEnd = (cell: Cell): void => {
-    if (cell.state === ActorState.running || cell.state === ActorState.moving) this.#enqueue(cell, turnEnd)
+    if (cell.state === ActorState.running || cell.state === ActorState.moving) this.#receiveFirst(cell, turnEnd)
   }
 
   readonly #onTimer = (cell: Cell, message: Message): void => this.#deliver(cell, message)
@@ -150,7 +150,9 @@ export class ActorSystem implements CellHost {
    */
   tell (to: ActorId, message: Message): void {
     this.#begin()
-    this.#route(to, message)
+    const cell = this.#cells[to]
+    if (cell?.state === ActorState.running) this.#deliverNow(cell, message)
+    else this.#route(to, message)
     this.#drain()
   }
 
@@ -327,7 +329,7 @@ export class ActorSystem implements CellHost {
   postTo (cell: Cell, effectEpoch: number, message: Message): void {
     if (cell.effectEpoch !== effectEpoch || this.#closed) return
     this.#begin()
-    this.#deliver(cell, message)
+    this.#deliverNow(cell, message)
     this.#drain()
   }
 
@@ -373,7 +375,7 @@ export class ActorSystem implements CellHost {
     } else {
       const cell = this.#cells[to]
       if (cell !== undefined && (cell.state === ActorState.running || cell.state === ActorState.moving)) {
-        this.#deliver(cell, message)
+        this.#deliverNow(cell, message)
       } else this.#reject(message, reasonOf(this.stateOf(to)))
     }
     // Process the message now, because it may point into the ring buffer, whose space will be reused.
@@ -389,6 +391,28 @@ export class ActorSystem implements CellHost {
       return
     }
     this.#enqueue(cell, message)
+  }
+
+  /**
+   * Like `#deliver`, for a caller that drains next. If no actor has work, the message skips the mailbox, which is
+   * rarely in the processor's cache when a thread has many partitions.
+   */
+  #deliverNow (cell: Cell, message: Message): void {
+    const isTracked = (message as Partial<Request>).correlation !== undefined
+    if (isTracked || this.#running || this.#runQueue.count > 0) return this.#deliver(cell, message)
+    this.#receiveFirst(cell, message)
+  }
+
+  /** Runs an actor as if the message were the first in its mailbox. */
+  #receiveFirst (cell: Cell, message: Message): void {
+    this.#running = true
+    this.#receive(cell, message)
+    if (cell.queued) this.#emptyMailbox(cell)
+    this.#running = false
+  }
+
+  #emptyMailbox (cell: Cell): void {
+    for (let message; (message = cell.mailbox.shift()) !== undefined;) this.#receive(cell, message)
   }
 
   #enqueue (cell: Cell, message: Message): void {
@@ -439,7 +463,7 @@ export class ActorSystem implements CellHost {
     this.#running = true
     for (let cell; (cell = this.#runQueue.shift()) !== undefined;) {
       cell.queued = false
-      for (let message; (message = cell.mailbox.shift()) !== undefined;) this.#receive(cell, message)
+      this.#emptyMailbox(cell)
     }
     this.#running = false
   }
@@ -473,7 +497,8 @@ export class ActorSystem implements CellHost {
   #runEffects (cell: Cell): void {
     // The list cannot grow during this loop: even a result that an effect posts at once only waits in the mailbox.
     for (let i = 0; i < this.#effects.length; i++) this.#effects[i]!.run(cell.post)
-    this.#effects.length = 0
+    // Setting the length would free the array's memory, and the next effect would allocate it again.
+    while (this.#effects.length > 0) this.#effects.pop()
   }
 
   #runTurn (): void {

@@ -40,18 +40,18 @@ export interface Ended {
 }
 
 interface Floor {
-  readonly epoch: number
-  readonly lastSequence: number
-  readonly lastOffset: number
+  epoch: number
+  lastSequence: number
+  lastOffset: number
 }
 
 interface Batch {
-  readonly baseSequence: number
-  readonly lastSequence: number
-  readonly baseOffset: number
-  readonly lastOffset: number
+  baseSequence: number
+  lastSequence: number
+  baseOffset: number
+  lastOffset: number
   /** The time that the broker stamped on the batch, kept so that a retry gets the same response. */
-  readonly appendTimeMs?: number | undefined
+  appendTimeMs?: number | undefined
 }
 
 /** Searches a producer's linked list of commit and abort records for the newest one before the offset `end`. */
@@ -95,7 +95,25 @@ function isWhole ({ batches, floor }: Producer): boolean {
 const isLost = (producer: Producer, before: Producer | undefined): boolean =>
   (before === undefined || lastOf(before) === undefined) && !isWhole(producer)
 
-const floorAt = (epoch: number, { lastSequence, lastOffset }: Batch): Floor => ({ epoch, lastSequence, lastOffset })
+function setFloor (producer: Producer, { lastSequence, lastOffset }: Batch): void {
+  const floor = producer.floor ??= { epoch: 0, lastSequence: 0, lastOffset: 0 }
+  floor.epoch = producer.epoch
+  floor.lastSequence = lastSequence
+  floor.lastOffset = lastOffset
+}
+
+/** Returns the newest batch for the caller to fill in. It reuses the oldest, so a steady producer allocates nothing. */
+function addBatch (producer: Producer): Batch {
+  const { batches } = producer
+  if (batches.length < batchesKept) {
+    batches.push({ baseSequence: 0, lastSequence: 0, baseOffset: 0, lastOffset: 0, appendTimeMs: undefined })
+    return batches.at(-1)!
+  }
+  const oldest = batches[0]!
+  setFloor(producer, oldest)
+  for (let i = 1; i < batchesKept; i++) batches[i - 1] = batches[i]!
+  return (batches[batchesKept - 1] = oldest)
+}
 
 /**
  * A producer in a snapshot. Older snapshots lack `floor`, and trailing empty lists are omitted. `ended` lists commits
@@ -201,20 +219,18 @@ export class ProducerState {
     isAppendTime = false
   ): void {
     const producer = this.#producers.get(producerId) ?? this.#add(producerId, epoch, timestamp)
-    const newest = producer.batches.at(-1)
     if (producer.epoch !== epoch) {
-      if (newest !== undefined) producer.floor = floorAt(producer.epoch, newest)
+      const newest = producer.batches.at(-1)
+      if (newest !== undefined) setFloor(producer, newest)
       producer.epoch = epoch
       producer.batches.length = 0
     }
-    if (producer.batches.length === batchesKept) producer.floor = floorAt(epoch, producer.batches.shift()!)
-    producer.batches.push({
-      baseSequence,
-      lastSequence: lastSequence(baseSequence, lastOffsetDelta),
-      baseOffset,
-      lastOffset: baseOffset + lastOffsetDelta,
-      appendTimeMs: isAppendTime ? timestamp : undefined
-    })
+    const batch = addBatch(producer)
+    batch.baseSequence = baseSequence
+    batch.lastSequence = lastSequence(baseSequence, lastOffsetDelta)
+    batch.baseOffset = baseOffset
+    batch.lastOffset = baseOffset + lastOffsetDelta
+    batch.appendTimeMs = isAppendTime ? timestamp : undefined
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
   }
 

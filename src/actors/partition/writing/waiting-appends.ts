@@ -1,17 +1,16 @@
 /**
- * A queue of appends that wait for their commit, oldest first. It uses flat arrays, so that waiting allocates no
+ * A queue of appends that wait for their commit, oldest first. It uses a flat array, so that waiting allocates no
  * object. End offsets never decrease: a duplicate of an uncommitted batch is queued behind all earlier appends, so its
  * reply may be later than necessary but is never early.
  */
 import type { ActorId, Offset } from '../../../base/ids.ts'
 
+const fieldCount = 6
+const noSlots = new Float64Array(0)
+
 export class WaitingAppends {
-  #ends = new Float64Array(64)
-  #baseOffsets = new Float64Array(64)
-  #replyTos = new Uint32Array(64)
-  #correlations = new Uint32Array(64)
-  #duplicateCounts = new Uint32Array(64)
-  #appendTimes = new Float64Array(64)
+  /** A ring of slots. The fields of an append lie together, so that they share a cache line. */
+  #slots = noSlots
   #head = 0
   #count = 0
 
@@ -27,15 +26,15 @@ export class WaitingAppends {
     duplicateCount = 0,
     appendTimeMs = -1
   ): void {
-    if (this.#count === this.#ends.length) this.#grow()
-    const slot = (this.#head + this.#count) & (this.#ends.length - 1)
-    this.#ends[slot] = end
-    this.#baseOffsets[slot] = baseOffset
-    this.#replyTos[slot] = replyTo
-    this.#correlations[slot] = correlation
-    this.#duplicateCounts[slot] = duplicateCount
-    this.#appendTimes[slot] = appendTimeMs
-    this.#count++
+    if (this.#count * fieldCount === this.#slots.length) this.#grow()
+    const slots = this.#slots
+    const at = (this.#head + this.#count++ * fieldCount) % slots.length
+    slots[at] = end
+    slots[at + 1] = replyTo
+    slots[at + 2] = correlation
+    slots[at + 3] = baseOffset
+    slots[at + 4] = duplicateCount
+    slots[at + 5] = appendTimeMs
   }
 
   /** Removes every append that ends at or below `end`, and passes it to `respond`. */
@@ -49,33 +48,21 @@ export class WaitingAppends {
       appendTimeMs: number
     ) => void
   ): void {
-    const mask = this.#ends.length - 1
-    while (this.#count > 0 && this.#ends[this.#head]! <= end) {
-      const slot = this.#head
-      this.#head = (slot + 1) & mask
-      this.#count--
-      respond(
-        this.#replyTos[slot]! as ActorId,
-        this.#correlations[slot]!,
-        this.#baseOffsets[slot]!,
-        this.#duplicateCounts[slot]!,
-        this.#appendTimes[slot]!
-      )
+    while (this.#count > 0 && this.#slots[this.#head]! <= end) {
+      const slots = this.#slots
+      const at = this.#head
+      this.#head = --this.#count === 0 ? 0 : (at + fieldCount) % slots.length
+      // The shifts make small integers again, which V8 need not box.
+      const replyTo = slots[at + 1]! >>> 0 as ActorId
+      respond(replyTo, slots[at + 2]! >>> 0, slots[at + 3]!, slots[at + 4]! >>> 0, slots[at + 5]!)
     }
   }
 
   #grow (): void {
-    const size = this.#ends.length
-    const inOrder = <Column extends Float64Array | Uint32Array>(from: Column, to: Column): Column => {
-      for (let i = 0; i < size; i++) to[i] = from[(this.#head + i) & (size - 1)]!
-      return to
-    }
-    this.#ends = inOrder(this.#ends, new Float64Array(size * 2))
-    this.#baseOffsets = inOrder(this.#baseOffsets, new Float64Array(size * 2))
-    this.#replyTos = inOrder(this.#replyTos, new Uint32Array(size * 2))
-    this.#correlations = inOrder(this.#correlations, new Uint32Array(size * 2))
-    this.#duplicateCounts = inOrder(this.#duplicateCounts, new Uint32Array(size * 2))
-    this.#appendTimes = inOrder(this.#appendTimes, new Float64Array(size * 2))
+    const slots = this.#slots
+    this.#slots = new Float64Array(Math.max(8 * fieldCount, 2 * slots.length))
+    this.#slots.set(slots.subarray(this.#head))
+    this.#slots.set(slots.subarray(0, this.#head), slots.length - this.#head)
     this.#head = 0
   }
 }
