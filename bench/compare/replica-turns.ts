@@ -1,7 +1,7 @@
 /** Turns of long-lived clients on a topic with three replicas. CPU time and counts are sums over the brokers. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClusterClient } from '../../test/cluster/cluster-client.ts'
-import { removeTopic, topicWithThree } from '../cluster/topics.ts'
+import { eventually, removeTopic, topicWithThree } from '../cluster/topics.ts'
 import { projectRoot } from '../harness.ts'
 import type { SerialLoad } from '../loads/serial-sdk.ts'
 import { type Delivery, loadDefaults, openJavaClients, type TopicClients, type TopicLoad } from '../peers/topic-load.ts'
@@ -87,7 +87,10 @@ async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Wo
     close: async () => {
       await clients.close()
       let held = 0
-      for (let index = 0; index < partitions && held < sent; index++) held += await admin.endOf(topic, index)
+      for (let index = 0; index < partitions && held < sent; index++) {
+        // The leader may have changed since the topic was created.
+        await eventually(`${topic}/${index} responds`, async () => (held += await admin.endOf(topic, index)) >= 0)
+      }
       // Elections take offsets too, so there may be more.
       if (held < sent) throw new Error(`${topic} holds ${held} messages, not ${sent}`)
       if (sharedTopic === undefined) await removeTopic(admin, topic)
