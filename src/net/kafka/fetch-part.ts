@@ -36,8 +36,8 @@ export class FetchPart implements Watcher {
 
   // ---- kept between fetches
 
-  /** The partition's place in the serving order, lowest first; -1 if the client does not fetch it at present. */
-  rank = -1
+  /** The partition's place in the serving order, lowest first. */
+  rank = 0
   isDue = false
   watch: Watch | undefined
   watchIndex = 0

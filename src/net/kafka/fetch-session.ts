@@ -16,9 +16,6 @@ type Request = Pick<RequestOf<typeof fetch>, 'topics' | 'forgottenTopics'>
 
 export const sessionPartitionsMax = 100_000
 const epochMax = 2 ** 31 - 1
-/** Java's consumer removes a partition while it has records of it in its buffer, so its offsets are kept briefly. */
-const forgottenMsMax = 1000
-const forgottenMax = 1024
 
 /** The settings of a fetch on which the replies of all its partitions depend. */
 export interface FetchMode {
@@ -52,13 +49,10 @@ export class FetchSession {
   due: FetchPart[] = []
   readonly #metadata: MetadataCache
   readonly #topics = new Map<string, FetchTopic>()
-  /** The partitions that the client has just removed, oldest first, each with the time of its offsets. */
-  #forgotten: Map<FetchPart, number> | undefined
   #revision: object
   #mode: FetchMode | undefined
   #fetch: SessionFetch | undefined
   #rankNext = 0
-  #respondedAt = 0
   #isClosed = false
 
   constructor (metadata: MetadataCache) {
@@ -76,7 +70,7 @@ export class FetchSession {
 
   /** Returns the session as plain data, for another thread. */
   save (): SavedFetchSession {
-    return { id: this.id, epoch: this.epoch, parts: this.#parts().filter(isFetched).sort(byRank).map(savePart) }
+    return { id: this.id, epoch: this.epoch, parts: this.#parts().sort(byRank).map(savePart) }
   }
 
   /** Whether further fetches may follow, so that watches are worth keeping. */
@@ -89,12 +83,11 @@ export class FetchSession {
   }
 
   topics (): FetchTopic[] {
-    return [...this.#topics.values()].filter(({ parts }) => parts.values().some(isFetched))
+    return [...this.#topics.values()]
   }
 
   /** Applies a request. If it repeats a partition, the first occurrence gives the order, and the last the values. */
-  update ({ topics, forgottenTopics }: Request, now: number): void {
-    this.#dropForgotten(now)
+  update ({ topics, forgottenTopics }: Request): void {
     for (const { name, topicId, partitions } of topics) {
       for (const { index, fetchOffset, partitionMaxBytes, currentLeaderEpoch, lastFetchedEpoch } of partitions) {
         const part = this.#add(name, topicId, index)
@@ -144,9 +137,8 @@ export class FetchSession {
     part.rank = this.#rankNext++
   }
 
-  end (now: number): void {
+  end (): void {
     this.#fetch = undefined
-    this.#respondedAt = now
     if (this.#isClosed) this.close()
   }
 
@@ -165,14 +157,13 @@ export class FetchSession {
   #add (name: string, topicId: string, index: number): FetchPart | undefined {
     let topic = this.#topics.get(name || topicId)
     let part = topic?.parts.get(index)
-    if (part === undefined || !isFetched(part)) {
+    if (part === undefined) {
       if (this.id !== 0 && this.size >= sessionPartitionsMax) return undefined
       if (topic === undefined) {
         topic = { name, topicId, image: this.#metadata.find(name, topicId), parts: new Map() }
         this.#topics.set(name || topicId, topic)
       }
-      if (part === undefined) topic.parts.set(index, part = new FetchPart(this, topic, index))
-      else this.#forgotten!.delete(part)
+      topic.parts.set(index, part = new FetchPart(this, topic, index))
       this.size++
       this.rotate(part)
     }
@@ -182,30 +173,20 @@ export class FetchSession {
   }
 
   #forget (topics: Request['forgottenTopics']): void {
-    this.#forgotten ??= new Map()
     for (const { name, topicId, partitions } of topics) {
+      const parts = this.#topics.get(name || topicId)?.parts
+      if (parts === undefined) continue
       for (const index of partitions) {
-        const part = this.#topics.get(name || topicId)?.parts.get(index)
-        if (part === undefined || !isFetched(part)) continue
+        const part = parts.get(index)
+        if (part === undefined) continue
         part.unwatch()
-        part.rank = part.sentHighWatermark = -1
         part.isDue = false
+        parts.delete(index)
         this.size--
-        this.#forgotten.set(part, this.#respondedAt)
       }
-    }
-    this.due = this.due.filter(isFetched)
-  }
-
-  #dropForgotten (now: number): void {
-    if (this.#forgotten === undefined) return
-    for (const [part, knownAt] of this.#forgotten) {
-      if (now - knownAt < forgottenMsMax && this.#forgotten.size <= forgottenMax) return
-      const { name, topicId, parts } = part.topic
-      this.#forgotten.delete(part)
-      parts.delete(part.index)
       if (parts.size === 0) this.#topics.delete(name || topicId)
     }
+    this.due = this.due.filter(part => part.isDue)
   }
 
   #followMetadata ({ rack }: FetchMode): void {
@@ -227,11 +208,10 @@ export class FetchSession {
     part.unwatch()
     part.mustAsk = true
     part.directory = undefined
-    if (isFetched(part)) this.markDue(part)
+    this.markDue(part)
   }
 }
 
-const isFetched = (part: FetchPart): boolean => part.rank >= 0
 const byRank = (a: FetchPart, b: FetchPart): number => a.rank - b.rank
 
 function savePart (part: FetchPart): { name: string, topicId: string, index: number, position: Partial<FetchPart> } {

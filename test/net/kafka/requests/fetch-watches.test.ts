@@ -56,11 +56,12 @@ t.test('a batch costs one request among 300 partitions, and two if it comes betw
 })
 
 t.test('a removed partition is not watched, and is listed when it returns', async t => {
-  const { kit, watches, all } = await open(t, 2)
+  const { kit, received, watches, all } = await open(t, 2)
   const next = await openFetchSession(await kit.connect(t), all)
   await next([], { forgotten: [{ name: topic, partitions: [1] }] })
   t.equal(watches.size, 1)
   t.match(await next([at(1)], { maxWaitMs: 1 }), [{ index: 1, highWatermark: 10 }])
+  t.same(received.slice(-3), ['unwatch', 'fetch', 'watch'], 'with offsets that it was asked for')
   await next([], { isolationLevel: 1 })
   t.same([...watches.values()].map(({ committedOnly }) => committedOnly), [true, true])
 })

@@ -72,7 +72,7 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
     }
   } else if (sessionEpoch === 0 || sessionId !== 0) session.endFetchSession()
   const fetchSession = incremental ? session.fetchSession! : new FetchSession(context.metadata)
-  fetchSession.update(request, exchange.startedAt)
+  fetchSession.update(request)
   if (sessionEpoch === 0 && fetchSession.size <= sessionPartitionsMax) {
     fetchSession.id = context.nextFetchSessionId()
     session.fetchSession = fetchSession
@@ -507,7 +507,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       part.clearResult()
       if (session.isLasting && !(this.#isAtEnd(part) && this.#watch(part))) session.markDue(part)
     }
-    session.end(this.#context.gateway.now)
+    session.end()
   }
 
   /** Called when the response has been sent or never will be. */
