@@ -74,6 +74,8 @@ export class ThreadJournals {
   #loneGroups = loneGroupsMax
   #ticks = 0
   #crowdedUntilTick = 0
+  /** The factor by which files may grow. Larger groups would only fill files that cannot. */
+  #growth: number
   #createAtTick = 0
   /** When to look for unneeded journals again. The first search finds any that a crashed process or thread left. */
   #sweepAtTick = 0
@@ -83,6 +85,7 @@ export class ThreadJournals {
 
   constructor (options: ThreadJournalsOptions) {
     this.#options = options
+    this.#growth = options.burstFactor
     this.#folder = join(options.dataDir, 'meta')
     this.#indexes = new JournalIndexes(options.disk, this.#folder)
     this.#replay = new JournalReplay(options.disk, this.#folder, options.findGroups ?? this.#indexes.find)
@@ -101,7 +104,7 @@ export class ThreadJournals {
     if (++this.#syncsInFlight >= journalPace.logsMin) this.#loneGroups = 0
     else if (this.#loneGroups < loneGroupsMax) this.#loneGroups++
     if (this.#syncsInFlight >= journalPace.crowdLogsMin) this.#crowdedUntilTick = this.#ticks + crowdTicks
-    const factor = this.#ticks < this.#crowdedUntilTick ? Math.min(this.#options.burstFactor, groupFactorMax) : 1
+    const factor = this.#ticks < this.#crowdedUntilTick ? Math.min(this.#growth, groupFactorMax) : 1
     return this.#loneGroups < loneGroupsMax && bytes <= factor * journalPace.groupBytes
   }
 
@@ -152,11 +155,13 @@ export class ThreadJournals {
     const { disk, threads, burstFactor } = this.#options
     const { fileBytes } = journalPace
     const bySpace = await disk.freeBytes(this.#folder) / (2 * threads * filesMax * fileBytes)
-    return fileBytes * Math.floor(Math.min(burstFactor, Math.max(1, fileFactorsMax / threads), bySpace))
+    const factor = Math.floor(Math.min(burstFactor, Math.max(1, fileFactorsMax / threads), bySpace))
+    this.#growth = Math.max(1, factor)
+    return fileBytes * factor
   }
 
   async #create (): Promise<void> {
-    const { disk, thread, run, random, burstFactor, onRecord, onFailure } = this.#options
+    const { disk, thread, run, random, onRecord, onFailure } = this.#options
     const { fileBytes, recordBytes, burstRecordsMax } = journalPace
     const folder = this.#folder
     if (await this.#fileBytesMax() < fileBytes) return
@@ -164,7 +169,7 @@ export class ThreadJournals {
     if (owners.filter(owner => owner.run === run && owner.thread === thread).length >= endedMax) return
     await (this.#options.markUse?.() ?? markJournalUse(disk, folder))
     const id = journalIdOf(this.#options, random.uint32())
-    const recordBytesMax = Math.min(burstFactor * recordBytes, fileBytes)
+    const recordBytesMax = Math.min(this.#growth * recordBytes, fileBytes)
     const limits = { fileBytes, fileBytesMax: this.#fileBytesMax, recordBytesMax, burstRecordsMax }
     this.#journal = new Journal({ disk, folder, id, ...limits, onRecord, onFailure })
   }

@@ -38,6 +38,7 @@ const zerosOf = (bytes: number): Uint8Array => new Uint8Array(zeros, 0, Math.min
 const slowWriteMs = 5
 const slowTotalMsMax = 50
 const slowWindowMs = 1000
+const slowCheckpointsMs = 30_000
 
 /** Reports each write of batches for metrics: its size, its duration, and whether it was synced. */
 export type OnGroup = (bytes: number, tookMs: number, synced: boolean) => void
@@ -60,6 +61,7 @@ export class GroupWriter {
   #post: Post | undefined
   #preallocateBytes = preallocateBytesMin
   #slowUntilMs = 0
+  #slowCheckpointsUntilMs = 0
   #slowSinceMs = -Infinity
   #slowTotalMs = 0
   #inFlight = false
@@ -152,7 +154,16 @@ export class GroupWriter {
 
   /** Whether the log makes plain writes on this thread, and they have been quick. */
   writesOnThread (nowMs: number): boolean {
-    return (this.#files.flush !== 'always' || this.#files.ticket !== undefined) && nowMs >= this.#slowUntilMs
+    return (this.#files.flush !== 'always' || this.#files.ticket !== undefined) &&
+      nowMs >= Math.max(this.#slowUntilMs, this.#slowCheckpointsUntilMs)
+  }
+
+  /** Writes the checkpoint on this thread. A slow one sends the following ones to the pool, as all logs may be slow. */
+  writeCheckpoint (): void {
+    const startMs = this.#clock.monotonicMs()
+    this.#files.checkpointNow()
+    const endMs = this.#clock.monotonicMs()
+    if (endMs - startMs > slowWriteMs) this.#slowCheckpointsUntilMs = endMs + slowCheckpointsMs
   }
 
   /** Returns and clears the error of the last write; undefined if it succeeded. */
