@@ -8,6 +8,7 @@ export function replicaGroups (smoke: boolean): Group[] {
   const keyed = { partitions: size(100), hasKeys: true, consumers: 2, producerSettings: { 'linger.ms': 5 } }
   const prompt = { ...keyed, perSecond: 1000, messages: size(2000) }
   const ordinary = { ...prompt, producerSettings: { 'linger.ms': 25 } }
+  const wide = { ...ordinary, partitions: size(400), perSecond: 300, firstMessages: size(6000), messages: size(900) }
   const bulk = { partitions: 6, messages: size(100_000), tailMs: 0 }
   const large = { ...bulk, messages: size(200_000), producerSettings: { 'batch.size': 256 * 1024 } }
   const oneBusy = (partitions: number): ReplicaLoad => ({
@@ -32,7 +33,7 @@ export function replicaGroups (smoke: boolean): Group[] {
   const rows = [
     messagesRow('ordinary', ordinary),
     messagesRow('linger-5', prompt),
-    messagesRow('wide', { ...ordinary, partitions: size(400), perSecond: 300, messages: size(600) }),
+    messagesRow('wide', wide),
     messagesRow('flood', { ...keyed, messages: size(200_000), tailMs: size(1000) }),
     megabytesRow('replicas', { ...bulk, flush: 'os' }),
     megabytesRow('replicas-synced', bulk),

@@ -15,6 +15,8 @@ export interface ReplicaLoad extends TopicLoad {
   readonly partitions: number
   /** The size of a turn. */
   readonly messages: number
+  /** The messages before the first turn. A log joins the journal only after several writes. */
+  readonly firstMessages?: number
   /** RingMQ syncs by default. Kafka never does. */
   readonly flush?: Flush
   /** The clients are those of the target's own SDK. The load must be serial. */
@@ -75,7 +77,8 @@ async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Wo
   const admin = new ClusterClient({ addresses, answerMs: 30_000 })
   await topicWithThree(admin, addresses, topic, partitions, root === undefined ? {} : { 'ringmq.flush': flush })
   const clients = await openClients(target, topic, load)
-  let sent = 0
+  let sent = load.firstMessages ?? 0
+  if (sent > 0) await clients.run(sent)
   return {
     turn: async () => {
       // These messages wake the partitions that fell asleep during the other servers' turns.
