@@ -70,8 +70,8 @@ import { Scans } from './partitions/scans.ts'
 import { burstFactor, creditRequests, keptOpenMax, requestMemoryBytes } from './reactor/thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
 
-/** The bytes that one thread's connections may have in flight to one partition. */
-const creditBytesMax = 8 * 1024 * 1024
+/** The bytes that one thread's connections may have in flight to one partition. Distant replicas need this many. */
+const creditBytesMax = 12 * 1024 * 1024
 const unsentBytesMax = 16 * 1024 * 1024
 /** A file that is not read any more is closed after one or two such periods. */
 const closeUnusedEveryS = 15

@@ -6,28 +6,30 @@
 import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/ids.ts'
 import type { RaftLimits } from './options.ts'
+import type { LargeAppends } from './ports.ts'
 
 /** The most large messages that do not count, however low the size limit of a message is configured. */
 const largeCountMax = 32
 
 export class Inflights {
   readonly #limits: RaftLimits
+  readonly #link: LargeAppends | undefined
   /** Two rings, which double when they are full. */
   #ends = [0, 0]
   #sizes = [0, 0]
   #head = 0
   #count = 0
-  #largeCount = 0
   #bytes = 0
-  /** The latest result of {@link RaftLinks.hasCapacity}. */
-  linkHasCapacity = false
+  /** When each large message was sent, oldest first. */
+  readonly #sentAt: number[] = []
 
-  constructor (limits: RaftLimits) {
+  constructor (limits: RaftLimits, link?: LargeAppends) {
     this.#limits = limits
+    this.#link = link
   }
 
   get hasLarge (): boolean {
-    return this.#largeCount > 0
+    return this.#sentAt.length > 0
   }
   get count (): number {
     return this.#count
@@ -39,12 +41,15 @@ export class Inflights {
   /** Whether sending must pause. The last message may overshoot the byte limit, because one batch can be that large. */
   get full (): boolean {
     const { inflightMessagesMax, inflightBytesMax } = this.#limits
-    const uncounted = this.linkHasCapacity ? Math.min(this.#largeCount, largeCountMax) : 0
-    return this.#count - uncounted >= inflightMessagesMax || this.#bytes >= inflightBytesMax
+    if (this.#bytes >= inflightBytesMax) return true
+    if (this.#count < inflightMessagesMax) return false
+    const uncounted = Math.min(this.#sentAt.length, largeCountMax)
+    return this.#count - uncounted >= inflightMessagesMax || this.#link?.hasCapacity() !== true
   }
 
   add (endOffset: Offset, bytes: number): void {
     assert(!this.full, 'the caller checks the in-flight limits first')
+    if (this.#isLarge(bytes)) this.#sentAt.push(this.#link!.sending(this))
     if (this.#count === this.#ends.length) {
       this.#ends = this.#ends.concat(this.#ends)
       this.#sizes = this.#sizes.concat(this.#sizes)
@@ -53,7 +58,6 @@ export class Inflights {
     this.#ends[slot] = endOffset
     this.#sizes[slot] = bytes
     this.#bytes += bytes
-    if (this.#isLarge(bytes)) this.#largeCount++
   }
 
   /** Releases the messages that are covered by the follower's acknowledgement of `endOffset`. */
@@ -61,7 +65,7 @@ export class Inflights {
     while (this.#count > 0 && this.#ends[this.#head]! <= endOffset) {
       const bytes = this.#sizes[this.#head]!
       this.#bytes -= bytes
-      if (this.#isLarge(bytes)) this.#largeCount--
+      if (this.#isLarge(bytes)) this.#link!.acknowledged(bytes, this.#sentAt.shift()!)
       this.#head = (this.#head + 1) & (this.#ends.length - 1)
       this.#count--
     }
@@ -69,11 +73,11 @@ export class Inflights {
 
   clear (): void {
     this.#head = this.#count = 0
-    this.#largeCount = this.#bytes = 0
+    this.#sentAt.length = this.#bytes = 0
   }
 
   /** A message ends between batches, so a full one may have little more than half of the limit. */
   #isLarge (bytes: number): boolean {
-    return 2 * bytes > this.#limits.messageBytesMax
+    return 2 * bytes > this.#limits.messageBytesMax && this.#link !== undefined
   }
 }

@@ -53,13 +53,17 @@ export interface RaftLinks {
   readonly hasFollowerReads: boolean
   /** Takes one retry from the link's budget, or returns false if that is spent for now. */
   mayRetry(to: MemberId): boolean
-  /**
-   * Counts a group's messages in flight against the link, and returns whether the link can take more. A leader calls it
-   * for as long as a large message is in flight.
-   */
-  hasCapacity(to: MemberId, inflights: InflightLoad): boolean
+  windowTo?(member: MemberId): LargeAppends
   /** Takes a place in the queue of campaigns, and returns the ticks to wait for it. */
   queueCampaign(): number
+}
+
+/** The capacity of one link for large appends, which all groups share. */
+export interface LargeAppends {
+  hasCapacity(): boolean
+  /** Called before `sender` counts the append. Returns the time, for {@link acknowledged}. */
+  sending(sender: InflightLoad): number
+  acknowledged(bytes: number, sentAt: number): void
 }
 
 /** A live view of what a leader has in flight to one follower. */

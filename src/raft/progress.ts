@@ -52,7 +52,7 @@ export class Progress {
   constructor (member: MemberId, raft: Member) {
     this.member = member
     this.next = raft.log.endOffset
-    this.inflights = new Inflights(raft.limits)
+    this.inflights = new Inflights(raft.limits, raft.port.links?.windowTo?.(member))
     this.standing = new Standing(raft, member)
   }
 

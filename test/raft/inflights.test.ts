@@ -15,7 +15,8 @@ const cases = [
 for (const [name, messageBytesMax, hasCapacity, count] of cases) {
   t.test(name, async t => {
     const limits = { inflightBytesMax: 800, inflightMessagesMax: 2, messageBytesMax }
-    const group = new Group([1, 2], { limits, links: { ...unlimitedLinks, hasCapacity: () => hasCapacity } })
+    const window = { hasCapacity: () => hasCapacity, sending: () => 0, acknowledged: () => {} }
+    const group = new Group([1, 2], { limits, links: { ...unlimitedLinks, windowTo: () => window } })
     group.elect(1).propose('first')
     group.settle()
     for (let i = 0; i < 20; i++) group.at(1).propose(`${i}`)
@@ -27,22 +28,40 @@ for (const [name, messageBytesMax, hasCapacity, count] of cases) {
   })
 }
 
+const limits = { inflightBytesMax: 12 * mib, inflightMessagesMax: 2, messageBytesMax: mib }
+
 t.test('the groups of a thread share the capacity of a link', async t => {
   let nowMs = 0
   const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50, () => 0)
   const fill = (to = 2): Inflights => {
-    const inflights = new Inflights({ inflightBytesMax: 8 * mib, inflightMessagesMax: 2, messageBytesMax: mib })
-    while (!inflights.full) {
-      inflights.add(inflights.count + 1 as Offset, mib)
-      inflights.linkHasCapacity = links.hasCapacity(to as MemberId, inflights)
-    }
+    const inflights = new Inflights(limits, links.windowTo(to as MemberId))
+    while (!inflights.full) inflights.add(inflights.count + 1 as Offset, mib)
     return inflights
   }
   const first = fill()
-  t.same([first.count, fill().count, fill(3).count], [8, 2, 8])
+  t.same([first.count, fill().count, fill(3).count], [12, 2, 12])
   first.freeUpTo(7 as Offset)
   t.equal(fill().count, 5, 'acknowledgements free capacity')
   nowMs += 60_000
-  links.hasCapacity(2 as MemberId, first)
-  t.equal(fill().count, 7, 'only the groups that still lead keep theirs')
+  t.equal(fill().count, 12, 'and so do groups that no longer lead')
+})
+
+t.test('the window fills a distant link, and builds no queue on a slow one', async t => {
+  let nowMs = 0
+  const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50, () => 0)
+  /** Sends 100 messages, and returns the most that were in flight during the second half. */
+  const stream = (roundTripMs: number, msPerMessage: number): number => {
+    const inflights = new Inflights(limits, links.windowTo(2 as MemberId))
+    const leftAt: number[] = []
+    let most = 0
+    for (let done = 0; done < 100; inflights.freeUpTo(++done as Offset)) {
+      while (leftAt.length < 100 && !inflights.full) {
+        inflights.add(leftAt.push(Math.max(nowMs, leftAt.at(-1) ?? 0) + msPerMessage) as Offset, mib)
+      }
+      if (done >= 50) most = Math.max(most, inflights.count)
+      nowMs = leftAt[done]! + roundTripMs
+    }
+    return most
+  }
+  t.same([stream(60, 2), stream(1500, 2), stream(1, 200), stream(60, 2)], [12, 12, 2, 12])
 })

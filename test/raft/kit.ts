@@ -33,7 +33,6 @@ export const unlimitedLinks: RaftLinks = {
   allRely: true,
   hasFollowerReads: true,
   mayRetry: () => true,
-  hasCapacity: () => true,
   queueCampaign: () => 0
 }
 

@@ -23,7 +23,7 @@ import { ReplicationQuotas } from './replication-quotas.ts'
 import { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
 /** The most bytes in flight to one follower of one group. */
-const inflightBytesMax = 8 * 1024 * 1024
+const inflightBytesMax = 12 * 1024 * 1024
 /**
  * The most small messages in flight to one follower. It is low so that, under load, batches pile up and share one
  * message, which costs about as much as sending a single batch. With a limit of one, the link would be idle between a

@@ -6,8 +6,9 @@
 import type { Clock } from '../../base/clock.ts'
 import type { MemberId } from '../../base/ids.ts'
 import { healthLevel } from '../../base/versions.ts'
-import type { InflightLoad, RaftLinks } from '../../raft/ports.ts'
+import type { RaftLinks } from '../../raft/ports.ts'
 import type { Outage } from '../link-messages.ts'
+import { AppendWindow } from './append-window.ts'
 
 /** The retries to one peer in a tick. A retry that exceeds them waits, at most until the next regular message. */
 const retriesPerTick = 16
@@ -16,10 +17,6 @@ const membersPerTick = 64
 const campaignsPerTick = 32
 /** A longer queue starts again at its front, because it may consist of campaigns that were cancelled. */
 const queueTicksMax = 100
-/** With this much in flight, a link takes no additional large messages. It is half of the link's send queue. */
-const linkBytesMax = 8 * 1024 * 1024
-/** A group that has not asked about a link's capacity for this long has stopped leading, or has closed. */
-const senderTicksMax = 200
 
 export class ThreadLinks implements RaftLinks {
   readonly down = new Set<MemberId>()
@@ -29,8 +26,7 @@ export class ThreadLinks implements RaftLinks {
   readonly #tickMs: number
   readonly #featureLevel: () => number
   readonly #retries = new Map<MemberId, number>()
-  /** For each peer, the groups with large messages in flight and the tick of their last call, oldest first. */
-  readonly #senders = new Map<MemberId, Map<InflightLoad, number>>()
+  readonly #windows = new Map<MemberId, AppendWindow>()
   #retriesTick = 0
   /** The first tick with room for a campaign. Its fraction is the part of that room that is taken. */
   #campaignTick = 0
@@ -57,21 +53,10 @@ export class ThreadLinks implements RaftLinks {
     return count < retriesPerTick
   }
 
-  hasCapacity (to: MemberId, inflights: InflightLoad): boolean {
-    const tick = this.#tick
-    let senders = this.#senders.get(to)
-    if (senders === undefined) this.#senders.set(to, senders = new Map())
-    if (senders.get(inflights) !== tick) {
-      senders.delete(inflights)
-      senders.set(inflights, tick)
-    }
-    let bytes = 0
-    for (const [sender, lastTick] of senders) {
-      if (!sender.hasLarge || tick - lastTick > senderTicksMax) senders.delete(sender)
-      else bytes += sender.bytes
-      if (bytes >= linkBytesMax) return false
-    }
-    return true
+  windowTo (member: MemberId): AppendWindow {
+    let window = this.#windows.get(member)
+    if (window === undefined) this.#windows.set(member, window = new AppendWindow(this.#clock))
+    return window
   }
 
   queueCampaign (): number {
