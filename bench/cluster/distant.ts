@@ -19,7 +19,16 @@ const partitions = 30
 /** Puts a proxy before each broker of a plain network, which delays each direction by half the round trip. */
 export async function delayed (network: Network, roundTripMs: number): Promise<Network> {
   const forward = (from: Socket, to: Socket): void => {
-    from.on('data', bytes => setTimeout(() => to.write(bytes), roundTripMs / 2))
+    // The reads of one turn share a timer and a write, which leaves more of the machine to the brokers.
+    const pieces: Buffer[] = []
+    const write = (due: Buffer[]): void => {
+      to.cork()
+      for (const bytes of due) to.write(bytes)
+      to.uncork()
+    }
+    from.on('data', (bytes: Buffer) => {
+      if (pieces.push(bytes) === 1) setImmediate(() => setTimeout(write, roundTripMs / 2, pieces.splice(0)))
+    })
     from.on('error', () => {}).on('close', () => setTimeout(() => to.destroy(), roundTripMs / 2))
   }
   const closed = new AbortController()

@@ -31,6 +31,7 @@ registerHooks({
       if (!place.test(code)) throw new Error(`${url} no longer has ${place}`)
       return code.replace(place, counting)
     }, text)
+    listen()
     return { ...loaded, source }
   }
 })
@@ -61,5 +62,10 @@ for (const call of ['write', 'writev', 'writeSync', 'writevSync', 'fsync', 'fdat
   }
 }
 
-createServer(socket => socket.end(JSON.stringify({ received: [...received], raft: [...raft], others: [...others] })))
-  .listen(join(process.env.COUNT_PROBE, `${process.pid}-${threadId}`)).unref()
+let server
+/** Only threads with actors listen. A pool's threads block while they wait for work, and would not respond. */
+function listen () {
+  const counts = () => JSON.stringify({ received: [...received], raft: [...raft], others: [...others] })
+  const path = join(process.env.COUNT_PROBE, `${process.pid}-${threadId}`)
+  server ??= createServer(socket => socket.end(counts())).listen(path).unref()
+}

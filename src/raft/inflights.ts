@@ -1,7 +1,7 @@
 /**
  * Tracks the appends in flight to one follower. Their number and their bytes are both limited, so a slow follower costs
  * bounded memory. The limit on their number makes small batches share a message. A large message would gain nothing
- * from waiting, so it does not count while the link has capacity.
+ * from waiting, so it neither waits nor counts while the link has capacity.
  */
 import { assert } from '../base/assert.ts'
 import type { Offset } from '../base/ids.ts'
@@ -20,6 +20,8 @@ export class Inflights {
   #head = 0
   #count = 0
   #bytes = 0
+  /** How much the leader has appended and not sent. It is too low while the follower catches up. */
+  backlogBytes = 0
   /** When each large message was sent, oldest first. */
   readonly #sentAt: number[] = []
 
@@ -43,8 +45,8 @@ export class Inflights {
     const { inflightMessagesMax, inflightBytesMax } = this.#limits
     if (this.#bytes >= inflightBytesMax) return true
     if (this.#count < inflightMessagesMax) return false
-    const uncounted = Math.min(this.#sentAt.length, largeCountMax)
-    return this.#count - uncounted >= inflightMessagesMax || this.#link?.hasCapacity() !== true
+    const mayFollow = this.#isLarge(this.backlogBytes) || this.#count - this.#sentAt.length < inflightMessagesMax
+    return !mayFollow || this.#count >= inflightMessagesMax + largeCountMax || !this.#link!.hasCapacity()
   }
 
   add (endOffset: Offset, bytes: number): void {
@@ -58,6 +60,7 @@ export class Inflights {
     this.#ends[slot] = endOffset
     this.#sizes[slot] = bytes
     this.#bytes += bytes
+    this.backlogBytes = Math.max(0, this.backlogBytes - bytes)
   }
 
   /** Releases the messages that are covered by the follower's acknowledgement of `endOffset`. */
@@ -73,6 +76,7 @@ export class Inflights {
 
   clear (): void {
     this.#head = this.#count = 0
+    this.backlogBytes = 0
     this.#sentAt.length = this.#bytes = 0
   }
 

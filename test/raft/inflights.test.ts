@@ -46,6 +46,19 @@ t.test('the groups of a thread share the capacity of a link', async t => {
   t.equal(fill().count, 12, 'and so do groups that no longer lead')
 })
 
+t.test('small batches follow two small messages once they fill a large one', async t => {
+  const links = new ThreadLinks({ monotonicMs: () => 0, wallMs: () => 0 }, 50, () => 0)
+  const inflights = new Inflights(limits, links.windowTo(2 as MemberId))
+  const sizes = []
+  for (let batch = 1; batch <= 9; batch++) {
+    inflights.backlogBytes += mib / 4
+    if (inflights.full) continue
+    sizes.push(inflights.backlogBytes / mib)
+    inflights.add(batch as Offset, inflights.backlogBytes)
+  }
+  t.same(sizes, [0.25, 0.25, 0.75, 0.75])
+})
+
 t.test('the window fills a distant link, and builds no queue on a slow one', async t => {
   let nowMs = 0
   const links = new ThreadLinks({ monotonicMs: () => nowMs, wallMs: () => 0 }, 50, () => 0)
