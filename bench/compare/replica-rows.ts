@@ -6,7 +6,7 @@ import type { Group } from './row.ts'
 export function replicaGroups (smoke: boolean): Group[] {
   const size = (count: number): number => smoke ? Math.max(2, Math.round(count / 100)) : count
   const keyed = { partitions: size(100), hasKeys: true, consumers: 2, producerSettings: { 'linger.ms': 5 } }
-  const prompt = { ...keyed, perSecond: 1000, messages: size(2000) }
+  const prompt = { ...keyed, perSecond: 1000, firstMessages: size(20_000), messages: size(3000) }
   const ordinary = { ...prompt, producerSettings: { 'linger.ms': 25 } }
   const wide = { ...ordinary, partitions: size(400), perSecond: 300, firstMessages: size(6000), messages: size(900) }
   const bulk = { partitions: 6, messages: size(100_000), tailMs: 0 }

@@ -15,7 +15,7 @@ export interface ReplicaLoad extends TopicLoad {
   readonly partitions: number
   /** The size of a turn. */
   readonly messages: number
-  /** The messages before the first turn. A log joins the journal only after several writes. */
+  /** The messages before the first turn, during which logs join the journal and compilers adapt to the load. */
   readonly firstMessages?: number
   /** RingMQ syncs by default. Kafka never does. */
   readonly flush?: Flush
@@ -76,6 +76,8 @@ async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Wo
   const topic = sharedTopic ?? `replicated-${topics++}`
   const admin = new ClusterClient({ addresses, answerMs: 30_000 })
   await topicWithThree(admin, addresses, topic, partitions, root === undefined ? {} : { 'ringmq.flush': flush })
+  // If Kafka refuses a producer's first batch for lack of a leader and takes the second, it never takes the first.
+  await sumEnds(admin, topic, partitions)
   const clients = await openClients(target, topic, load)
   let sent = load.firstMessages ?? 0
   if (sent > 0) await clients.run(sent)
@@ -89,11 +91,7 @@ async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Wo
     },
     close: async () => {
       await clients.close()
-      let held = 0
-      for (let index = 0; index < partitions && held < sent; index++) {
-        // The leader may have changed since the topic was created.
-        await eventually(`${topic}/${index} responds`, async () => (held += await admin.endOf(topic, index)) >= 0)
-      }
+      const held = await sumEnds(admin, topic, partitions)
       // Elections take offsets too, so there may be more.
       if (held < sent) throw new Error(`${topic} holds ${held} messages, not ${sent}`)
       if (sharedTopic === undefined) await removeTopic(admin, topic)
@@ -101,6 +99,15 @@ async function openWork (target: Target, load: ReplicaLoad): Promise<Required<Wo
       await untilIdle(pids)
     }
   }
+}
+
+/** Returns the sum of the end offsets, once every partition's current leader has responded. */
+async function sumEnds (admin: ClusterClient, topic: string, partitions: number): Promise<number> {
+  let sum = 0
+  for (let index = 0; index < partitions; index++) {
+    await eventually(`${topic}/${index} responds`, async () => (sum += await admin.endOf(topic, index)) >= 0)
+  }
+  return sum
 }
 
 async function openClients (target: Target, topic: string, load: ReplicaLoad): Promise<TopicClients> {
