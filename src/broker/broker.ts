@@ -270,8 +270,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       throw error
     }
     hooks.onServing?.()
-    const opening = await awaitPartitions(metricRows(words), hooks.signal)
-    if (opening > 0) log.logger.warn({ count: opening }, 'some partitions are still opening; the others are served')
+    await awaitPartitions(metricRows(words), log.logger, hooks.signal)
     const firstThread = new MetricRow(words, 1)
     const servesJobs = metricRows(words).some(row => row.at(metrics.jobListeners) > 0)
     const bound = listeners.filter(({ isOptional }) => servesJobs || !isOptional).map(boundListener)

@@ -237,6 +237,7 @@ export const metrics = {
     'Bytes of record batches that followers on this broker received from leaders',
     { perThread: true }
   ),
+  started: gauge('started', '1 once the broker no longer waits for its partitions to open after its start'),
   openingPartitions: gauge('opening_partitions', 'Partitions that this broker is opening or creating'),
   leaderPartitions: gauge('leader_partitions', 'Partitions that this broker leads'),
   catchingUpReplicas: gauge('catching_up_replicas', 'Replicas on this broker that have yet to copy what they missed'),

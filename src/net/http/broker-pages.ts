@@ -78,6 +78,7 @@ export class BrokerPages implements HttpPages {
       admitsUsers: logins?.isReady !== false,
       catchingUp,
       opening: this.#options.total(metrics.openingPartitions),
+      hasStarted: this.#options.total(metrics.started) > 0,
       wasReady: this.#wasReady
     })
     this.#wasReady ||= readiness.healthy

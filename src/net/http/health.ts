@@ -25,6 +25,8 @@ interface ReadinessFacts extends Pick<HealthFacts, 'node' | 'metadata' | 'admits
   /** The number of replicas that are behind by their own judgement, whatever their leaders say. */
   readonly catchingUp?: number
   readonly opening?: number
+  /** Whether the start has ceased to wait for partitions. A single broker then serves those that are open. */
+  readonly hasStarted?: boolean
   /** Whether the broker has been ready since its start. If so, the replicas that it is opening are new and empty. */
   readonly wasReady?: boolean
 }
@@ -61,11 +63,11 @@ export function healthOf (facts: HealthFacts): Health {
  * and the web console with them, just when an operator needs it.
  */
 export function readinessOf (
-  { node, metadata, admitsUsers, catchingUp = 0, opening = 0, wasReady = true }: ReadinessFacts
+  { node, metadata, admitsUsers, catchingUp = 0, opening = 0, hasStarted = true, wasReady = true }: ReadinessFacts
 ): Health {
   const { cluster } = metadata
   // Just after a start, the broker knows no leaders, and has no open replica that could call itself behind.
-  const unopened = wasReady || cluster.brokers.length === 1 ? 0 : opening
+  const unopened = (cluster.brokers.length === 1 ? hasStarted : wasReady) ? 0 : opening
   const behind = Math.max(catchingUp + unopened, replicasBehind(cluster, metadata.topics(), !wasReady))
   const isMember = metadata.hasSeenController && admitsUsers && metadata.broker(cluster.self)?.fenced === false
   const healthy = isMember && behind === 0

@@ -44,6 +44,14 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
   )
 })
 
+t.test('a single broker is ready when its start no longer waits for partitions', async t => {
+  const metadata = new MetadataCache()
+  metadata.replace([], clusterImage([brokerImage(1)], { self: 1 as never }))
+  const facts = { node: 'a', metadata, admitsUsers: true, opening: 5, wasReady: false }
+  t.notOk(readinessOf({ ...facts, hasStarted: false }).healthy)
+  t.ok(readinessOf({ ...facts, hasStarted: true }).healthy, 'one long recovery does not hold up the rest')
+})
+
 t.test('a broker is ready when it has caught up with every leader', async t => {
   const readiness = (
     partition: object,
