@@ -265,8 +265,8 @@ export const visibleChanges: Readonly<
   'a window has no end': {
     changes: change(
       'inflights.ts',
-      'return this.#count === this.#countMax || this.#bytes >= this.#bytesMax',
-      'return this.#count === messagesMax'
+      'if (this.#bytes >= inflightBytesMax) return true',
+      'return false'
     ),
     transcript: 'replicate-pause'
   },

@@ -14,8 +14,8 @@ const clocked: GroupOptions = { timing: { checkQuorum: true, heartbeatTicks: 1, 
 /** A bound that a short way can reach. */
 export const smallBounds = [{
   file: 'inflights.ts',
-  find: 'const messagesMax = 256',
-  replace: 'const messagesMax = 4'
+  find: 'if (this.#count < inflightMessagesMax)',
+  replace: 'if (this.#count >= 4) return true; if (this.#count < inflightMessagesMax)'
 }] as const
 
 function led (ids: readonly number[], options: GroupOptions): Group {
