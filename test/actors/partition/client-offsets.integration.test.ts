@@ -71,6 +71,20 @@ t.test('the end follows the last message through elections and restarts, and a f
   await cluster.end()
 })
 
+t.test('the end is not below the start when followers commit a deletion before the leader has written it', async t => {
+  const cluster = await setUp()
+  const leader = cluster.leader!
+  leader.disk.delayMs = (operation, path) => operation === 'write' && path.endsWith('.log') ? 300 : 0.05
+  cluster.produce(leader, ['a'])
+  await cluster.until(() => leader.replica.highWatermark === 6, 'the others have it')
+  cluster.ask(leader, { kind: 'delete-records', offset: 6 })
+  await cluster.until(() => leader.replica.highWatermark === 7, 'the deletion is committed')
+  t.equal(leader.log.durableEndOffset, 5)
+  t.same(await cluster.listed(), [6, 6, 6])
+  await cluster.even()
+  await cluster.end()
+})
+
 t.test('the last stable offset follows the last message before an open transaction', async t => {
   const cluster = await setUp()
   await cluster.begin(cluster.leader!, 1)

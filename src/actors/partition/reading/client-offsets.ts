@@ -69,7 +69,10 @@ export class ClientOffsets {
 
   /** Returns `end` without trailing internal batches: the offset after the last message, commit or abort record. */
   visibleEnd (end: Offset): Offset {
-    return Math.max(this.#agreed(this.#replica.log.visibleEnd(end)), Math.min(this.visibleStart, end)) as Offset
+    let start: number = this.visibleStart
+    // Followers can commit a deletion of batches that the leader has not written yet. The end then follows the start.
+    if (start > end) start = end < this.readableEnd ? end : Math.min(start, Math.max(end, this.#replica.highWatermark))
+    return Math.max(this.#agreed(this.#replica.log.visibleEnd(end)), start) as Offset
   }
 
   /** Converts an end offset into the one that clients see, which normally excludes trailing broker-only batches. */
