@@ -13,3 +13,8 @@ export function setDate (wallMs: number): Record<string, string> {
   shiftMs = wallMs - realNow()
   return { [variable]: String(shiftMs), NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${import.meta.url}` }
 }
+
+/** Returns to the real date, for the test files that share this process. */
+export function resetDate (): void {
+  shiftMs = 0
+}

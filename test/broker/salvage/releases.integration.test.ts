@@ -10,7 +10,7 @@ import * as earlier from '../../compat/50de253/contents.ts'
 import { Archive } from '../../compat/kit/archive.ts'
 import { type Holds, lasting, prefixes } from '../../compat/kit/copies.ts'
 import { install } from '../../compat/kit/installation.ts'
-import { setDate } from '../../compat/shifted-date.ts'
+import { resetDate, setDate } from '../../compat/shifted-date.ts'
 import { Clients, readStored, type StoredTopic } from '../../compat/stored.ts'
 import { securityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
@@ -31,6 +31,8 @@ t.test('0.1.0', async t => {
   t.teardown(() => clients.close())
   t.strictSame(await readStored(clients, Object.keys(Object.values(topics)[0]!.settings)), topics)
 })
+
+t.teardown(resetDate)
 
 for (const release of ['50de253', '0727fdaa']) {
   t.test(`survivors among three brokers of ${release}`, async t => {
