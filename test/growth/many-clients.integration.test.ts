@@ -26,14 +26,14 @@ t.test('consumers that wait on 70,000 partitions block no send, and all get the 
   t.match(await append(client, 'other', 0, batchOf(['x'])), { errorCode: 0 })
   t.equal(valuesOf(await fetchFrom(client, from, { maxWaitMs: 10 })), '', 'one leaves, and the others keep waiting')
 
-  const topics = [{ name: 'other', partitions: [{ index: 0 }] }]
-  const checked = await client.call(halfCheck, 0, { groupId: 'shop', maxWaitMs: 300_000, limit: 1, topics })
-  t.match(checked.topics, [{ partitions: [{ errorCode: 0 }] }], 'a poll that cannot share its wait ends early')
   const unlike = []
-  for (let bytes = 1000; bytes < 1070; bytes++) {
+  for (let bytes = 1000; bytes < 1200; bytes++) {
     unlike.push(fetchFrom(await openClient(t, broker), from.map(one => ({ ...one, bytes })), { maxWaitMs: 300_000 }))
   }
-  t.equal(valuesOf(await Promise.race(unlike)), '', 'and so does a fetch, once the shared waits are used up too')
+  t.equal(valuesOf(await Promise.race(unlike)), '', 'a fetch ends early once unequal ones have used up the watches')
+  const topics = [{ name: 'other', partitions: [{ index: 0 }] }]
+  const checked = await client.call(halfCheck, 0, { groupId: 'shop', maxWaitMs: 300_000, limit: 1, topics })
+  t.match(checked.topics, [{ partitions: [{ errorCode: 0 }] }], 'and so does any other poll')
 
   await append(client, 'wide', 249, batchOf(['news']))
   t.same(new Set((await Promise.all(polls)).map(valuesOf)), new Set(['news']))
