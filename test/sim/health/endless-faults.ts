@@ -53,7 +53,8 @@ export const endlessFaults = {
   'full-disk': ordinary('full-disk'),
   crash: ordinary('crash'),
   pause: ordinary('pause'),
-  'repeated-kills': flapping(ordinary('kill'), [100, 4000]),
+  // The restart is quick enough to fit between two checks of the controller.
+  'repeated-kills': flapping(ordinary('kill'), [1, 7000]),
   'repeated-pauses': flapping(ordinary('pause')),
   isolated: ordinary('isolated'),
   mute: ordinary('mute'),

@@ -31,6 +31,7 @@ export const health: readonly Mutation[] = [
     name: 'overlook-restarts',
     bug: "a preferred leader's grace period outlasts a quick restart",
     scenario: 'restarting-leader',
+    seed: 4,
     inject: () => override(LeaderBalance.prototype, 'wentDown', () => () => {})
   },
   {

@@ -32,7 +32,11 @@ export const health = {
     shape: forEver('write-errors'),
     script: []
   },
-  'restarting-leader': { story: 'a leader is killed every few seconds', shape: forEver('repeated-kills'), script: [] },
+  'restarting-leader': {
+    story: 'a leader is killed every few seconds',
+    shape: forEver('repeated-kills', 90_000),
+    script: []
+  },
   'cut-off-leader': {
     story: 'a leader never reaches its peers again, while clients reach it',
     shape: forEver('isolated'),
