@@ -7,10 +7,11 @@ import { Reader } from '../../src/protocol/reader.ts'
 import { Writer } from '../../src/protocol/writer.ts'
 import { batchHeaderBytes, recordCountOf } from '../../src/record/record-batch.ts'
 import { readRecords } from '../../src/record/records.ts'
+import type { Teardowns } from '../broker/kit.ts'
 import { freePort } from '../ports.ts'
 
 /** Listens until the test ends, and hands each connection to `handle`. */
-export async function serve (t: Test, handle: (socket: Socket) => void): Promise<{ host: string, port: number }> {
+export async function serve (t: Teardowns, handle: (socket: Socket) => void): Promise<{ host: string, port: number }> {
   const sockets = new Set<Socket>()
   const server = createServer(socket => {
     sockets.add(socket.on('error', () => {}))
