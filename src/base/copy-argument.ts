@@ -14,7 +14,7 @@ export function copyArgument<T> (value: T, depth = depthMax): T {
 }
 
 /** Whether the object's class has methods or getters. They may need private state, which a copy would lack. */
-function hasMethods (value: object): boolean {
+export function hasMethods (value: object): boolean {
   if (isPlainObject(value)) return false
   const prototype = Object.getPrototypeOf(value)
   return Reflect.ownKeys(prototype).some(name => name !== 'constructor') || hasMethods(prototype)

@@ -15,6 +15,7 @@ export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timin
 export { BrokerStorage } from './broker/broker-storage.ts'
 export type { BrokerStorageOptions } from './broker/broker-storage.ts'
 export type { JobToPut, PutOptions } from './queue/arguments.ts'
+export type { EmptyOptions } from './queue/emptying.ts'
 export type { Flow, FlowChild, Limits, ScheduledJob } from './queue/feature-arguments.ts'
 export type { Job } from './job.ts'
 export { JobQueue } from './job-queue.ts'
@@ -66,13 +67,18 @@ export type {
   StoredStatus
 } from './storage/storage-features.ts'
 export { Task } from './tasks/task.ts'
+export type { DefaultJobOptions } from './tasks/job-defaults.ts'
+export type { ResultSerializer } from './tasks/result-format.ts'
+export type { BackOffFunction } from './tasks/retry-delay.ts'
+export type { JobCompleted, JobFailed, TaskEvents } from './tasks/task-events.ts'
 export type {
   ResultSource,
   Serializer,
   TaskContext,
   TaskDefinition,
   TaskOptions,
-  TaskRun
+  TaskRun,
+  ValueToPut
 } from './tasks/task-options.ts'
 
 if (nodeProblem !== undefined) throw new Error(nodeProblem)

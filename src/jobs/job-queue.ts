@@ -5,7 +5,10 @@ import { searchBounds } from '../domain/job-search.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import {
+  batchJobsMax,
+  checkBatch,
   checkedCount,
+  checkedDelay,
   checkedDuration,
   checkedId,
   checkedPriority,
@@ -20,6 +23,7 @@ import {
   type PutOptions
 } from './queue/arguments.ts'
 import { deleteById, findJob, kickById } from './queue/by-id.ts'
+import { type EmptyOptions, emptyTopic } from './queue/emptying.ts'
 import {
   checkedContent,
   checkedProgress,
@@ -34,7 +38,7 @@ import {
   storedLimits
 } from './queue/feature-arguments.ts'
 import type { Job } from './job.ts'
-import type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
+import { type ChildStatus, type JobStatus, type WaitForOptions, warnOfDroppedResults } from './job-status.ts'
 import { MemoryStorage } from './memory/storage.ts'
 import { QueueCore } from './queue/queue-core.ts'
 import type {
@@ -67,7 +71,6 @@ export function coreOf (queue: JobQueue): QueueCore {
 }
 
 const batchJobNames = ['topic', 'body', ...putOptionNames]
-const batchJobsMax = 10_000
 const returnedJobsMax = 1000
 const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
@@ -283,6 +286,20 @@ export class JobQueue {
   }
 
   /**
+   * Cancels all jobs of a topic that are not running, and their flows. Running jobs, kept results, schedules and limits
+   * stay. The call is not atomic: a job that is put before it returns may be removed too, and after an error some jobs
+   * may be left.
+   *
+   * @returns the number of the topic's jobs that were removed
+   * @throws RingMQError  NOT_SUPPORTED
+   *
+   * @example await queue.empty('emails', { state: 'buried' })
+   */
+  async empty (topic: string, options: EmptyOptions = {}): Promise<number> {
+    return await emptyTopic(this.#core, topic, options)
+  }
+
+  /**
    * Ends a reserved job as {@link delete} does, with a result of at most 64 KiB. The result is stored if the job was
    * put with `keep`, or is a child in a flow.
    *
@@ -319,7 +336,7 @@ export class JobQueue {
     checkJob(job)
     const { postpone = this.#core.cut.aborted || this.#core.held.of(job)?.hasHandler === true } = options
     if (typeof postpone !== 'boolean') throw invalidArgument('postpone', postpone, 'true or false')
-    const delayMs = checkedDuration('delay', options.delay, 0) ?? 0
+    const delayMs = checkedDelay(options.delay)
     const priority = checkedPriority(options.priority)
     if (postpone && options.postpone === undefined) this.#core.releases.add(job.id)
     await this.#finish(job, { to: 'ready', priority, delayMs, postpone, ...failureOf(options.error) })
@@ -492,7 +509,9 @@ export class JobQueue {
    */
   async children (id: number): Promise<ChildStatus[]> {
     checkedId(id)
-    return await this.#core.use('flows', storage => storage.children(id))
+    const children = await this.#core.use('flows', storage => storage.children(id))
+    warnOfDroppedResults(id, children)
+    return children
   }
 
   /**
@@ -622,11 +641,6 @@ recogniseCopies(JobQueue, 'JobQueue')
 
 const noSchedule = (name: string, topic: string | undefined): RingMQError =>
   new RingMQError('NOT_FOUND', `no schedule ${topic === undefined ? '' : `of ${shown(topic)} `}is named ${shown(name)}`)
-
-function checkBatch (jobs: unknown): void {
-  if (Array.isArray(jobs) && jobs.length <= batchJobsMax) return
-  throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
-}
 
 function checkJob (job: Job): void {
   if (typeof job !== 'object' || job === null || typeof job.token !== 'string') {

@@ -1,6 +1,7 @@
 /** The public types for a job's status. A queue returns results and progress as bytes; a task returns parsed values. */
 import { isUtf8 } from 'node:buffer'
 import type { Duration } from '../client/arguments.ts'
+import { warnOnce } from '../client/warnings.ts'
 import type { Json } from './tasks/json.ts'
 import type { StatusState, StoredStatus } from './storage/storage-features.ts'
 
@@ -24,12 +25,12 @@ export interface ChildStatus<Result = Buffer, Progress = Buffer> extends JobStat
 }
 
 /**
- * The status of a task's job. Its result and progress have passed through JSON. If the state is `done`, `result` has
- * the handler's type; it is absent only if `isResultDropped` says so.
+ * The status of a task's job. Its result and progress have passed through JSON, unless a `resultSerializer` has read
+ * the result as a `Read`. If the state is `done`, `result` is absent only if `isResultDropped` says so.
  */
-export type TaskStatus<Result = unknown, Progress = unknown> =
-  JobStatus<Json<Result>, Json<Progress>> &
-  ({ readonly state: 'done', readonly result: Json<Result> } | { readonly state: Exclude<StatusState, 'done'> })
+export type TaskStatus<Result = unknown, Progress = unknown, Read = Json<Result>> =
+  JobStatus<Read, Json<Progress>> &
+  ({ readonly state: 'done', readonly result: Read } | { readonly state: Exclude<StatusState, 'done'> })
 
 /** The status of a child job in a flow. The parent job's handler receives it. */
 export type TaskChildStatus<Result = unknown> = TaskStatus<Result> & Pick<ChildStatus, 'id' | 'topic'>
@@ -42,6 +43,17 @@ export interface WaitForOptions<Progress = Buffer> {
   readonly signal?: AbortSignal | undefined
   /** Called when the job's progress has changed. The storage is polled for it, so some values may be skipped. */
   readonly onProgress?: ((progress: Progress) => void) | undefined
+}
+
+/** Warns before a parent can act on the results of only some of its children. */
+export function warnOfDroppedResults (parent: number, children: readonly ChildStatus[]): void {
+  const child = children.find(({ isResultDropped }) => isResultDropped === true)
+  if (child === undefined) return
+  warnOnce(
+    `children() of job ${parent} lacks the result of child ${child.id}, which could not be stored; ` +
+      "check isResultDropped, or call a handler's results(), which throws instead",
+    'dropped child result'
+  )
 }
 
 /** Parses a result or progress as JSON, or else returns the text or bytes, which a shell script may have sent. */

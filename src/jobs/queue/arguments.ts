@@ -1,6 +1,8 @@
 /**
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
+import { programClock } from '../../base/host/program-time.ts'
+import { isDate } from '../../base/host/realms.ts'
 import { jobBounds, jobDefaults } from '../../domain/job-bounds.ts'
 import {
   allowedDuration,
@@ -8,6 +10,7 @@ import {
   durationMs,
   isBytes,
   optionsProblem,
+  requireMoment,
   sizeBytes
 } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
@@ -18,8 +21,8 @@ import type { NewJob } from '../storage/storage.ts'
 export interface PutOptions {
   /** An integer from 0 to 4294967295; 1024 by default. Jobs with lower values are reserved first. */
   readonly priority?: number | undefined
-  /** The job cannot be reserved before this time has passed; no delay by default. */
-  readonly delay?: Duration | undefined
+  /** The job cannot be reserved before this time has passed, or before this date; no delay by default. */
+  readonly delay?: Duration | Date | undefined
   /**
    * Time to run: how long a worker may hold the job without touching it; `'60s'` by default. After that, other workers
    * can reserve the job.
@@ -83,6 +86,7 @@ const advice = new Map([
   ['ownId', 'to give a job a name of your own, use idempotencyKey'],
   ['tube', 'the library calls a tube a topic'],
   ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
+  ['backoff', 'a Task takes backOff'],
   ['removeOnComplete', 'a completed job is removed unless it was put with keep'],
   ['removeOnFail', 'keepFailed says how long a buried job stays'],
   ['debounce', 'debounceId with a delay keeps the last put'],
@@ -111,7 +115,7 @@ export function newJob (given: JobToPut): NewJob {
     topic: checkedTopic(topic),
     body: bytes,
     priority: checkedPriority(priority) ?? jobDefaults.priority,
-    delayMs: checkedDuration('delay', delay, 0) ?? 0,
+    delayMs: checkedDelay(delay),
     ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
     uniqueId: idempotencyKeyOf(given)
   }
@@ -189,6 +193,14 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
   return ms
 }
 
+/** Storages take durations, so a date is compared with this process's clock. One in the past means no delay. */
+export function checkedDelay (delay: Duration | Date | undefined): number {
+  if (typeof delay !== 'object' || !isDate(delay)) return checkedDuration('delay', delay, 0) ?? 0
+  const ms = Math.ceil(requireMoment('delay', delay) - programClock.wallMs())
+  if (ms > durationMsMax) throw invalidArgument('delay', delay.toISOString(), 'a date within the next 3650 days')
+  return Math.max(0, ms)
+}
+
 /** Builds the error. A string of digits usually comes from a `Retry-After` header, so the error suggests seconds. */
 function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
   return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
@@ -197,7 +209,7 @@ function invalidDuration (name: string, duration: unknown, range: string): RingM
 }
 
 /** Warns once of a bare number that is so small that it was probably meant in seconds. */
-export function warnIfSeconds (name: string, ms: Duration | undefined, usualMsMin = 1000): void {
+export function warnIfSeconds (name: string, ms: Duration | Date | undefined, usualMsMin = 1000): void {
   if (typeof ms !== 'number' || ms < 1 || ms >= usualMsMin) return
   warnOnce(
     `${name}: ${ms} means milliseconds; write '${ms}s' for seconds, or '${ms}ms' if that is meant`,
@@ -217,6 +229,13 @@ export function checkedBytes (bytesMax: unknown): number {
   const bytes = sizeBytes(bytesMax)
   if (bytes !== undefined && bytes > 0) return bytes
   throw invalidArgument('bytesMax', bytesMax, "a number of bytes above 0, or a text such as '1GB'")
+}
+
+export const batchJobsMax = 10_000
+
+export function checkBatch (jobs: unknown): void {
+  if (Array.isArray(jobs) && jobs.length <= batchJobsMax) return
+  throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
 }
 
 /** Rejects unknown options, because a misspelt option would silently have no effect. */

@@ -1,4 +1,5 @@
 /** The arguments of results, flows, limits and schedules, and their validation. */
+import { isDate } from '../../base/host/realms.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { scheduleNameProblem, timingProblem } from '../../base/timing/timing.ts'
 import { type Duration, durationMs, requireObject } from '../../client/arguments.ts'
@@ -89,6 +90,7 @@ export function newSchedule (name: string, job: ScheduledJob, options: JobSchedu
   const problem = timingProblem(timing)
   if (problem !== undefined) throw rejection(problem)
   const { jobs, onChildFailure } = newFlow(job)
+  if (hasDate(job)) throw rejection('delay: a scheduled flow repeats, so its jobs take a duration instead of a Date')
   const { topic, body, priority, ttrMs, key, keepMs, keepFailedMs } = jobs.pop()!
   return {
     name: checkedScheduleName(name),
@@ -97,6 +99,8 @@ export function newSchedule (name: string, job: ScheduledJob, options: JobSchedu
     timing
   }
 }
+
+const hasDate = ({ delay, children = [] }: FlowChild): boolean => isDate(delay) || children.some(hasDate)
 
 /** Validates the arguments that name a schedule, and returns its topic if that is given. */
 export function chosenTopic (name: string, options: ScheduleChoice): string | undefined {

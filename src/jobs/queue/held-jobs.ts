@@ -14,6 +14,8 @@ export interface Hold {
   isTaken: boolean
   /** How the worker last asked to end the job. It is sent again on close if the storage has not responded. */
   outcome: Outcome | undefined
+  /** The outcome that the storage has confirmed. */
+  stored?: Outcome
   /** Tells the handler that the job was cancelled. */
   onCancelled: (() => void) | undefined
 }

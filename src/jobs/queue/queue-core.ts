@@ -149,6 +149,7 @@ export class QueueCore {
     const hold = this.held.of(job)
     if (hold !== undefined) hold.outcome = outcome
     const isDone = await this.storage.finish(job, job.token, outcome)
+    if (isDone && hold !== undefined) hold.stored = outcome
     this.held.drop(job)
     // Wake the workers if a job may be available now: this one, its parent in a flow, or one that had to wait for it.
     if (outcome.to === 'ready' || job.keepsResult === true || this.holdsJobsBack) this.workers.wake()

@@ -20,8 +20,8 @@ export interface ReserveOptions {
 export interface ReleaseOptions {
   /** The job's new priority. By default the job keeps its current one. */
   readonly priority?: number | undefined
-  /** The job cannot be reserved again before this time has passed; no delay by default. */
-  readonly delay?: Duration | undefined
+  /** The job cannot be reserved again before this time has passed, or before this date; no delay by default. */
+  readonly delay?: Duration | Date | undefined
   /**
    * If true, this attempt does not count against the job's retries, although `job.attempts` still shows it. It defaults
    * to true when a task's handler releases its job, and after the timeout of `close` has expired.

@@ -2,13 +2,14 @@
 import { sharedByCopies } from '../../base/host/copies.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import type { Job } from '../job.ts'
-import { parsed, parsedStatus, type TaskChildStatus } from '../job-status.ts'
+import { parsed, parsedStatus, type TaskChildStatus, warnOfDroppedResults } from '../job-status.ts'
 import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
+import type { ResultFormat } from './result-format.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
-/** The topic of each task. A `topic` property on `Task` could clash with one that a user's subclass defines. */
-export const taskTopics = sharedByCopies('taskTopics', new WeakMap<object, string>())
+/** The format of each task's results. A property on `Task` could clash with one that a user's subclass defines. */
+export const resultFormats = sharedByCopies('resultFormats', new WeakMap<object, ResultFormat>())
 
 export class ChildResults {
   readonly #core: QueueCore
@@ -24,11 +25,11 @@ export class ChildResults {
 
   /** @throws PermanentError  if a child has no result to give */
   async results (task: object | undefined): Promise<unknown[]> {
-    const topic = task && taskTopics.get(task)
-    if (task !== undefined && topic === undefined) throw invalidArgument('task', task, 'a Task')
-    return (await this.#read()).filter(child => child.topic === (topic ?? child.topic)).map(child => {
+    const format = task && resultFormats.get(task)
+    if (task !== undefined && format === undefined) throw invalidArgument('task', task, 'a Task')
+    return (await this.#read()).filter(child => child.topic === (format?.topic ?? child.topic)).map(child => {
       if (child.state !== 'done' || child.isResultDropped === true) throw missingResult(child)
-      return child.result && parsed(child.result)
+      return format === undefined ? child.result && parsed(child.result) : format.read(child.id, child.result)
     })
   }
 
@@ -37,7 +38,9 @@ export class ChildResults {
    * `result` without checking `isResultDropped`. In that case {@link check} throws afterwards.
    */
   async statuses (): Promise<TaskChildStatus[]> {
-    return (await this.#read()).map(child => {
+    const children = await this.#read()
+    warnOfDroppedResults(this.#job.id, children)
+    return children.map(child => {
       const status = { ...parsedStatus(child), id: child.id, topic: child.topic }
       if (child.isResultDropped !== true) return status
       return Object.defineProperties(status, {

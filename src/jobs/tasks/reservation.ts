@@ -13,6 +13,7 @@ import type { StatusWatcher } from '../storage/status-polls.ts'
 import { reactMsMax } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
 import type { StoredStatus } from '../storage/storage-features.ts'
+import type { Ending } from './task-events.ts'
 
 /** A job's TTR is renewed after a third of it has passed, which leaves time to retry an unanswered renewal. */
 const touchFraction = 1 / 3
@@ -29,6 +30,8 @@ export class Reservation implements StatusWatcher {
   readonly job: Job
   /** Set after a failure, because the handler may still be running. The promise settles when the handler ends. */
   unfinished: Promise<unknown> | undefined
+  /** What the task's listeners are told once the outcome is stored. */
+  ending: Ending | undefined
   readonly #queue: QueueCore
   readonly #hold: Hold
   readonly #backOff: BackOff
@@ -96,6 +99,11 @@ export class Reservation implements StatusWatcher {
   /** Whether the handler has itself completed, released or buried the job. */
   get hasOutcome (): boolean {
     return this.#hold.outcome !== undefined
+  }
+
+  /** The outcome that the storage has confirmed, unless the job was cancelled. */
+  get stored (): Outcome | undefined {
+    return this.#isCancelled ? undefined : this.#hold.stored
   }
 
   /**

@@ -1,11 +1,27 @@
 /** What a program gives a task, and what its handler gets. */
-import { type BackOff, jitterFraction } from '../../base/back-off.ts'
+import type { BackOff } from '../../base/back-off.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument } from '../../client/errors/error.ts'
-import { checkedCount, checkedDuration, checkedTopic, checkOptions, warnIfSeconds } from '../queue/arguments.ts'
+import {
+  checkedCount,
+  checkedDuration,
+  checkedTopic,
+  checkOptions,
+  type PutOptions,
+  warnIfSeconds
+} from '../queue/arguments.ts'
 import type { Job } from '../job.ts'
 import type { ChildStatus, TaskChildStatus, TaskStatus } from '../job-status.ts'
+import { checkedDefaults, type DefaultJobOptions } from './job-defaults.ts'
 import type { Json } from './json.ts'
+import { ResultFormat, type ResultSerializer } from './result-format.ts'
+import { type BackOffFunction, checkedBackOff } from './retry-delay.ts'
+
+/** A job for `task.putBatch`. */
+export interface ValueToPut<T> extends PutOptions {
+  /** The value that the handler receives. */
+  readonly value: T
+}
 
 /** Turns values into the bodies of jobs, and back. */
 export interface Serializer<T> {
@@ -40,24 +56,26 @@ export interface TaskRun<Progress = unknown> {
 
 /** What a handler receives in addition to its value. */
 export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
+  /** Releases the job to run again after a delay or at a date, without using up a retry. */
+  postpone(this: void, delay: Duration | Date): Promise<void>
   /**
    * Returns the results of the job's children in a flow, in the order in which they were put. Given a task, it returns
-   * those of that task's children, with their type. If a child has failed, was cancelled or has lost its result, it
-   * throws a {@link PermanentError} with the code `RESULT_MISSING`.
+   * those of that task's children, with their type and through its `resultSerializer`. If a child has failed, was
+   * cancelled or has lost its result, it throws a {@link PermanentError} with the code `RESULT_MISSING`.
    */
-  readonly results: <Result = unknown>(task?: ResultSource<Result>) => Promise<Array<Json<Result>>>
+  readonly results: <Result = unknown, Read = Json<Result>>(task?: ResultSource<Result, Read>) => Promise<Read[]>
   /**
    * Returns the statuses of the job's children, for a handler that can do without some results. Results are parsed as
-   * JSON. One that is not JSON comes as a string, or as a Buffer if it is not UTF-8. If the handler reads a result that
-   * could not be stored and never looks at `isResultDropped`, its job is buried.
+   * JSON. One that is not JSON comes as a string, or as a Buffer if it is not UTF-8. A result that could not be stored
+   * causes a warning. If the handler reads it and never looks at `isResultDropped`, its job is buried.
    */
   readonly children: (<Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>) & TaskRun['children']
 }
 
 /** A task that a handler passes to `results(task)`. TypeScript uses it to infer the type of the results. */
-export interface ResultSource<Result> {
+export interface ResultSource<Result, Read = Json<Result>> {
   /** Returns what has become of one of the task's jobs. */
-  status(id: number): Promise<TaskStatus<Result>>
+  status(id: number): Promise<TaskStatus<Result, unknown, Read>>
 }
 
 /**
@@ -76,8 +94,10 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
    * that fails, `onError` is called, and the job completes with `isResultDropped`.
    */
   readonly handler: (value: T, run: TaskRun<Progress>) => Result | PromiseLike<Result>
-  /** Converts values to job bodies and back; JSON by default. */
+  /** Converts values to job bodies and back; JSON by default. It does not apply to results. */
   readonly serializer?: Serializer<T> | undefined
+  /** Options for every job that this task puts, also in flows and schedules. A call's own options take precedence. */
+  readonly defaultJobOptions?: DefaultJobOptions | undefined
   /** How many jobs are processed at the same time; 1 by default. A handler keeps its slot until it returns. */
   readonly concurrency?: number | undefined
   /** How often a job is tried again after its handler has thrown, before it is buried; 3 by default. */
@@ -89,9 +109,9 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   readonly crashRetries?: number | undefined
   /**
    * How long a job waits after its first failure; `'1s'` by default. The delay doubles with each further failure, up to
-   * an hour. Jitter adds up to a quarter.
+   * an hour. Jitter adds up to a quarter. A function chooses each delay itself, and gets no jitter.
    */
-  readonly backOff?: Duration | undefined
+  readonly backOff?: Duration | BackOffFunction | undefined
   /** How long a handler may run; `'1h'` by default. It may take longer than the job's TTR, which is extended. */
   readonly timeout?: Duration | undefined
   /** Called with each error, and with the job if there is one. By default, errors are printed. */
@@ -99,34 +119,41 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
 }
 
 /** Like {@link TaskOptions}, but the handler is optional and receives the full {@link TaskContext}. */
-export interface TaskDefinition<T, Result = unknown, Progress = unknown> extends Omit<TaskOptions<T>, 'handler'> {
+export interface TaskDefinition<T, Result = unknown, Progress = unknown, Read = Json<Result>>
+  extends Omit<TaskOptions<T>, 'handler'>
+{
   /** Processes one job. A task that only puts jobs needs no handler. */
   readonly handler?: ((value: T, context: TaskContext<Progress>) => Result | PromiseLike<Result>) | undefined
+  /** Converts results to bytes and back; JSON by default. Workers and the readers of results need the same one. */
+  readonly resultSerializer?: ResultSerializer<Result, Read> | undefined
 }
 
 const optionNames = [
   'topic',
   'handler',
   'serializer',
+  'resultSerializer',
+  'defaultJobOptions',
   'concurrency',
   'retries',
   'crashRetries',
   'backOff',
   'timeout',
   'onError'
-] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
+] as const satisfies ReadonlyArray<keyof TaskDefinition<unknown>>
 const defaultRetries = 3
-const backOffMsMax = 3_600_000
 
 /** The options of a task, with their defaults. */
 export interface TaskSettings {
   readonly topic: string
   readonly handler: TaskDefinition<unknown>['handler']
   readonly serializer: Serializer<unknown>
+  readonly resultFormat: ResultFormat
+  readonly jobDefaults: DefaultJobOptions | undefined
   readonly concurrency: number
   readonly retries: number
   readonly crashRetries: number
-  readonly backOff: BackOff
+  readonly backOff: BackOff | BackOffFunction
   readonly timeoutMs: number
   readonly onError: TaskOptions<unknown>['onError']
 }
@@ -138,18 +165,17 @@ export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): T
   for (const [name, callback] of Object.entries({ handler, onError })) {
     if (callback !== undefined && typeof callback !== 'function') throw invalidArgument(name, callback, 'a function')
   }
-  // A job must wait at least `backOff`, for example to respect a rate limit. Jitter shortens each delay by up to
-  // `jitterFraction`, so lengthen the delay to make up for that.
-  const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
   warnIfSeconds('timeout', options.timeout)
   return {
     topic: checkedTopic(topic),
     handler,
     serializer,
+    resultFormat: new ResultFormat(topic!, options.resultSerializer),
+    jobDefaults: checkedDefaults(options.defaultJobOptions),
     concurrency: checkedCount('concurrency', concurrency, 1000),
     retries: checkedRetries('retries', retries),
     crashRetries: checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, defaultRetries)),
-    backOff: { firstMs, msMax: backOffMsMax },
+    backOff: checkedBackOff(options.backOff),
     timeoutMs: checkedDuration('timeout', options.timeout, 1) ?? 3_600_000,
     onError
   }

@@ -10,16 +10,19 @@ import { Lifecycle } from '../../client/lifecycle.ts'
 import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, runJobInSpan, runOutsideSpans } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
-import { checkedDuration, warnIfSeconds } from '../queue/arguments.ts'
+import { checkedDelay, warnIfSeconds } from '../queue/arguments.ts'
 import { ChildResults } from './child-results.ts'
 import { checkedContent, failureOf } from '../queue/feature-arguments.ts'
 import { isolation } from './isolation.ts'
 import type { Job } from '../job.ts'
+import { warnIfJsonChanges } from './json-changes.ts'
 import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import { Reservation } from './reservation.ts'
+import { retryDelayMs } from './retry-delay.ts'
 import { currentHandler, giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
+import { TaskListeners } from './task-events.ts'
 import { json, type TaskContext, type TaskSettings } from './task-options.ts'
 
 /** The back-off between attempts to reserve while the storage is failing. */
@@ -32,6 +35,7 @@ const returnedLate = "a task's handler has returned after its timeout, which com
 const clearedMax = 10_000
 
 export class TaskWorkers {
+  readonly listeners: TaskListeners
   readonly #core: QueueCore
   readonly #settings: TaskSettings
   readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: () => this.#release() })
@@ -51,6 +55,7 @@ export class TaskWorkers {
   constructor (core: QueueCore, settings: TaskSettings) {
     this.#core = core
     this.#settings = settings
+    this.listeners = new TaskListeners(settings.serializer, (error, job) => this.#report(error, job))
     this.#stopping = AbortSignal.any([this.#lifecycle.draining, core.draining])
   }
 
@@ -123,6 +128,7 @@ export class TaskWorkers {
       // Reporting is enough, because the job becomes ready again when its TTR expires.
       this.#report(error, job)
     } finally {
+      this.listeners.notify(reservation.stored, reservation.ending)
       this.#reservations.delete(reservation)
       reservation.close()
     }
@@ -142,7 +148,8 @@ export class TaskWorkers {
       crashes > this.#settings.crashRetries ||
       attempts - 1 - crashes > this.#settings.retries + this.#settings.crashRetries
     ) {
-      this.#report(neverFinished(id, attempts - 1), job)
+      reservation.ending = { job, error: neverFinished(id, attempts - 1) }
+      this.#report(reservation.ending.error, job)
       await reservation.finish({ to: 'buried' })
     } else if (isolation.closed.aborted) {
       await reservation.finish(givenBack)
@@ -171,7 +178,10 @@ export class TaskWorkers {
       job,
       signal,
       postpone: delay => this.#postpone(job, delay),
-      progress: progress => reservation.report(progress, error => this.#report(error, job)),
+      progress: progress => {
+        warnIfJsonChanges(job.topic, 'progress', progress)
+        reservation.report(progress, error => this.#report(error, job))
+      },
       results: task => children.results(task) as Promise<never>,
       children: () => children.statuses() as Promise<never>
     }
@@ -183,6 +193,7 @@ export class TaskWorkers {
     try {
       const result = await reservation.run(hasTracer() ? () => runJobInSpan(job, call) : call, this.#settings.timeoutMs)
       if (reservation.isCancelled) return givenBack
+      reservation.ending = { job, result }
       children.check()
       if (signal.aborted && !reservation.hasOutcome) {
         // `close` aborted the handler, so its work may be unfinished. Throwing makes the job run again, without using
@@ -193,6 +204,7 @@ export class TaskWorkers {
       // Serialize a result only if it is kept, because other handlers may return anything, such as a connection.
       return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
     } catch (error) {
+      reservation.ending = { job, error }
       // No outcome is stored for a cancelled job, so `givenBack` is only a placeholder here.
       if (reservation.isCancelled && !reservation.hasHung) return givenBack
       if (reservation.isCut && this.#settings.onError === undefined) printCut(job)
@@ -202,7 +214,9 @@ export class TaskWorkers {
       const failure = failureOf(error ?? String(error))
       if (failures <= this.#settings.retries && !(error instanceof PermanentError)) {
         this.#clear(job)
-        return { to: 'ready', delayMs: backOffMs(this.#settings.backOff, failures, cryptoRandom), ...failure }
+        const report = (problem: unknown): void => this.#report(problem, job)
+        const delayMs = await retryDelayMs(this.#settings.backOff, { failures, error, job, signal }, report)
+        return { to: 'ready', delayMs, ...failure }
       }
       if (reservation.hasHung) this.#report(neverFinished(job.id, job.attempts), job)
       return { to: 'buried', ...failure }
@@ -214,7 +228,7 @@ export class TaskWorkers {
   /** Builds a successful job's outcome. Drops a result that cannot be stored, because failing would rerun the job. */
   #completion (job: Job, result: unknown): Outcome {
     try {
-      return { to: 'deleted', result: checkedContent('result', JSON.stringify(result) ?? '') }
+      return { to: 'deleted', result: checkedContent('result', this.#settings.resultFormat.write(result)) }
     } catch (cause) {
       const message = `job ${job.id} is complete, but its result is dropped: ${failureOf(cause).error}`
       this.#report(new RingMQError('RESULT_DROPPED', message, { cause }), job)
@@ -238,8 +252,8 @@ export class TaskWorkers {
   }
 
   /** Handlers need not await `postpone`: an invalid delay throws synchronously, and a failed request is retried. */
-  #postpone (job: Job, delay: Duration): Promise<void> {
-    const delayMs = checkedDuration('delay', delay, 0) ?? 0
+  #postpone (job: Job, delay: Duration | Date): Promise<void> {
+    const delayMs = checkedDelay(delay)
     warnIfSeconds('postpone', delay)
     const postponing = this.#core.finish(job, { to: 'ready', delayMs, postpone: true })
     postponing.catch(() => {})

@@ -1,21 +1,29 @@
 /** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
 import { recogniseCopies } from '../../base/host/copies.ts'
-import { RingMQError, shown } from '../../client/errors/error.ts'
+import { isUint8Array } from '../../base/host/realms.ts'
+import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import { warnOnce } from '../../client/warnings.ts'
-import { checkedDuration, checkOptions, type PutOptions } from '../queue/arguments.ts'
-import { taskTopics } from './child-results.ts'
+import { checkBatch, checkedDuration, checkOptions, putOptionNames, type PutOptions } from '../queue/arguments.ts'
+import { resultFormats } from './child-results.ts'
 import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
 import { coreOf, type JobQueue } from '../job-queue.ts'
 import { type JobStatus, parsed, parsedStatus, type TaskStatus, type WaitForOptions } from '../job-status.ts'
+import { type DefaultJobOptions, withDefaults } from './job-defaults.ts'
 import type { Json } from './json.ts'
+import { warnIfJsonChanges } from './json-changes.ts'
 import type { StopOptions, UniqueJob } from '../queue/queue-options.ts'
 import type { AddedJob } from '../storage/storage-control.ts'
-import { type Serializer, type TaskDefinition, taskSettings } from './task-options.ts'
+import type { TaskEvents } from './task-events.ts'
+import { json, type Serializer, type TaskDefinition, taskSettings, type ValueToPut } from './task-options.ts'
 import { TaskWorkers } from './task-workers.ts'
+
+const batchJobNames = ['value', ...putOptionNames]
 
 /**
  * A kind of job, with the handler that processes it. A process that only puts jobs leaves the handler out.
+ * `Read` is the type of a stored result. If you write the type arguments of a task with
+ * a `resultSerializer`, include it.
  *
  * @example
  * const emails = new Task<{ to: string }>(queue, {
@@ -25,31 +33,50 @@ import { TaskWorkers } from './task-workers.ts'
  * emails.start()
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
  */
-export class Task<T, Result = unknown, Progress = unknown> {
+export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> {
   readonly #topic: string
   readonly #queue: JobQueue
   readonly #serializer: Serializer<T>
+  readonly #defaults: DefaultJobOptions | undefined
   readonly #workers: TaskWorkers
 
   /** @throws RingMQError  INVALID_ARGUMENT */
-  constructor (queue: JobQueue, options: TaskDefinition<T, Result, Progress>) {
+  constructor (queue: JobQueue, options: TaskDefinition<T, Result, Progress, Read>) {
     const core = coreOf(queue)
     const settings = taskSettings(options as TaskDefinition<unknown>)
     this.#topic = settings.topic
     this.#queue = queue
     this.#serializer = settings.serializer as Serializer<T>
+    this.#defaults = settings.jobDefaults
     this.#workers = new TaskWorkers(core, { ...settings, handler: settings.handler?.bind(this) })
-    taskTopics.set(this, settings.topic)
+    resultFormats.set(this, settings.resultFormat)
   }
 
   /** Puts a job for this value. @returns its id */
   async put (value: T, options: PutOptions = {}): Promise<number> {
-    return await this.#queue.put(this.#topic, this.#serializer.serialize(value), options)
+    return await this.#queue.put(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults))
   }
 
   /** Puts a job for this value. `isNew` is false if a job with the same idempotency key already exists. */
   async add (value: T, options: PutOptions = {}): Promise<AddedJob> {
-    return await this.#queue.add(this.#topic, this.#serializer.serialize(value), options)
+    return await this.#queue.add(this.#topic, this.#bodyOf(value), withDefaults(options, this.#defaults))
+  }
+
+  /**
+   * Puts up to 10,000 jobs at once, each with its own options. If one of them is invalid, none is stored.
+   *
+   * @returns their ids, in the same order
+   *
+   * @example await emails.putBatch([{ value: { to: 'anna@example.com' }, priority: 1 }])
+   */
+  async putBatch (jobs: ReadonlyArray<ValueToPut<T>>): Promise<number[]> {
+    checkBatch(jobs)
+    return await this.#queue.putBatch(Array.from(jobs, (job, index) => {
+      if (!('value' in Object(job))) throw invalidArgument(`jobs[${index}]`, job, 'an object such as { value, delay }')
+      checkOptions(job, batchJobNames)
+      const { value, ...options } = job
+      return this.#jobOf(value, options)
+    }))
   }
 
   /**
@@ -86,7 +113,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
     timing: JobScheduleTiming,
     options: Omit<ScheduledJob, 'topic' | 'body'> = {}
   ): Promise<void> {
-    await this.#queue.setSchedule(name, this.#jobOf(value, options), timing)
+    await this.#queue.setSchedule(name, this.#jobOf(value, options, { ...this.#defaults, delay: undefined }), timing)
   }
 
   /**
@@ -103,22 +130,43 @@ export class Task<T, Result = unknown, Progress = unknown> {
     return await this.#queue.cancel(job)
   }
 
-  /** Returns the state of a job, with the handler's result or progress parsed from JSON. */
-  async status (id: number): Promise<TaskStatus<Result, Progress>> {
+  /** Returns the state of a job, with the handler's result or progress deserialized. */
+  async status (id: number): Promise<TaskStatus<Result, Progress, Read>> {
     return this.#parsed(id, await this.#queue.status(id))
   }
 
   /**
-   * Waits for a job as `queue.waitFor` does, and returns its status with the handler's result parsed from JSON.
+   * Waits for a job as `queue.waitFor` does, and returns its status with the handler's result deserialized.
    *
    * @example const { state, result } = await resize.waitFor(await resize.put('cat.png', { keep: '1m' }))
    */
-  async waitFor (id: number, options: WaitForOptions<Json<Progress>> = {}): Promise<TaskStatus<Result, Progress>> {
+  async waitFor (
+    id: number,
+    options: WaitForOptions<Json<Progress>> = {}
+  ): Promise<TaskStatus<Result, Progress, Read>> {
     const { onProgress: report } = options
     const onProgress = typeof report === 'function'
       ? (bytes: Buffer) => report(parsed(bytes) as Json<Progress>)
       : report
     return this.#parsed(id, await this.#queue.waitFor(id, { ...options, onProgress }))
+  }
+
+  /**
+   * Calls the listener whenever this task object has completed a job, or one of its attempts has failed. Jobs that
+   * other processes run cause no event here. The task does not wait for a listener. If one throws or rejects,
+   * `onError` gets the error `LISTENER_FAILED`, and the job's outcome stands.
+   *
+   * @example emails.on('failed', ({ job, error, willRetry }) => console.log(job.id, error, willRetry))
+   */
+  on<Name extends keyof TaskEvents> (event: Name, listener: (event: TaskEvents<T, Result>[Name]) => unknown): this {
+    this.#workers.listeners.add(event, listener)
+    return this
+  }
+
+  /** Removes a listener that was added with {@link on}. */
+  off<Name extends keyof TaskEvents> (event: Name, listener: (event: TaskEvents<T, Result>[Name]) => unknown): this {
+    this.#workers.listeners.remove(event, listener)
+    return this
   }
 
   /**
@@ -149,15 +197,33 @@ export class Task<T, Result = unknown, Progress = unknown> {
     await this.stop()
   }
 
-  #jobOf<Options extends object> (value: T, options: Options): Options & Pick<FlowChild, 'topic' | 'body'> {
-    return { ...options, topic: this.#topic, body: this.#serializer.serialize(value) }
+  #bodyOf (value: T): string | Uint8Array {
+    const body = this.#serializer.serialize(value)
+    if (this.#serializer === json) warnIfJsonChanges(this.#topic, 'value', value)
+    return body
   }
 
-  #parsed (id: number, status: JobStatus): TaskStatus<Result, Progress> {
+  #jobOf<Options extends object> (
+    value: T,
+    options: Options,
+    defaults = this.#defaults
+  ): Options & Pick<FlowChild, 'topic' | 'body'> {
+    const body = this.#bodyOf(value)
+    // Bytes are copied, because a serializer may reuse its buffer for the next job of a batch or flow.
+    return {
+      ...withDefaults(options, defaults),
+      topic: this.#topic,
+      body: isUint8Array(body) ? Buffer.from(body) : body
+    }
+  }
+
+  #parsed (id: number, { result: bytes, ...status }: JobStatus): TaskStatus<Result, Progress, Read> {
     if (status.isResultDropped === true) {
       warnOnce(`job ${id} is done, but its result could not be stored; isResultDropped says so`, 'dropped result')
     }
-    return parsedStatus(status)
+    const hasResult = status.state === 'done' && status.isResultDropped !== true
+    const result = hasResult ? resultFormats.get(this)!.read(id, bytes) : undefined
+    return { ...parsedStatus(status), ...result !== undefined && { result } } as TaskStatus<Result, Progress, Read>
   }
 }
 recogniseCopies(Task, 'Task')

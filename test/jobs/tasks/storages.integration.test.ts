@@ -1,0 +1,148 @@
+/** Events, default options, batches, back-off functions, dates, results and emptying behave alike on every storage. */
+import { deserialize, serialize } from 'node:v8'
+import t, { type Test } from 'tap'
+import { JobQueue, Task } from '../../../src/jobs/index.ts'
+import { until } from '../../until.ts'
+import { storageKinds } from '../matrix-places.ts'
+
+const onError = (): void => {}
+const hourMs = 3_600_000
+const noJobs = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
+const hoursLeft = async (queue: JobQueue, id: number): Promise<number> =>
+  Math.round((await queue.peek(id))!.remainingMs / hourMs)
+
+const checks: Record<string, (t: Test, queue: JobQueue) => Promise<void>> = {
+  async 'events follow the stored outcomes, and a function chooses the delays' (t, queue) {
+    const [events, asked]: [Array<Promise<string>>, string[]] = [[], []]
+    const task = new Task(queue, {
+      topic: 'events',
+      retries: 1,
+      defaultJobOptions: { keep: '1h' },
+      onError,
+      backOff: async (failures, error, { body }) => {
+        asked.push(`${failures} ${error}`)
+        return String(body) === '"slow"' ? '5h' : 0.4
+      },
+      handler: (word: string) => {
+        if (word !== 'good') throw new Error(word)
+        return word.length
+      }
+    })
+    const note = (id: number, text: string): number =>
+      events.push(task.status(id).then(({ state }) => `${text} ${state}`))
+    task.on('completed', ({ job, value, result }) => note(job.id, `${value} ${result.toFixed()}`))
+      .on('failed', ({ job, value, error, willRetry }) => note(job.id, `${value} ${error} ${willRetry}`))
+      .start()
+    const [, slow] = await task.putBatch([{ value: 'good' }, { value: 'slow' }, { value: 'bad' }])
+    await until(() => events.length === 4)
+    t.match(await Promise.all(events), [
+      'good 4 done',
+      'slow Error: slow true pending',
+      'bad Error: bad true',
+      'bad Error: bad false buried'
+    ])
+    t.strictSame([asked, await hoursLeft(queue, slow!)], [['1 Error: slow', '1 Error: bad'], 5])
+  },
+
+  async 'default options reach every way to put a job, and yield to those of the call' (t, queue) {
+    const defaultJobOptions = { priority: 7, ttr: '9s', delay: '2h' } as const
+    const task = new Task<number>(queue, { topic: 'defaults', defaultJobOptions })
+    Object.assign(defaultJobOptions, { priority: 8 })
+    const root = await task.putFlow(1, { children: [task.child(2)] })
+    const ids = [
+      root,
+      (await queue.children(root))[0]!.id,
+      await task.put(3, { priority: undefined }),
+      (await task.add(4)).id,
+      (await task.addFlow(5, {})).id,
+      ...await task.putBatch([{ value: 6 }])
+    ]
+    for (const id of ids) t.has(await queue.peek(id), { priority: 7, ttrMs: 9000, state: 'delayed' })
+    t.has(await queue.peek(await task.put(7, { priority: 0, delay: 0 })), { priority: 0, ttrMs: 9000, state: 'ready' })
+    await task.setSchedule('leap', 8, { cron: '0 0 29 2 *' })
+    t.has(await queue.peek(await queue.triggerSchedule('leap')), { priority: 7, state: 'ready' })
+  },
+
+  async 'a batch owns its arguments, and is rejected as a whole' (t, queue) {
+    const scratch = Buffer.alloc(1)
+    const serializer = { serialize: (letter: string) => scratch.fill(letter), deserialize: String }
+    const task = new Task(queue, { topic: 'batch', serializer })
+    const delay = new Date(Date.now() + 3 * hourMs)
+    const jobs = ['a', 'b', 'a'].map(value => ({ value, idempotencyKey: value, delay }))
+    const putting = task.putBatch(jobs)
+    for (const job of jobs.splice(0)) job.value = job.idempotencyKey = 'x'
+    scratch.fill('x')
+    delay.setTime(0)
+    const ids = await putting
+    t.strictSame(await Promise.all(ids.map(async id => String((await queue.peek(id))!.body))), ['a', 'b', 'a'])
+    t.equal(await hoursLeft(queue, ids[1]!), 3)
+    await t.rejects(task.putBatch([{ value: 'c' }, { value: 'd', priority: -1 }]), { code: 'INVALID_ARGUMENT' })
+    t.strictSame([await task.putBatch([]), await queue.stats('batch')], [[], { ...noJobs, delayed: 2 }])
+  },
+
+  async 'a job is released and postponed until a date' (t, queue) {
+    const id = await queue.put('dates', '', { delay: new Date('2000-01-01') })
+    await queue.release((await queue.reserve('dates'))!, { delay: new Date(Date.now() + 2 * hourMs) })
+    t.equal(await hoursLeft(queue, id), 2)
+    await queue.kick(id)
+    new Task(queue, { topic: 'dates', handler: (_, { postpone }) => postpone(new Date(Date.now() + 4 * hourMs)) })
+      .start()
+    await until(async () => await hoursLeft(queue, id) === 4)
+  },
+
+  async 'a resultSerializer keeps a result and its type, also for a parent' (t, queue) {
+    const count = new Task(queue, {
+      topic: 'count',
+      handler: (word: string) => new Map([[word, word.length]]),
+      resultSerializer: { serialize, deserialize: (bytes): Map<string, number> => deserialize(bytes) }
+    })
+    const sum = new Task(queue, {
+      topic: 'sum',
+      handler: async (word: string, { results }) => (await results(count)).map(counts => counts.get(word) ?? 0)
+    })
+    for (const task of [count, sum]) task.start()
+    t.equal((await count.waitFor(await count.put('four', { keep: '1h' }))).result?.get('four'), 4)
+    const id = await sum.putFlow('two', { keep: '1h', children: [count.child('one'), count.child('two')] })
+    t.strictSame(await sum.waitFor(id), { state: 'done', result: [0, 3] })
+  },
+
+  async 'emptying removes everything but running jobs, results and other topics' (t, queue) {
+    const job = { topic: 'full', body: '' }
+    await queue.putBatch([{ ...job, keep: '1h' }, job, { ...job, debounceId: 'd' }, { topic: 'other', body: '' }])
+    const [done, buried, running] = await queue.reserveBatch('full', 3)
+    await Promise.all([queue.complete(done!), queue.bury(buried!)])
+    await queue.putBatch([...Array(1100).fill(job), { ...job, delay: '1h' }, { ...job, debounceId: 'd' }])
+    await queue.putFlow({ ...job, children: [job, job] })
+    const waiting = queue.waitFor(await queue.put('full', '', { idempotencyKey: 'k', keep: '1h' }))
+    const options = { state: 'delayed' } as const
+    const emptying = queue.empty('full', options)
+    Object.assign(options, { state: 'ready' })
+    t.equal(await emptying, 1)
+    t.strictSame(await queue.stats('full'), { delayed: 0, ready: 1103, reserved: 1, buried: 1, blocked: 2 })
+    t.strictSame([await queue.empty('full'), await queue.stats('full')], [1106, { ...noJobs, reserved: 1 }])
+    t.strictSame([await waiting, await queue.status(done!.id)], [{ state: 'cancelled' }, { state: 'done' }])
+    await queue.delete(running!)
+    t.strictSame([await queue.empty('full'), await queue.empty('none'), (await queue.stats('other')).ready], [0, 0, 1])
+    t.equal((await queue.add('full', '', { idempotencyKey: 'k' })).isNew, true)
+  },
+
+  async 'beside workers, each job either runs or is removed, and no parent starts' (t, queue) {
+    const ran: string[] = []
+    const task = new Task<string>(queue, { topic: 'busy', concurrency: 4, handler: value => ran.push(value) })
+    const children = [task.child('child', { delay: '1h' })]
+    await task.putFlow('parent', { onChildFailure: 'run', priority: 0, children })
+    await task.putBatch(Array(300).fill({ value: 'plain' }))
+    task.start()
+    await until(() => ran.length > 0)
+    const removed = await queue.empty('busy')
+    await until(async () => Object.values(await queue.stats('busy')).every(count => count === 0))
+    t.strictSame([ran.length + removed, new Set(ran)], [302, new Set(['plain'])])
+  }
+}
+
+for (const { name, skip = false, open } of await storageKinds(t)) {
+  await t.test(name, { skip }, async t => {
+    await using queue = await new JobQueue({ storage: (await open(t)).storage(60_000) }).start()
+    for (const [name, check] of Object.entries(checks)) await t.test(name, async t => await check(t, queue))
+  })
+}
