@@ -163,6 +163,8 @@ const isSeenJob = shapeOf({
   /** The stack trace of `lastError`. It is sent only if the request names the job's id and asks for the body. */
   stack: optional(isText),
   debounceId: optional(isText),
+  /** The idempotency key. It is sent only on request. */
+  ownId: optional(isText),
   keepFailedMs: optional(isCount),
   /** The progress that the worker reported, sent only on request. The buffer is reused; copy the bytes to keep them. */
   progress: optional(isBytes),
@@ -410,6 +412,8 @@ export const jobRequests = {
     limit: isId,
     /** Whether the bodies are wanted. */
     withBody: isBoolean,
+    /** Whether the idempotency keys are wanted. Only the leader's own broker asks for them. */
+    withOwnId: optional(isBoolean),
     /** Selects the tube's job with this idempotency key, in any state. */
     ownId: optional(isText),
     /** Searches the tube's unfinished jobs for a text, one page per request. `limit` is then ignored. */

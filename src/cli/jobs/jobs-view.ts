@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
 import { endlessPauseMs } from '../../domain/job-bounds.ts'
 import { formatBytes } from '../../base/text/units.ts'
+import { tickOfRunKey } from '../../base/timing/timing.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { limitsAsText } from '../../client/jobs/tube-limits.ts'
@@ -116,6 +117,8 @@ export function jobAsText (job: SeenJob, nowMs: number): string[] {
     `priority ${priority}`,
     `time to run ${spanAsText(ttrMs)}`,
     ...key === '' ? [] : [`key ${key}`],
+    ...job.runKey === '' ? [] : [`schedule ${tickOfRunKey(job.runKey).name}`],
+    ...job.ownId === '' ? [] : [`idempotency key ${job.ownId}`],
     ...debounceId === '' ? [] : [`debounce id ${debounceId}`],
     ...keepFailedMs === 0 ? [] : [`cancelled if buried for ${spanAsText(keepFailedMs)}`],
     ...parent === 0 ? [] : [`parent ${parent}`],
@@ -175,6 +178,7 @@ export function seenAsJson (job: SeenJob): object {
     created: new Date(createdMs),
     keepMs: job.keepMs || undefined,
     keepFailedMs: job.keepFailedMs || undefined,
+    ownId: job.ownId || undefined,
     debounceId: job.debounceId || undefined,
     parent: job.parent || undefined,
     onChildFailure,

@@ -211,7 +211,9 @@ export const jobFind = defineApi({
       /** The stack trace of the last error. It is sent only with the body of a job that is selected by its id. */
       stack: string().tagged(14),
       debounceId: string().tagged(15),
-      keepFailedMs: int64().tagged(16)
+      keepFailedMs: int64().tagged(16),
+      /** The idempotency key. It is sent only with the body. */
+      ownId: string().tagged(17)
     }).or([]),
     /** The cursor with which the next request continues the search, or empty if the search is complete. */
     cursor: string().tagged(0)

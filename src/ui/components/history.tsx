@@ -11,6 +11,7 @@ import { type Line, Plot } from './plot.tsx'
 
 export interface PlotSpec {
   readonly title: string
+  readonly note?: string
   readonly format: (value: Known) => string
   /** The series to plot, each with its label. The label of a per-thread series gets the thread's index appended. */
   readonly lines: Readonly<Partial<Record<SeriesName, string>>>
@@ -47,6 +48,7 @@ export function History (
             <Plot
               key={plot.title}
               label={plot.title}
+              note={plot.note}
               format={plot.format}
               timesMs={samples.times.slice(start)}
               lines={linesOf(plot, samples, start)} />

@@ -17,8 +17,9 @@ const gridColor = '#7f879824'
 const heightPixels = 170
 const powersOfTwo = Array.from({ length: 53 }, (_, exponent) => 2 ** exponent)
 
-export function Plot ({ label, timesMs, lines, format }: {
+export function Plot ({ label, note, timesMs, lines, format }: {
   label: string
+  note?: string | undefined
   timesMs: readonly number[]
   lines: readonly Line[]
   format: (value: Known) => string
@@ -99,6 +100,7 @@ export function Plot ({ label, timesMs, lines, format }: {
       )}
       {cursor !== null && <li class='at'>{dateTime(timesMs[cursor]).slice(11)}</li>}
     </ul>
+    {note && <p class='muted'>{note}</p>}
     <div class='canvas' ref={element} role='img' aria-label={`${label} over time`} />
   </div>
 }

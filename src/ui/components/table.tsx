@@ -15,6 +15,8 @@ export interface Column<Row> {
   /** The width in pixels. Columns without one share the remaining space. */
   readonly width?: number
   readonly isNumber?: boolean
+  /** Whether long content continues on a second line, which still fits into the row. */
+  readonly wraps?: boolean
   /** Whether the column is hidden on narrow screens, such as phones. */
   readonly isMinor?: boolean
 }
@@ -86,7 +88,9 @@ export function Table<Row> (props: TableProps<Row>): VNode {
             {columns.map(column => {
               const content = column.cell === undefined ? column.value?.(row) : column.cell(row)
               const title = typeof content === 'string' && content.length > 20 ? content : undefined
-              return <td key={column.title} class={classOf(column)} title={title}>{content}</td>
+              return <td key={column.title} class={classOf(column)} title={title}>
+                {column.wraps ? <div class='wrapped'>{content}</div> : content}
+              </td>
             })}
           </tr>
         )}

@@ -24,7 +24,12 @@ export const topicPlots: readonly PlotSpec[] = [
 
 export const groupPlots: readonly PlotSpec[] = [
   { title: 'Lag', format: compact, lines: { 'group.lag': 'Offsets' } },
-  { title: 'Behind by', format: seconds, lines: { 'group.lagSeconds': 'Estimate' } },
+  {
+    title: 'Seen unread for',
+    note: 'Counted from when the brokers first saw this backlog. The messages can be older.',
+    format: seconds,
+    lines: { 'group.lagSeconds': 'Estimate' }
+  },
   { title: 'Reading', format: rate, lines: { 'group.messagesOut': 'Committed' } }
 ]
 
@@ -38,7 +43,7 @@ export const tubePlots: readonly PlotSpec[] = [
   {
     title: 'Jobs',
     format: compact,
-    lines: { 'tube.ready': 'Ready', 'tube.reserved': 'Reserved', 'tube.buried': 'Buried' }
+    lines: { 'tube.ready': 'Ready', 'tube.reserved': 'Reserved', 'tube.buried': 'Failed (buried)' }
   },
   { title: 'Rates', format: rate, lines: { 'tube.put': 'Put', 'tube.deleted': 'Finished' } },
   { title: 'Wait for a worker', format: seconds, lines: { 'tube.oldestReady': 'Longest' } }

@@ -144,6 +144,26 @@ const tasks: Record<string, Task> = {
     t.same(await queue.listSchedules(), [])
   },
 
+  async 'sees that the last run of a schedule has failed, and follows it to its job' (t, { tab, queue }) {
+    const { page } = tab
+    const [name, topic] = ['monthly-statements-for-customers', 'customer-statement-mails']
+    await queue.setSchedule(name, { topic, body: '' }, { cron: '30 9 29 FEB *', timeZone: 'America/Los_Angeles' })
+    const id = await queue.triggerSchedule(name)
+    await queue.bury((await queue.reserve(topic, { timeout: '90s' }))!, { error: hostile('smtp') })
+    await tab.visit('/ui/schedules')
+    await page.getByRole('cell', { name: 'failed' }).waitFor()
+    const cutOff = `[...document.querySelectorAll('.table, th, td, .wrapped')]
+      .filter(part => part.scrollWidth > part.clientWidth || part.scrollHeight > part.clientHeight + 2)
+      .map(part => part.textContent)`
+    t.same(await page.evaluate(cutOff), [])
+    await tab.control(name).click()
+    await checkText(t, page.getByRole('dialog'), shown('smtp'))
+    await tab.control(`job ${id}`).click()
+    await checkText(t, page.getByRole('dialog'), 'Planned for', name)
+    await page.locator('.stats > div', { hasText: /^Failed1/ }).waitFor()
+    await queue.deleteSchedule(name)
+  },
+
   async 'finds the buried child that fails a flow, kicks it, and limits its tube' (t, { tab, queue }) {
     const children = ['cat', 'dog', 'owl'].map(body => ({ topic: 'resize', body, key: hostile('key') }))
     const root = await queue.putFlow({ topic: 'albums', body: 'pets', children })
@@ -198,7 +218,7 @@ const tasks: Record<string, Task> = {
     await tab.submit('Find')
     const drawer = tab.page.getByRole('dialog')
     await checkText(t, drawer.getByRole('group', { name: 'Stack trace' }), shown('codec'), 'tasks.integration.test.ts')
-    await checkText(t, drawer, '1541815603606036481', '1.0')
+    await checkText(t, drawer, '1541815603606036481', '1.0', 'cut/7')
     await tab.control(`Cancel job ${id}`, drawer).click()
     await tab.submit('Cancel job')
     t.equal((await queue.status(id)).state, 'cancelled')

@@ -141,7 +141,11 @@ export class JobViews {
     const { found, ...next } = this.#select(request)
     if (found.length === 0) return responses.succeed(request, { jobs: [], ...next }, out)
     const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
-    const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
+    const jobs = found.map(row => ({
+      ...this.#describe(row, now, dateMs),
+      ...request.withOwnId === true && { ownId: rows.jobs!.idempotencyKey(row) },
+      dueMs: rows.due(row)
+    }))
     const segments = found.map(row => rows.place(row).segment)
     this.#readings++
     // Read the bodies even if the client did not ask for them, because they hold the jobs' creation times.

@@ -160,6 +160,7 @@ function showJob (job: SeenJob, showing: Showing): schemas.Job {
     ...textsOf(job),
     lastError: job.lastError || null,
     stack: job.stack || null,
+    ownId: job.ownId || null,
     debounceId: job.debounceId || null,
     parent: job.parent || null,
     outcome: job.outcome ?? null,

@@ -33,7 +33,7 @@ export const scheduleRoutes = [
       canList ? survey.attempt('the schedules of jobs', async () => await context.jobs.schedules.list()) : [],
       topicSchedules(survey, await context.cluster.userTopics())
     ])
-    return { ...pageOfSchedules([...ofTopics, ...ofTubes], query), incomplete: survey.gaps }
+    return await pageOfSchedules(survey, [...ofTopics, ...ofTubes], query)
   }),
 
   route(schemas.previewTimetable, async (_context, { query }) => {
@@ -50,7 +50,7 @@ export const scheduleRoutes = [
     await explainDenial(context, 'Read', 'topic', params.topic)
     const survey = new Survey(context)
     const schedules = await topicSchedules(survey, [await userTopic(context, params.topic)])
-    return { ...pageOfSchedules(schedules, query), incomplete: survey.gaps }
+    return await pageOfSchedules(survey, schedules, query)
   }),
 
   route(schemas.setTopicSchedule, async ({ client }, { params: { topic, name }, body }) => {
@@ -86,7 +86,7 @@ export const scheduleRoutes = [
   route(schemas.listTubeSchedules, async (context, { params, query }) => {
     await explainDenial(context, 'Read', 'tube', params.tube)
     const schedules = await hasQueue(context) ? await context.jobs.schedules.list(params.tube) : []
-    return { ...pageOfSchedules(schedules, query), incomplete: [] }
+    return await pageOfSchedules(new Survey(context), schedules, query)
   }),
 
   route(schemas.setTubeSchedule, async ({ jobs }, { params: { tube, name }, body }) => {
@@ -156,7 +156,7 @@ async function topicSchedules (survey: Survey, topics: readonly TopicInfo[]): Pr
   return lists.flatMap(list => list ?? [])
 }
 
-function pageOfSchedules (schedules: ReadonlyArray<Schedule | JobSchedule>, query: PageQuery) {
+async function pageOfSchedules (survey: Survey, schedules: ReadonlyArray<Schedule | JobSchedule>, query: PageQuery) {
   const keyOf = (schedule: Schedule | JobSchedule): string =>
     `${schedule.name}\0${'tube' in schedule ? `\0${schedule.tube}` : `${schedule.topic} ${padded(schedule.partition)}`}`
   const search = query.search?.toLowerCase() ?? ''
@@ -164,7 +164,18 @@ function pageOfSchedules (schedules: ReadonlyArray<Schedule | JobSchedule>, quer
     ...query,
     search: ''
   })
-  return { ...page, items: page.items.map(show) }
+  return { ...page, items: await withVerdicts(survey, page.items.map(show)), incomplete: survey.gaps }
+}
+
+/** Adds what has become of the job of each schedule's last run. */
+async function withVerdicts (survey: Survey, schedules: readonly schemas.Schedule[]): Promise<schemas.Schedule[]> {
+  const ids = schedules.flatMap(({ lastRun }) => lastRun?.jobId || [])
+  const found = await survey.attempt('the states of the last runs', async () => await survey.context.jobs.statuses(ids))
+  const byId = new Map(found?.map(({ id, verdict, lastError = null }) => [id, { verdict, lastError }]))
+  return schedules.map(({ lastRun, ...schedule }) => ({
+    ...schedule,
+    lastRun: lastRun && { ...lastRun, ...byId.get(lastRun.jobId ?? 0) }
+  }))
 }
 
 function show (schedule: Schedule | JobSchedule): schemas.Schedule {
@@ -178,7 +189,7 @@ function show (schedule: Schedule | JobSchedule): schemas.Schedule {
     ...timing,
     ...timing.cron === '' ? { cron: null, timeZone: null } : { everyMs: null, offsetMs: null },
     nextRuns: nextRuns.map(showTick),
-    lastRun: lastRun && { offset: null, jobId: null, ...showTick(lastRun) }
+    lastRun: lastRun && { offset: null, jobId: null, verdict: null, lastError: null, ...showTick(lastRun) }
   }
 }
 

@@ -140,6 +140,7 @@ export const job = v.object({
   kicks: v.number(),
   keepMs: v.number(),
   keepFailedMs: doc(v.number(), 'How long the job may stay buried before it is cancelled; 0 for ever.'),
+  ownId: doc(v.nullable(v.string()), 'The idempotency key.'),
   debounceId: v.nullable(v.string()),
   stack: doc(v.nullable(v.string()), 'The stack trace of `lastError`. Null in lists of jobs.'),
   outcome: doc(

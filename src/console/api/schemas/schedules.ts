@@ -15,7 +15,7 @@ import {
   text
 } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
-import { flowJob, ofTube, onChildFailure } from './jobs.ts'
+import { flowJob, jobStatus, ofTube, onChildFailure } from './jobs.ts'
 import { content, newMessage } from './messages.ts'
 import { ofTopic } from './topics.ts'
 
@@ -50,7 +50,13 @@ export const schedule = v.object({
   missed,
   overlap,
   nextRuns: doc(v.array(v.object(tick)), 'The next three. The first is in the past while it has to wait.'),
-  lastRun: v.nullable(v.object({ ...tick, offset: known, jobId: known })),
+  lastRun: v.nullable(v.object({
+    ...tick,
+    offset: known,
+    jobId: known,
+    verdict: doc(v.nullable(jobStatus.entries.verdict), "What has become of the run's job. Only lists report it."),
+    lastError: doc(v.nullable(v.string()), "Why that job's last attempt has failed. Only lists report it.")
+  })),
   droppedTicks: doc(v.number(), 'The runs that were missed, or overlapped an unfinished job.'),
   bytes: v.number(),
   isPaused: doc(v.boolean(), 'During a pause, `nextRuns` has the runs that would follow if it resumed now.'),

@@ -20,14 +20,15 @@ const states: Record<Job['state'] | 'all', string> = {
   ready: 'Ready',
   reserved: 'Reserved',
   delayed: 'Delayed',
-  buried: 'Buried',
+  buried: 'Failed (buried)',
   blocked: 'Blocked',
-  failed: 'Failed',
+  failed: 'Child failed',
   done: 'Done'
 }
 const emptyHints: Partial<Record<keyof typeof states, string>> = {
+  buried: 'A job is buried when it has failed for good. While it waits for a retry, it is delayed.',
   blocked: 'A job of a flow is blocked until its children have ended. Put a flow with “ringmq jobs put-flow”.',
-  failed: 'A job of a flow is failed while one of its descendants is buried.',
+  failed: 'A job of a flow is listed here while one of its descendants is buried.',
   done: 'A finished job is deleted, unless it keeps its result. Choose “Put job”, and fill in “Keep the result for”.'
 }
 
@@ -68,7 +69,9 @@ export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean })
 function FirstJobs ({ tube, state }: { tube: string, state: Job['state'] | undefined }): VNode {
   const query = { state, limit: state === undefined ? 25 : 500, truncate: excerptBytes }
   const jobs = usePolled(api('GET /tubes/:tube/jobs', { tube, query }))
-  const empty = <Empty icon='jobs' title={`No ${state ?? 'unfinished'} jobs`}>
+  const empty = <Empty
+    icon='jobs'
+    title={state === 'failed' ? 'No jobs with a failed child' : `No ${state ?? 'unfinished'} jobs`}>
     {emptyHints[state ?? 'all'] ?? 'Choose “Put job” to add one.'}
   </Empty>
   return <Loaded from={jobs}>
@@ -120,7 +123,7 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
       },
       {
         title: 'State',
-        width: 104,
+        width: 116,
         value: stateOf,
         cell: job => <JobState job={job} />
       },

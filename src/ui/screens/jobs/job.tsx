@@ -16,7 +16,7 @@ import { JobActions } from './job-actions.tsx'
 /** The badge colour for each job state or outcome. Jobs are sorted in this order, those needing attention first. */
 const tones = {
   buried: 'bad',
-  failed: 'bad',
+  'child failed': 'bad',
   reserved: 'info',
   ready: 'good',
   delayed: undefined,
@@ -30,6 +30,7 @@ const order = Object.keys(tones)
 
 /** Returns a job's state or, if it is done, how it ended: `outcome` in a `Job`, or `verdict` in a `JobStatus`. */
 export function stateOf (job: Job | JobStatus): keyof typeof tones {
+  if (job.state === 'failed') return 'child failed'
   if (job.state !== 'done') return job.state
   const end = 'outcome' in job ? job.outcome : job.verdict
   return end === 'cancelled' ? end : end === 'completed' || end === 'done' ? 'done' : 'given up'
@@ -83,7 +84,9 @@ function Details ({ job }: { job: Job }): VNode {
       facts={{
         State: <JobState job={job} />,
         Tube: <a href={link('jobs', job.tube)}>{job.tube}</a>,
-        Key: job.key,
+        ...runFacts(job),
+        'Idempotency key': job.ownId,
+        'Fairness key': job.key,
         'Debounce id': job.debounceId,
         Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,
         'If a child is buried': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for a kick'),
@@ -109,6 +112,17 @@ function Details ({ job }: { job: Job }): VNode {
   </>
 }
 
+/** Names the schedule that has put the job. It may be of another tube, if the job is a child in a flow. */
+function runFacts ({ runKey }: Job): Record<string, VNode | string> {
+  if (runKey === null) return {}
+  const at = runKey.lastIndexOf('@')
+  const name = runKey.slice(0, at)
+  return {
+    Schedule: <a href={`${link('schedules')}?filter=${encodeURIComponent(name)}`}>{name}</a>,
+    'Planned for': dateTime(Number(runKey.slice(at + 1)))
+  }
+}
+
 /** Lists a job's children. It loads all pages before sorting, so that a buried child is on top whatever its id. */
 function Children ({ job }: { job: Job }): VNode {
   const { hrefWith } = useAddress()
@@ -128,7 +142,7 @@ function Children ({ job }: { job: Job }): VNode {
           keyOf={child => child.id}
           columns={[
             { title: 'Job', width: 80, cell: ({ id }) => <a href={hrefWith({ job: id })}>{id}</a> },
-            { title: 'State', width: 100, cell: child => <JobState job={child} /> },
+            { title: 'State', width: 116, cell: child => <JobState job={child} /> },
             { title: 'Tube', width: 140, isMinor: true, cell: child => child.tube },
             {
               title: 'Result, progress or error',

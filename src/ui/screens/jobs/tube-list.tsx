@@ -38,6 +38,7 @@ export function TubeList (): VNode {
             columns={[
               {
                 title: 'Tube',
+                wraps: true,
                 value: tube => tube.name,
                 cell: tube =>
                   <>
@@ -49,8 +50,8 @@ export function TubeList (): VNode {
               numberColumn('Ready', tube => tube.ready, { width: 84 }),
               numberColumn('Reserved', tube => tube.reserved, { width: 92, isMinor: true }),
               numberColumn('Delayed', tube => tube.delayed, { width: 92, isMinor: true }),
-              hasFailed && { ...troubleColumn('Failed', 'failed'), width: 72, isMinor: true },
-              troubleColumn('Buried', 'buried'),
+              hasFailed && { ...troubleColumn('Child failed', 'failed'), width: 108, isMinor: true },
+              troubleColumn('Failed', 'buried'),
               numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 112, format: duration, isMinor: true }),
               numberColumn('Idle workers', tube => tube.waiting, { isMinor: true }),
               numberColumn('Put', tube => tube.inRate, { width: 84, format: rate, isMinor: true }),
@@ -72,19 +73,19 @@ function troubleColumn (title: string, state: Job['state']): Column<Tube> {
   })
 }
 
-/** Shows the number of jobs in each state. Blocked, Failed and Done are shown only if their count is above 0. */
+/** Shows the number of jobs in each state. The last three are shown only if their count is above 0. */
 export function JobCounts ({ countOf }: { countOf: (state: Job['state']) => Known }): VNode {
   const ifAny = (state: Job['state'], label: string, note: string, tone?: 'bad'): VNode | false =>
     Boolean(countOf(state)) && <Stat label={label} note={note} tone={tone}>{count(countOf(state))}</Stat>
   return <Stats>
     <Stat label='Ready' note='wait for a worker'>{count(countOf('ready'))}</Stat>
     <Stat label='Reserved' note='are being worked on'>{count(countOf('reserved'))}</Stat>
-    <Stat label='Delayed' note='are not due yet'>{count(countOf('delayed'))}</Stat>
-    <Stat label='Buried' note='wait for a kick' tone={Boolean(countOf('buried')) && 'bad'}>
+    <Stat label='Delayed' note='wait for their time or a retry'>{count(countOf('delayed'))}</Stat>
+    <Stat label='Failed' note='are buried until kicked' tone={Boolean(countOf('buried')) && 'bad'}>
       {count(countOf('buried'))}
     </Stat>
     {ifAny('blocked', 'Blocked', 'wait for other jobs')}
-    {ifAny('failed', 'Failed', 'have a buried child', 'bad')}
+    {ifAny('failed', 'Child failed', 'wait for a buried child', 'bad')}
     {ifAny('done', 'Done', 'keep their results')}
   </Stats>
 }

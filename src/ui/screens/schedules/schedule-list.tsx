@@ -9,7 +9,8 @@ import { Filter, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { useList, usePolled } from '../../state/polling.ts'
-import { bytes, count, duration, unknown } from '../../text/format.ts'
+import { bytes, count, duration } from '../../text/format.ts'
+import { LastRun, RunState } from './last-run.tsx'
 import { ControlSchedule, DeleteSchedule, SetSchedule, type Target } from './schedule-actions.tsx'
 import { Content, type OfJobs, type OfMessages } from './schedule-content.tsx'
 import { missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
@@ -65,19 +66,22 @@ export function Schedules ({ of }: { of?: Target }): VNode {
           columns={[
             {
               title: 'Schedule',
+              wraps: true,
               value: row => row.name,
               cell: row => <a href={hrefWith({ schedule: keyOf(row) })}>{row.name}</a>
             },
             of === undefined && {
               title: 'Sends to',
+              wraps: true,
               isMinor: true,
               value: row => row.topic ?? row.tube,
               cell: row => <TargetLink schedule={row} />
             },
-            { title: 'Timing', width: 240, isMinor: true, cell: timingText },
+            { title: 'Timing', wraps: true, isMinor: true, cell: timingText },
             {
               title: 'Next run',
-              width: 216,
+              width: 132,
+              wraps: true,
               value: row => row.nextRuns[0]?.atMs,
               cell: row =>
                 row.suspension !== null
@@ -90,12 +94,15 @@ export function Schedules ({ of }: { of?: Target }): VNode {
             },
             {
               title: 'Last run',
-              width: 210,
-              isMinor: true,
+              width: 140,
+              wraps: true,
               value: row => row.lastRun?.atMs,
-              cell: row => row.lastRun?.localTime ?? unknown
+              cell: ({ lastRun }) =>
+                <>
+                  {lastRun && <RunState run={lastRun} />} <Time ms={lastRun?.atMs} />
+                </>
             },
-            numberColumn('Dropped', row => row.droppedTicks, { width: 84, isMinor: true })
+            numberColumn('Dropped', row => row.droppedTicks, { width: 100, isMinor: true })
           ]} />}
     </Loaded>
     {opened && <Drawer schedule={opened} isLate={lateMs(opened) >= lateMsMin} />}
@@ -111,7 +118,7 @@ function TargetLink ({ schedule: { topic, tube } }: { schedule: Schedule }): VNo
 
 function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }): VNode {
   const { change } = useAddress()
-  const { name, topic, partition, tube, lastRun, isPaused, owner, suspension } = schedule
+  const { name, topic, partition, tube, isPaused, owner, suspension } = schedule
   const stored = usePolled<OfMessages | OfJobs>(
     topic === null
       ? api('GET /tubes/:tube/schedules/:name', { tube: tube!, name })
@@ -141,11 +148,7 @@ function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }):
         }} />
       <div class='part'>
         <h3>Last run</h3>
-        {lastRun === null ? <p class='muted'>It has not run yet.</p> : <p>
-          {lastRun.localTime}, <Time ms={lastRun.atMs} />: {topic === null
-            ? <a href={`${link('jobs', tube!)}?job=${lastRun.jobId}`}>job {lastRun.jobId}</a>
-            : <a href={`${link('topics', topic)}?message=${partition}-${lastRun.offset}`}>offset {lastRun.offset}</a>}
-        </p>}
+        <LastRun schedule={schedule} />
       </div>
       <div class='part'>
         <h3>{isPaused ? 'Next runs if it is resumed' : 'Next runs'}</h3>

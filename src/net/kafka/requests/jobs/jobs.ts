@@ -210,6 +210,7 @@ export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context)
     state: wanted,
     limit: Math.max(1, limit),
     withBody,
+    withOwnId: withBody,
     ownId: ownId === '' ? undefined : ownId,
     search: search ?? undefined,
     caller: callerOf(exchange, context)
