@@ -115,6 +115,9 @@ export const healthLevel = 15
  */
 export const rebalanceLevel = 15
 
+/** From this feature level on, topics can have `ringmq.delay.key.partitions`, which earlier versions do not report. */
+export const keyPartitionsLevel = 15
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 

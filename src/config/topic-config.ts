@@ -114,6 +114,14 @@ export const topicSettings: readonly TopicSetting[] = [
     doc: 'Longest delay of a message in milliseconds. The default is 40 days, the maximum ten years.'
   },
   {
+    name: 'ringmq.delay.key.partitions',
+    type: 'int',
+    min: 0,
+    fallback: '0',
+    doc: 'Number of partitions over which the SDK spreads the idempotency keys of delayed messages; 0 means all. ' +
+      'Adding partitions while such messages wait sets it to the old number.'
+  },
+  {
     name: 'ringmq.pending.max',
     type: 'int',
     min: 1,

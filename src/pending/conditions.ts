@@ -138,6 +138,17 @@ export function carriedSignalOf ({ optional }: Rows, row: number): Signal | unde
   return action === SignalAction.none ? undefined : { action, target: optional.text(row, 'target') }
 }
 
+const delayedStates: readonly number[] = [RowState.waiting, RowState.held, RowState.signal, RowState.open]
+
+/** Whether any delayed message has an idempotency key, or will cancel or release one. It may scan all rows. */
+export function dependsOnKeys (rows: Rows): boolean {
+  for (let row = 0; row < rows.end; row++) {
+    if (!delayedStates.includes(rows.state(row))) continue
+    if (rows.rare(row).idempotencyKey !== '' || carriedSignalOf(rows, row) !== undefined) return true
+  }
+  return false
+}
+
 /** Reads a stored request to cancel, release or replace a message: the action, and its target's idempotency key. */
 export function signalOf (rows: Rows, row: number): Signal {
   const { idempotencyKey } = rows.rare(row)

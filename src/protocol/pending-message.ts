@@ -65,7 +65,7 @@ export const batchesStored = {
   timeoutMs: int32(),
   topics: array({
     ...topicName,
-    partitions: array({ index: int32(), records: byteString().nullable() })
+    partitions: array({ index: int32(), records: byteString().nullable(), keyPartitions: int32().or(0).tagged(0) })
   })
 }
 

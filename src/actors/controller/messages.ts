@@ -145,6 +145,8 @@ export interface PartitionsRequest {
   readonly count: number
   /** The replicas of each new partition, preferred leader first. If null, the controller chooses. */
   readonly assignments: ReadonlyArray<readonly NodeId[]> | null
+  /** Whether delayed messages with idempotency keys may be waiting, so that such keys must keep their partitions. */
+  readonly pinsKeys?: boolean
 }
 
 /** The reply is {@link PartitionsCreated}, sent once every new partition has a leader, or after `timeoutMs`. */

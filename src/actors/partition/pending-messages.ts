@@ -84,6 +84,17 @@ export interface PendingListed extends Reply, PendingTotals {
   readonly messages: readonly PendingMessage[]
 }
 
+/** Asks whether any delayed message has or names an idempotency key. The reply is {@link PendingKeysFound}. */
+export interface FindPendingKeys extends Request {
+  readonly kind: 'find-pending-keys'
+}
+
+export interface PendingKeysFound extends Reply {
+  readonly kind: 'pending-keys-found'
+  readonly errorCode: number
+  readonly hasKeys: boolean
+}
+
 /** Lists the messages that await their producer's commit or rollback, by offset. The reply is {@link HalfListed}. */
 export interface HalfList extends Request {
   readonly kind: 'half-list'
@@ -128,4 +139,4 @@ export interface HalfPollEnd extends Message {
   readonly correlation: number
 }
 
-export type PendingRequest = PendingCommand | PendingList | HalfList
+export type PendingRequest = PendingCommand | PendingList | FindPendingKeys | HalfList

@@ -1,12 +1,19 @@
-/** The schemas of the messages with which a broker reads the offsets of a partition that another broker leads. */
+/** The schemas of the messages with which a broker asks about a partition that another broker leads. */
 import { type Guard, integerOf, isBoolean, optional } from '../../base/encoding/guards.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 import { remoteKind } from '../../replica/remote-kind.ts'
-import { type ListedOffset, type ListOffset, offsetQuery } from './messages.ts'
+import {
+  type FindPendingKeys,
+  type ListedOffset,
+  type ListOffset,
+  offsetQuery,
+  type PendingKeysFound
+} from './messages.ts'
 
 const isNull: Guard<null> = value => value === null
+const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 
-export const remoteOffsetKinds: RemoteKinds = new Map([
+export const remotePartitionKinds: RemoteKinds = new Map([
   // Only `earliest` and `latest` are allowed: a search by time needs the requester to read this broker's files.
   [
     'list-offset',
@@ -22,10 +29,12 @@ export const remoteOffsetKinds: RemoteKinds = new Map([
   [
     'listed-offset',
     remoteKind<ListedOffset>({
-      errorCode: integerOf(-1, 2 ** 15 - 1),
+      errorCode: isErrorCode,
       offset: integerOf(-1),
       leaderEpoch: integerOf(-1),
       plan: isNull
     })
-  ]
+  ],
+  ['find-pending-keys', remoteKind<FindPendingKeys>({}, 'pending-keys-found')],
+  ['pending-keys-found', remoteKind<PendingKeysFound>({ errorCode: isErrorCode, hasKeys: isBoolean })]
 ])

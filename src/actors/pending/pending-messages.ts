@@ -166,6 +166,7 @@ export class PendingMessages extends Pending {
     switch (message.kind) {
       case 'pending-command':
       case 'pending-list':
+      case 'find-pending-keys':
       case 'half-list':
       case 'half-poll':
         this.#handle(message, out)

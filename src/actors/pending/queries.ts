@@ -12,10 +12,12 @@
  */
 import {
   rejection,
+  type FindPendingKeys,
   type HalfList,
   type HalfListed,
   type PendingReply,
   type PendingCommand,
+  type PendingKeysFound,
   type PendingList,
   type PendingListed,
   type PendingMessage,
@@ -24,7 +26,7 @@ import {
 } from '../partition/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
-import { afterReleaseMsOf } from '../../pending/conditions.ts'
+import { afterReleaseMsOf, dependsOnKeys } from '../../pending/conditions.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { firstDue, firstHalves } from '../../pending/listing.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
@@ -134,6 +136,7 @@ export class Queries {
       left -= request.kind === 'pending-command' ? request.messages.length : store.rows.end
       if (request.kind === 'pending-list') this.#list(request, store, totals(), out)
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
+      else if (request.kind === 'find-pending-keys') this.#findKeys(request, store, out)
       else this.#begin(request, store, out)
     }
     // A leadership transfer blocks appends. Keep the changes queued, because the transfer may fail.
@@ -269,6 +272,11 @@ export class Queries {
       ...totals,
       messages
     })
+  }
+
+  #findKeys ({ replyTo, correlation }: FindPendingKeys, { rows }: PendingStore, out: Outbox): void {
+    const hasKeys = dependsOnKeys(rows)
+    out.tell<PendingKeysFound>(replyTo, { kind: 'pending-keys-found', correlation, errorCode: ErrorCode.NONE, hasKeys })
   }
 
   #listHalves ({ replyTo, correlation, ...wanted }: HalfList, store: PendingStore, out: Outbox): void {

@@ -1,7 +1,7 @@
 /** All kinds of messages that a broker may send to the partitions of another broker. */
 import { remoteGroupKinds } from '../../actors/groups/share/remote-kinds.ts'
 import { remoteJobKinds } from '../../actors/jobs/remote-kinds.ts'
-import { remoteOffsetKinds } from '../../actors/partition/remote-kinds.ts'
+import { remotePartitionKinds } from '../../actors/partition/remote-kinds.ts'
 import { remoteShareKinds } from '../../actors/share/remote-kinds.ts'
 import { remoteTransactionKinds } from '../../actors/transactions/remote-kinds.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
@@ -9,7 +9,7 @@ import type { RemoteKinds } from '../../replica/link-messages.ts'
 export const remoteKinds: RemoteKinds = new Map([
   ...remoteGroupKinds,
   ...remoteJobKinds,
-  ...remoteOffsetKinds,
+  ...remotePartitionKinds,
   ...remoteShareKinds,
   ...remoteTransactionKinds
 ])

@@ -7,6 +7,7 @@
  *
  * A client that sets RingMQ's own field `comparesBrokers` gets `isInDoubt` from a broker that is unfit, fenced or
  * behind in the metadata, and should then ask another. Such a broker closes the connections of other clients instead.
+ * That client also gets a topic's `ringmq.delay.key.partitions` as `keyPartitions`, if it is below the partition count.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, string, uuid, zeroUuid } from '../schema.ts'
@@ -50,7 +51,8 @@ export const metadata = defineApi({
         isrNodes: array(int32()),
         offlineReplicas: array(int32()).since(5).or([])
       }),
-      topicAuthorizedOperations: int32().since(8).or(-0x80000000)
+      topicAuthorizedOperations: int32().since(8).or(-0x80000000),
+      keyPartitions: int32().since(9).or(0).tagged(10000)
     }),
     clusterAuthorizedOperations: int32().since(8).until(10).or(-0x80000000),
     errorCode: int16().since(13).or(0),

@@ -1,8 +1,9 @@
 /** Applies requested changes to a topic's settings, and validates the result. */
+import { keyPartitionsSetting } from '../../../domain/key-partitions.ts'
 import { pendingProblem } from '../../../domain/pending-level.ts'
 import { listElements, type ReadValue } from '../../../config/setting-value.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
-import { compactionLevel, dedupLevel } from '../../../base/versions.ts'
+import { compactionLevel, dedupLevel, keyPartitionsLevel } from '../../../base/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 
 type Config = Readonly<Record<string, string>>
@@ -43,6 +44,9 @@ export function configProblem (config: Config, { replicas, featureLevel }: Confi
     newValueProblem(config, featureLevel) ??
     (hasCleanupPolicy(config, 'compact') ? compactionProblem(config, featureLevel) : undefined) ??
     (config['ringmq.delay'] === 'true' ? pendingProblem(featureLevel) : undefined) ??
+    (keyPartitionsSetting in config
+      ? levelProblem(keyPartitionsSetting, keyPartitionsLevel, featureLevel)
+      : undefined) ??
     (isDeduplicated(config) ? levelProblem('ringmq.dedup', dedupLevel, featureLevel) : undefined)
 }
 
@@ -96,7 +100,8 @@ function changedConfig (
   before: Config,
   { replace, changes }: Pick<ConfigRequest, 'replace' | 'changes'>
 ): DecidedConfig {
-  const config = new Map(replace ? [] : Object.entries(before))
+  // A tool that replaces all settings does not know of the one that the cluster has set by itself.
+  const config = new Map(Object.entries(before).filter(([name]) => !replace || name === keyPartitionsSetting))
   const names = new Set<string>()
   for (const change of changes) {
     const { name, operation } = change

@@ -6,6 +6,7 @@ import { isThrottledReplicas } from '../../../config/replication-rates.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/ids.ts'
 import { internalTopic, isInternal } from '../../../domain/internal-topics.ts'
+import { keyPartitionsSetting, pinnedPartitions, pinWarning } from '../../../domain/key-partitions.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../config/topic-config.ts'
 import { rejectedTopic, zeroId } from '../replies.ts'
@@ -105,8 +106,17 @@ export function decideCreatePartitions (
       ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
       : createPartitions(topic, context, draft)
     if ('errorCode' in decided) return { name: topic.name, ...decided }
+    const before = context.state.topicByName(topic.name)!
+    let pinned = pinnedPartitions(before)
+    if (pinned === 0 && topic.pinsKeys === true) {
+      pinned = before.partitions.length
+      // The pin comes first, so that no broker reports the new partitions without it.
+      const config = { ...before.config, [keyPartitionsSetting]: String(pinned) }
+      records.push({ kind: 'topic-config-changed', id: before.id, config })
+    }
     records.push(decided)
-    return { name: topic.name, errorCode: ErrorCode.NONE, errorMessage: null }
+    const warning = pinned === 0 ? null : pinWarning(topic.name, pinned)
+    return { name: topic.name, errorCode: ErrorCode.NONE, errorMessage: warning }
   })
   return { records, results }
 }

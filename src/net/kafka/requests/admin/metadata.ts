@@ -7,6 +7,7 @@ import {
 } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { internalTopic, isInternal } from '../../../../domain/internal-topics.ts'
+import { pinnedPartitions } from '../../../../domain/key-partitions.ts'
 import { topicNameProblem } from '../../../../config/topic-config.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { describeTopicPartitions } from '../../../../protocol/apis/describe-topic-partitions.ts'
@@ -151,7 +152,8 @@ function describeTopic (
   const partitions = topic.partitions.map((partition, index) =>
     describePartition(exchange, partition, index, context, internal ? undefined : threads)
   )
-  return { errorCode: ErrorCode.NONE, name, topicId: id, isInternal: internal, partitions }
+  const keyPartitions = exchange.session.comparesBrokers ? pinnedPartitions(topic) : 0
+  return { errorCode: ErrorCode.NONE, name, topicId: id, isInternal: internal, partitions, keyPartitions }
 }
 
 function describePartition (

@@ -2,6 +2,7 @@
 import type {
   NamedResult,
   PartitionsCreated,
+  PartitionsRequest,
   TopicRequest,
   TopicResult,
   TopicsCreated,
@@ -19,6 +20,8 @@ import type { RequestContext } from '../../request-context.ts'
 import { askController, clientTimeoutMs, controllerDeadlineMs } from '../ask-controller.ts'
 import { topicDescriber } from './configs.ts'
 import { repeated } from '../distinct.ts'
+import { withPins } from '../pending/waiting-keys.ts'
+import { continueLater } from '../respond-later.ts'
 import { chargeMutations, rejectOverQuota } from './mutation-quota.ts'
 import { topicDefaults, withDefaults } from './topic-defaults.ts'
 
@@ -179,17 +182,20 @@ export function handleCreatePartitions (
     results: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
   })
   if (rejectOverQuota(exchange, failed)) return true
-  askController(
-    exchange,
-    context,
-    { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs },
-    controllerDeadlineMs(timeoutMs),
-    failed,
-    ({ results }: PartitionsCreated): Response => {
-      if (!request.validateOnly) chargeMutations(exchange, results, ({ name }) => added.get(name)!)
-      return { results: [...rejected, ...results] }
-    }
-  )
+  const create = (topics: readonly PartitionsRequest[]): void =>
+    askController(
+      exchange,
+      context,
+      { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs },
+      controllerDeadlineMs(timeoutMs),
+      failed,
+      ({ results }: PartitionsCreated): Response => {
+        if (!request.validateOnly) chargeMutations(exchange, results, ({ name }) => added.get(name)!)
+        return { results: [...rejected, ...results] }
+      }
+    )
+  if (request.validateOnly) create(topics)
+  else continueLater(exchange, withPins(context.gateway, topics).then(create))
   return true
 }
 

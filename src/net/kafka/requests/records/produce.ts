@@ -3,6 +3,7 @@ import { noActor, type TopicImage } from '../../../../actors/controller/messages
 import type { Append, Appended } from '../../../../actors/partition/messages.ts'
 import { AppendProblem, appendErrorCode, appendProblemText } from '../../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
+import { isHashedOtherwise } from '../../../../domain/key-partitions.ts'
 import { pendingLevel } from '../../../../domain/pending-level.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
@@ -180,7 +181,8 @@ class ProduceRequest implements Requester {
     for (const topic of this.#request.topics) {
       const image = this.#context.metadata.find(topic.name, topic.topicId)
       const compression = isOwn ? undefined : compressionOf(image)
-      for (const { index, records } of topic.partitions) {
+      for (const partition of topic.partitions) {
+        const { index, records } = partition
         const result = results[++part]!
         const target = openPartition(image, index)
         if (target === undefined || target.actor === noActor) {
@@ -193,6 +195,9 @@ class ProduceRequest implements Requester {
           this.#context.gateway.release(target.actor, records.length)
           result.errorCode = rejection === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : rejection
           if (problem !== AppendProblem.none) describeProblem(problem, none, result)
+        } else if (delays && isHashedOtherwise(image!, (partition as { keyPartitions?: number }).keyPartitions)) {
+          this.#context.gateway.release(target.actor, records.length)
+          result.errorCode = ErrorCode.INVALID_PARTITIONS
         } else {
           this.#open++
           const finished = image!.slotRelease?.finished ?? 0

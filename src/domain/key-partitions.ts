@@ -1,0 +1,26 @@
+/**
+ * The idempotency key of a delayed message selects its partition, so adding partitions would hide waiting messages from
+ * later cancels, releases and replacements. A topic setting therefore pins the number of partitions over which such
+ * keys are hashed. docs/internals/pending.md lists the sequences of events.
+ */
+export const keyPartitionsSetting = 'ringmq.delay.key.partitions'
+
+interface Topic {
+  readonly config: Readonly<Record<string, string>>
+  readonly partitions: readonly unknown[]
+}
+
+/** Returns the pinned number of partitions, or 0 if keys are hashed over all of them. */
+export function pinnedPartitions ({ config, partitions }: Topic): number {
+  const count = Number(config[keyPartitionsSetting] ?? 0)
+  return count < partitions.length ? count : 0
+}
+
+/** Whether a producer has hashed keys over another number of partitions than the topic's. 0 means that it did not say. */
+export const isHashedOtherwise = (topic: Topic, keyPartitions = 0): boolean =>
+  keyPartitions !== 0 && keyPartitions !== (pinnedPartitions(topic) || topic.partitions.length)
+
+export const pinWarning = (topic: string, count: number): string =>
+  `delayed messages with idempotency keys may be waiting in topic ${topic}, so ${keyPartitionsSetting}=${count} ` +
+  "keeps all such keys in their old partitions. Kafka's clients and SDKs before 0.4.0 ignore this setting. " +
+  `Once no such message waits, remove it: ringmq topic alter ${topic} --set ${keyPartitionsSetting}=`

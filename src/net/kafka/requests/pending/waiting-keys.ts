@@ -1,0 +1,53 @@
+/** Before a topic gets more partitions, asks its leaders whether delayed messages with idempotency keys are waiting. */
+import type { PartitionsRequest } from '../../../../actors/controller/messages.ts'
+import type { PendingKeysFound } from '../../../../actors/partition/messages.ts'
+import { keyPartitionsLevel } from '../../../../base/versions.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { isInternal } from '../../../../domain/internal-topics.ts'
+import { pinnedPartitions } from '../../../../domain/key-partitions.ts'
+import type { Gateway } from '../../../gateway/gateway.ts'
+import { addressTo, leaderOf } from '../../../gateway/partition-leaders.ts'
+
+/** The longest wait for all leaders. It outlasts an ordinary election. */
+const waitMsMax = 3000
+const retryMs = 100
+/** The most partitions that are asked at once. */
+const inFlightMax = 250
+
+/** Sets `pinsKeys` for each topic, unless all its leaders say in time that no such message waits. */
+export async function withPins (gateway: Gateway, topics: readonly PartitionsRequest[]): Promise<PartitionsRequest[]> {
+  const deadline = gateway.now + waitMsMax
+  const checked: PartitionsRequest[] = []
+  for (const topic of topics) {
+    checked.push(await needsPin(gateway, topic, deadline) ? { ...topic, pinsKeys: true } : topic)
+  }
+  return checked
+}
+
+async function needsPin (gateway: Gateway, { name, count }: PartitionsRequest, deadline: number): Promise<boolean> {
+  const { metadata } = gateway
+  const topic = metadata.byName(name)
+  if (metadata.cluster.featureLevel < keyPartitionsLevel || topic === undefined || isInternal(topic)) return false
+  if (count <= topic.partitions.length || pinnedPartitions(topic) > 0) return false
+  for (const left = [...topic.partitions.keys()]; left.length > 0;) {
+    const asked = left.splice(0, inFlightMax).map(index => mayHaveKeys(gateway, name, index, deadline))
+    if ((await Promise.all(asked)).includes(true)) return true
+  }
+  return false
+}
+
+async function mayHaveKeys (gateway: Gateway, topic: string, index: number, deadline: number): Promise<boolean> {
+  const { metadata, links } = gateway
+  for (let leftMs = deadline - gateway.now; leftMs > 0; leftMs = deadline - gateway.now) {
+    const leader = leaderOf(metadata, metadata.byName(topic), index)
+    if (leader !== undefined) {
+      const waitMs = Math.ceil(leftMs)
+      const { target, request } = addressTo(leader, links, { kind: 'find-pending-keys' }, waitMs)
+      // An `undeliverable` reply has no error code.
+      const { errorCode, hasKeys } = await gateway.callAsync(target, request, waitMs) as Partial<PendingKeysFound>
+      if (errorCode === ErrorCode.NONE) return hasKeys!
+    }
+    await new Promise<void>(resolve => gateway.onTimer(retryMs, { timeUp: resolve }))
+  }
+  return true
+}
