@@ -18,7 +18,7 @@ import type { OpenClient } from './open-client.ts'
 import { OrderedProducer, type OrderedProducerOptions, orderedOptions } from './ordered/ordered-producer.ts'
 import type { OrderedWriter } from './ordered/ordered-writer.ts'
 import { Producer } from './producer/producer.ts'
-import { type ProducerOptions, producerSettings } from './producer/producer-options.ts'
+import { type ProducerOptions, producerSettings, settingsText } from './producer/producer-options.ts'
 import { Reader, type ReaderOptions } from './reader/reader.ts'
 import { DeadLetters, type DeadLettersOptions } from './retries/dead-letters.ts'
 import { RetryingConsumer, type RetryingConsumerOptions } from './retries/retrying-consumer.ts'
@@ -125,7 +125,7 @@ export class RingMQ {
    */
   producer<Key = Bytes, Value = Bytes> (options?: ProducerOptions<Key, Value>): Producer<Key, Value> {
     const settings = producerSettings(options)
-    const text = JSON.stringify(settings)
+    const text = settingsText(settings)
     const name = settings.transactionalId ?? text
     const known = this.#producers.get(name)
     if (known !== undefined) {
@@ -154,7 +154,7 @@ export class RingMQ {
     options?: OrderedProducerOptions<Key, Value>
   ): OrderedProducer<Key, Value> {
     const settings = producerSettings(orderedOptions(options))
-    const name = JSON.stringify(settings)
+    const name = settingsText(settings)
     const load = async (): Promise<OrderedWriter> => (await this.#open()).produceOrdered(settings)
     const producer = this.#orderedProducers.get(name) ??
       remember(this.#orderedProducers, name, new OrderedProducer(new LazyParts(load)))

@@ -3,7 +3,7 @@ import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { addPartitions, checkDeletable, deleteBelow } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printJson, printResult } from '../terminal/output.ts'
+import { printJson, printNote, printResult } from '../terminal/output.ts'
 import { chosenPartitions, offsetsFrom, parsePlace, type Place } from '../messages/positions.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -22,8 +22,9 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
     throw new CliError('no number given; use --partitions N, where N is the new total', exitCode.usage)
   }
   const { partitions } = config
-  await addPartitions(cluster, topic, partitions)
+  const warning = await addPartitions(cluster, topic, partitions)
   printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
+  if (warning !== undefined) printNote(`warning: ${warning}`)
 }
 
 /** A --before offset this large is probably a Unix timestamp. It is rejected unless some partition reaches that far. */

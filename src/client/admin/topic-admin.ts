@@ -22,15 +22,19 @@ export async function checkDeletable (cluster: Cluster, topic: string): Promise<
   }
 }
 
-/** @param total  the new number of partitions, including the existing ones */
-export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
-  await retrying(cluster.timeoutMs, async () => {
+/**
+ * @param total  the new number of partitions, including the existing ones
+ * @returns the broker's warning, if it has one
+ */
+export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<string | undefined> {
+  return await retrying(cluster.timeoutMs, async () => {
     const { results } = await cluster.requestSlow(createPartitions, 3, {
       topics: [{ name: topic, count: total, assignments: null }],
       timeoutMs: cluster.timeoutMs,
       validateOnly: false
     })
     for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage, 'Alter')
+    return results[0]?.errorMessage || undefined
   }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
 }
 

@@ -49,6 +49,8 @@ export interface TopicInfo {
   readonly id: string
   readonly internal: boolean
   readonly partitions: readonly PartitionInfo[]
+  /** Set if the idempotency keys of delayed messages are hashed over only this many partitions. */
+  readonly keyPartitions?: number | undefined
 }
 /** A broker and the address at which clients reach it. */
 export interface BrokerInfo extends HostPort {
@@ -579,6 +581,7 @@ function topicInfo (topic: Metadata['topics'][number], user: string | undefined)
     name: topic.name ?? '',
     id: dashed(topic.topicId),
     internal: topic.isInternal,
+    ...topic.keyPartitions > 0 && { keyPartitions: topic.keyPartitions },
     partitions: partitions.sort((a, b) => a.index - b.index)
   }
 }

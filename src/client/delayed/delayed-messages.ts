@@ -20,7 +20,7 @@ import { contentOf, type RowContent } from './delayed-content.ts'
 import { type DelayedMessage, type OwnName, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
-import { keyPartition } from '../../base/encoding/murmur2.ts'
+import { keyPartitionsOf, partitionOfKey } from './key-routes.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 const apis = {
@@ -71,29 +71,48 @@ export class DelayedMessages {
     try {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(action, name)
       if (topic === undefined) return unknown(name, undefined)
-      const partition = 'ownId' in name
-        ? keyPartition(Buffer.from(name.partitionBy ?? name.ownId), topic.partitions.length)
-        : name.partition
-      if (partition >= topic.partitions.length) return unknown(name, topic)
-      const target = 'ownId' in name
-        ? { offset: -1, ownId: name.ownId, dueMs }
-        : { offset: name.offset, ownId: null, dueMs }
-      const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
-      const { batch, response } = this.#filling(action, topic, partition)
-      const index = batch.push(target) - 1
-      let row = (await response)[index]
-      if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
-      // This error means that other messages filled the response and left no room for this content, so ask again.
-      while (row?.contentError === ErrorCode.THROTTLING_QUOTA_EXCEEDED && hasTimeToRetry(deadlineMs)) {
-        row = await this.#retry(action, topic, partition, target)
-      }
-      if (row === undefined) return unknown(name, undefined)
-      checkRow(row)
-      const message = describe(topic, partition, row)
-      return action === 'read' && message.due !== null ? { ...message, ...contentOf(row) } : message
+      const message = await this.#requestIn(topic, action, name, dueMs)
+      if (message.state !== 'unknown' || !('ownId' in name) || !await this.#hasMovedKeys(topic)) return message
+      return await this.#requestIn((await this.#findTopic(action, name))!, action, name, dueMs)
     } finally {
       this.#admission.leave(0)
     }
+  }
+
+  /** Whether keys select other partitions now than they do by this cached metadata. */
+  async #hasMovedKeys (cached: KnownTopic): Promise<boolean> {
+    const { cluster } = this.#router
+    const [topic] = await retrying(
+      cluster.timeoutMs,
+      async inTime => await inTime(cluster.existingTopics([cached.name]))
+    )
+    return topic !== undefined && keyPartitionsOf(topic) !== keyPartitionsOf(cached)
+  }
+
+  async #requestIn (
+    topic: KnownTopic,
+    action: Action,
+    name: MessagePlace | OwnName,
+    dueMs: number
+  ): Promise<DelayedMessage> {
+    const partition = 'ownId' in name ? partitionOfKey(topic, name.partitionBy ?? name.ownId) : name.partition
+    if (partition >= topic.partitions.length) return unknown(name, topic)
+    const target = 'ownId' in name
+      ? { offset: -1, ownId: name.ownId, dueMs }
+      : { offset: name.offset, ownId: null, dueMs }
+    const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
+    const { batch, response } = this.#filling(action, topic, partition)
+    const index = batch.push(target) - 1
+    let row = (await response)[index]
+    if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
+    // This error means that other messages filled the response and left no room for this content, so ask again.
+    while (row?.contentError === ErrorCode.THROTTLING_QUOTA_EXCEEDED && hasTimeToRetry(deadlineMs)) {
+      row = await this.#retry(action, topic, partition, target)
+    }
+    if (row === undefined) return unknown(name, undefined)
+    checkRow(row)
+    const message = describe(topic, partition, row)
+    return action === 'read' && message.due !== null ? { ...message, ...contentOf(row) } : message
   }
 
   /** Retries the action for a single message that failed with a retriable error. */

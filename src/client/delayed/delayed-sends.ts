@@ -6,14 +6,14 @@ import { DelayedWriter } from './delayed-writer.ts'
 import { parseMessageId } from './message-id.ts'
 import type { MarkBatch } from '../producer/batch-builder.ts'
 import { delivery, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
-import type { Partitioner } from '../producer/producer-options.ts'
+import type { AnyPartitioner } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
 export class DelayedSends {
   readonly #writer: DelayedWriter
   readonly #inFlight = new Set<Promise<unknown>>()
 
-  constructor (router: TopicRouter, admission: Admission, partitioner: Partitioner, mark?: MarkBatch) {
+  constructor (router: TopicRouter, admission: Admission, partitioner: AnyPartitioner, mark?: MarkBatch) {
     this.#writer = new DelayedWriter(router, admission, delayedProduce, partitioner, mark)
   }
 

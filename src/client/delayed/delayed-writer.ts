@@ -4,38 +4,48 @@
  */
 import { bytesOrNull } from '../../base/buffers.ts'
 import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../../protocol/apis/half-prepare.ts'
 import { Codec } from '../../record/compression.ts'
 import type { Admission } from '../admission.ts'
 import type { RawMessage } from '../arguments.ts'
-import { BatchBuilder, type MarkBatch } from '../producer/batch-builder.ts'
-import { type BrokerError, topicError } from '../errors/broker-error.ts'
+import { BatchBuilder, type BuiltRecord, type MarkBatch } from '../producer/batch-builder.ts'
+import { BrokerError, topicError } from '../errors/broker-error.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
-import { brokerTimeoutMs, inTimeFor, type Outage } from '../deadlines.ts'
+import { brokerTimeoutMs, hasTimeToRetry, inTimeFor, type Outage } from '../deadlines.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { addConditions, type Delay, partitionKeyOf } from './delay-conditions.ts'
+import { KeyRoute, partitionOfKey } from './key-routes.ts'
 import { messageIdPrefix } from './message-id.ts'
 import { delivery, namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
 import { mayBeStored, unconfirmed } from '../producer/open-batch.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { PartitionChoice } from '../producer/partitioner.ts'
-import type { Partitioner } from '../producer/producer-options.ts'
+import type { AnyPartitioner } from '../producer/producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
 import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
-import { SharedRequests } from '../producer/shared-requests.ts'
+import { type ReadyBatch, SharedRequests } from '../producer/shared-requests.ts'
 import type { PartitionResponse } from '../cluster/partition-request.ts'
 import { copyMessage } from '../producer/copy-message.ts'
 
 interface Batch {
   readonly builder: BatchBuilder
+  readonly partition: number
   ownIds: number
+  /** The decoded messages, if the batch was refused because their keys select other partitions now. */
+  refused?: readonly BuiltRecord[]
   /** The OUTCOME_UNKNOWN error, if the batch has failed after an attempt that may have stored it. */
   unconfirmed?: Error
+}
+/** A message in a batch. */
+interface Placed {
+  readonly queued: QueuedBatch<Batch, Stored>
+  readonly index: number
 }
 interface Sent {
   readonly idPrefix: string
@@ -70,15 +80,17 @@ export class DelayedWriter {
   readonly #headers = new HeaderBlock()
   /** The producer id. It is reset to undefined when the client no longer knows which sequence numbers are used. */
   #producer: Promise<ProducerIdentity> | undefined
-  readonly #partitioner: Partitioner
+  readonly #partitioner: AnyPartitioner
   readonly #choice: PartitionChoice
   readonly #mark: MarkBatch | undefined
+  readonly #routes = new Map<string, KeyRoute>()
+  #count = 0
 
   constructor (
     router: TopicRouter,
     admission: Admission,
     api: typeof delayedProduce | typeof halfPrepare,
-    partitioner: Partitioner = 'key',
+    partitioner: AnyPartitioner = 'key',
     mark?: MarkBatch
   ) {
     this.#mark = mark
@@ -111,7 +123,9 @@ export class DelayedWriter {
   async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
-    let queued: QueuedBatch<Batch, Stored> | undefined
+    const ordinal = this.#count++
+    let route: KeyRoute | undefined
+    let placed: Placed | undefined
     try {
       // An idempotency key overrides the requested partition, because duplicate checks, lookups, cancels and releases
       // search only the partition that the key hashes to.
@@ -123,56 +137,110 @@ export class DelayedWriter {
         topic = await this.#router.findFor('Write', message.topic, true)
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
-      const { batch, response } = queued = this.#add(topic, named, message, delay)
-      const index = batch.builder.count - 1
-      const { idPrefix, baseOffset, results } = await response
-      const result = results?.[index] ?? index
+      route = this.#routes.get(topic.name) ?? this.#openRoute(topic)
+      placed = route.enter(topic)
+        ? this.#add(topic, message, delay)
+        : await this.#addLater(route, ordinal, copyMessage(message), delay)
+      let stored: Stored | undefined
+      for (let deadlineMs; stored === undefined;) {
+        try {
+          stored = await placed.queued.response
+        } catch (error) {
+          deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs
+          if (error !== route.refusal || !hasTimeToRetry(deadlineMs)) throw error
+          placed = await this.#addAgain(route, ordinal, placed, delay)
+        }
+      }
+      const result = stored.results?.[placed.index] ?? placed.index
       if (typeof result !== 'number') throw result
-      return { id: idPrefix + (baseOffset + result) }
+      return { id: stored.idPrefix + (stored.baseOffset + result) }
     } catch (error) {
       // If the message may have been stored despite the error, `send` reports OUTCOME_UNKNOWN. The other methods throw
       // the underlying error, because their callers expect its code.
-      throw delivery in message ? queued?.batch.unconfirmed ?? error : error
+      throw delivery in message ? placed?.queued.batch.unconfirmed ?? error : error
     } finally {
+      route?.leave()
       this.#admission.leave(bytes)
     }
   }
 
-  /** Appends a message to the open batch of its partition, and returns that batch. */
-  #add (topic: KnownTopic, named: number | undefined, message: RawMessage, delay: Delay): QueuedBatch<Batch, Stored> {
-    const { header, value: when, ownId } = delay
+  #openRoute (topic: KnownTopic): KeyRoute {
+    const route = new KeyRoute(this.#router, topic, () => this.#routes.delete(topic.name))
+    this.#routes.set(topic.name, route)
+    return route
+  }
+
+  /** This is a separate method because a closure in `putUntraced` would cost every call an allocation. */
+  #addLater (route: KeyRoute, ordinal: number, message: RawMessage, delay: Delay): Promise<Placed> {
+    return route.later(ordinal, topic => this.#add(topic, message, delay))
+  }
+
+  /** Moves a message out of a refused batch, which holds its only copy. */
+  #addAgain (route: KeyRoute, ordinal: number, { queued: { batch }, index }: Placed, delay: Delay): Promise<Placed> {
+    const { key, value, timestampMs, headers } = (batch.refused ??= batch.builder.records())[index]!
+    return route.later(ordinal, topic => {
+      this.#headers.fillFrom(headers)
+      return this.#append(topic, this.#keyPartition(topic, delay) ?? batch.partition, key, value, timestampMs, delay)
+    })
+  }
+
+  /** Returns the partition that the message's conditions select, whatever the producer's partitioner is. */
+  #keyPartition (topic: KnownTopic, delay: Delay): number | undefined {
+    const key = partitionKeyOf(delay)
+    if (key === undefined) return undefined
+    this.#routes.get(topic.name)!.hasKeys = true
+    return partitionOfKey(topic, key)
+  }
+
+  /** Appends a message to the open batch of its partition. */
+  #add (topic: KnownTopic, message: RawMessage, delay: Delay): Placed {
+    const { header, value: when } = delay
     const [key, value] = [bytesOrNull(message.key), bytesOrNull(message.value)]
+    const partition = this.#keyPartition(topic, delay) ?? this.#choice.chosenByProgram(topic, message) ??
+      this.#choice.choose(topic, key)
     const headers = this.#headers.fill(message)
     headers.add(header, String(when))
     addConditions(headers, delay)
     const bytes = (key?.length ?? 0) + (value?.length ?? 0) + headers.length
     if (bytes > topic.bytesMax) throw tooLargeFor(topic, bytes)
+    const timestampMs = namedTimestamp(message, this.#partitioner) ?? systemClock.wallMs()
+    return this.#append(topic, partition, key, value, timestampMs, delay)
+  }
 
-    const partitionKey = partitionKeyOf(delay)
-    const partition = named ?? this.#choice.choose(topic, partitionKey === undefined ? key : Buffer.from(partitionKey))
+  /** Appends a record with the headers that are in `#headers`. */
+  #append (
+    topic: KnownTopic,
+    partition: number,
+    key: Uint8Array | null,
+    value: Uint8Array | null,
+    timestampMs: number,
+    { ownId }: Delay
+  ): Placed {
     const accumulator = this.#accumulators.get(topic.name, partition) ??
       this.#accumulators.add(topic.name, partition, this.#open(topic.name, partition))
-    const nowMs = namedTimestamp(message, this.#partitioner) ?? systemClock.wallMs()
     let queued = accumulator.filling
     if (
       (ownId !== undefined && queued.batch.ownIds === ownIdsMax) ||
-      !queued.batch.builder.append(key, value, nowMs, headers)
+      !queued.batch.builder.append(key, value, timestampMs, this.#headers)
     ) {
       queued = accumulator.next()
-      queued.batch.builder.append(key, value, nowMs, headers)
+      queued.batch.builder.append(key, value, timestampMs, this.#headers)
     }
     if (ownId !== undefined) queued.batch.ownIds++
-    return queued
+    return { queued, index: queued.batch.builder.count - 1 }
   }
 
   #open (topic: string, partition: number): SerialAccumulator<Batch, Stored> {
     const begin = (): Batch => ({
       builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)),
+      partition,
       ownIds: 0
     })
     let sequence = new ProducerSequence()
     let topicId = ''
     const store = async (batch: Batch, builder: BatchBuilder, outage?: Outage, mayBegin = true): Promise<Sent> => {
+      const route = this.#routes.get(topic)!
+      if (route.refusal !== undefined) throw route.refusal
       const identityRequest = this.#producer ??= this.#router.cluster.producerIdentity(topic)
       let attempts = 0
       let refusals = 0
@@ -183,6 +251,8 @@ export class DelayedWriter {
         if (sequence.producer !== identity) sequence = new ProducerSequence(identity)
         let records = sequence.stamp(builder, Codec.none)
         const stored = await this.#router.requestLeader(topic, partition, true, async (connection, { id }) => {
+          // A batch that may be stored already must stay in its partition, where a duplicate is recognised.
+          const keyPartitions = route.hasKeys && attempts === refusals ? route.keyPartitions : 0
           attempts++
           // A recreated topic has seen no batch of this producer, so the sequence restarts at 0.
           if (id !== topicId && sequence.next > 0) {
@@ -191,15 +261,26 @@ export class DelayedWriter {
           }
           topicId = id
           this.#mark?.(topic, records)
-          return await this.#store(connection, topic, id, partition, records, attempts === 1 ? builder.targetBytes : 0)
-            .catch(error => {
-              if (!mayBeStored(error)) refusals++
-              throw error
-            })
+          const sharedBytesMax = attempts === 1 ? builder.targetBytes : 0
+          const ready = {
+            topic,
+            topicId: id.replaceAll('-', ''),
+            index: partition,
+            records,
+            sharedBytesMax,
+            keyPartitions
+          }
+          return await this.#store(connection, ready).catch(error => {
+            if (!mayBeStored(error)) refusals++
+            throw error
+          })
         }, outage)
         if (stored.rejection === undefined) sequence.advance(builder.count)
         return stored
       } catch (error) {
+        if (error instanceof BrokerError && error.code === 'INVALID_PARTITIONS') {
+          throw (route.refusal ??= outdated(topic))
+        }
         if (attempts > refusals) batch.unconfirmed = unconfirmed({ topic, partition }, error)
         else if (isRejected(error) && !isForgotten(error) && attempts <= 1 && hasIdentity) throw error
         // Either no producer id was obtained, or it is now unclear which sequence number the partition expects. Discard
@@ -218,15 +299,8 @@ export class DelayedWriter {
     return new SerialAccumulator(begin, storeAll, this.#router.cluster.timeoutMs)
   }
 
-  async #store (
-    connection: Connection,
-    topic: string,
-    topicId: string,
-    partition: number,
-    records: Uint8Array,
-    sharedBytesMax: number
-  ): Promise<Sent> {
-    const ready = { topic, topicId: topicId.replaceAll('-', ''), index: partition, records, sharedBytesMax }
+  async #store (connection: Connection, ready: ReadyBatch): Promise<Sent> {
+    const { topic, topicId, index: partition } = ready
     const { errorCode, errorMessage, badRecord, baseOffset } = (await this.#requests.request(connection, ready))!
     const rejection = errorCode === 0
       ? undefined
@@ -235,6 +309,13 @@ export class DelayedWriter {
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord }
   }
 }
+
+const outdated = (topic: string): BrokerError =>
+  new BrokerError(
+    ErrorCode.INVALID_PARTITIONS,
+    `the brokers do not yet agree on the partitions of topic ${topic}`,
+    true
+  )
 
 /**
  * Resends a rejected batch without its bad messages. The partition's next batch waits for this, because otherwise an

@@ -10,12 +10,19 @@
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import { Codec, compress } from '../../record/compression.ts'
 import { batchHeaderBytes, batchMagic, batchPrefixBytes } from '../../record/record-batch.ts'
-import { readRecords } from '../../record/records.ts'
+import { readRecords, type RecordHeader } from '../../record/records.ts'
 import { varintLength, writeVarint } from '../../record/varint.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { BatchSettings } from './producer-options.ts'
+
+export interface BuiltRecord {
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+  readonly timestampMs: number
+  readonly headers: readonly RecordHeader[]
+}
 
 const varintBytesMax = 5
 /** The maximum size of a record's fields, excluding its key, value and headers. */
@@ -121,15 +128,23 @@ export class BatchBuilder {
       new BatchBuilder(this.targetBytes, base)
     ]
     const block = new HeaderBlock()
-    for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(
-      this.#bytes.subarray(batchHeaderBytes, this.#at),
-      this.#count
-    )) {
-      block.clear()
-      for (const { key, value } of headers) block.add(key, value)
-      parts[isFirst(offsetDelta) ? 0 : 1].append(key, value, base + timestampDelta, block)
+    for (const [index, { key, value, timestampMs, headers }] of this.records().entries()) {
+      parts[isFirst(index) ? 0 : 1].append(key, value, timestampMs, block.fillFrom(headers))
     }
     return parts
+  }
+
+  /** Decodes the records, so that they can be appended to other batches. */
+  records (): BuiltRecord[] {
+    return Array.from(
+      readRecords(this.#bytes.subarray(batchHeaderBytes, this.#at), this.#count),
+      ({ key, value, headers, timestampDelta }) => ({
+        key,
+        value,
+        headers,
+        timestampMs: this.#baseTimestamp! + timestampDelta
+      })
+    )
   }
 
   /** Returns the encoded batch. It is a view that is valid until {@link reset}, or a copy if it is compressed. */

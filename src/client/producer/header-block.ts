@@ -1,4 +1,5 @@
 /** Encodes the headers of one record, without the header count, in a buffer that is reused for each record. */
+import type { RecordHeader } from '../../record/records.ts'
 import { varintLength, writeVarint } from '../../record/varint.ts'
 import type { Bytes, RawMessage } from '../arguments.ts'
 
@@ -43,6 +44,13 @@ export class HeaderBlock {
       if (Array.isArray(value)) { for (const each of value) this.add(name, each) }
       else this.add(name, value as Bytes | null)
     }
+    return this
+  }
+
+  /** Replaces the content with the headers of a decoded record. */
+  fillFrom (headers: readonly RecordHeader[]): this {
+    this.clear()
+    for (const { key, value } of headers) this.add(key, value)
     return this
   }
 

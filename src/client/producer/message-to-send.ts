@@ -16,7 +16,7 @@ import {
 } from '../arguments.ts'
 import { conditionFields, type Delay } from '../delayed/delay-conditions.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
-import type { Partitioner } from './producer-options.ts'
+import type { AnyPartitioner } from './producer-options.ts'
 import { isNewWarning, warnOnce } from '../warnings.ts'
 
 /**
@@ -83,7 +83,7 @@ export const sendFields: readonly string[] = [...produceFields, 'delay']
  */
 export function messageToSendProblem (
   message: RawSend,
-  partitioner: Partitioner,
+  partitioner: AnyPartitioner,
   fields = sendFields
 ): RingMQError | undefined {
   const problem = messageProblem(message)
@@ -123,16 +123,16 @@ function warnOfField (message: object, name: string, fields: readonly string[]):
  * Whether this is a consumed message that is being forwarded. Its partition and timestamp describe its source, and are
  * ignored.
  */
-const isPassedOn = (message: RawMessage, partitioner: Partitioner): boolean =>
+const isPassedOn = (message: RawMessage, partitioner: AnyPartitioner): boolean =>
   'offset' in message && partitioner !== 'manual'
 
 /** Returns the partition that the program has chosen, or undefined if the producer should choose. */
-export function namedPartition (message: RawMessage, partitioner: Partitioner): number | undefined {
+export function namedPartition (message: RawMessage, partitioner: AnyPartitioner): number | undefined {
   return message.partition === undefined || isPassedOn(message, partitioner) ? undefined : message.partition
 }
 
 /** Returns the timestamp that the program has set, in milliseconds since 1970, or undefined for the current time. */
-export function namedTimestamp (message: RawMessage, partitioner: Partitioner): number | undefined {
+export function namedTimestamp (message: RawMessage, partitioner: AnyPartitioner): number | undefined {
   return message.timestamp === undefined || isPassedOn(message, partitioner) ? undefined : momentMs(message.timestamp)
 }
 

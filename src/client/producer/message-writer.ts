@@ -172,7 +172,7 @@ export class MessageWriter {
       : this.#router.get(message.topic)
     if (topic === undefined || this.#isBeyond(message, topic)) return undefined
     this.#check(message, topic)
-    return this.#append(message, topic, systemClock.wallMs())
+    return this.#append(message, topic, this.#choice.chosenByProgram(topic, message), systemClock.wallMs())
   }
 
   #place (messages: readonly RawSend[]): Placed[] | Promise<Placed[]> {
@@ -229,11 +229,12 @@ export class MessageWriter {
       (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
   }
 
-  /** Appends all the messages, or none if one of them is too large. */
+  /** Appends all the messages, or none if one of them is too large or the partitioner fails. */
   #put (messages: readonly RawSend[], topics: readonly KnownTopic[]): Placed[] {
     for (let i = 0; i < messages.length; i++) this.#check(messages[i]!, topics[i]!)
+    const partitions = messages.map((message, i) => this.#choice.chosenByProgram(topics[i]!, message))
     const nowMs = systemClock.wallMs()
-    return messages.map((message, i) => this.#append(message, topics[i]!, nowMs))
+    return messages.map((message, i) => this.#append(message, topics[i]!, partitions[i], nowMs))
   }
 
   #check (message: RawSend, topic: KnownTopic): void {
@@ -245,11 +246,11 @@ export class MessageWriter {
     if (bytes > bytesMax) throw tooLargeFor(topic, bytes)
   }
 
-  #append (message: RawSend, topic: KnownTopic, nowMs: number): Placed {
+  #append (message: RawSend, topic: KnownTopic, partition: number | undefined, nowMs: number): Placed {
     const { value, headers } = message
     const { partitioner } = this.#options.settings
     const key = typeof message.key === 'string' ? Buffer.from(message.key) : message.key ?? null
-    const chosen = namedPartition(message, partitioner) ?? this.#choice.choose(topic, key)
+    const chosen = partition ?? this.#choice.choose(topic, key)
     const timestampMs = namedTimestamp(message, partitioner) ?? nowMs
     const block = headers === undefined ? undefined : this.#headers.fill(message)
     const accumulator = this.#options.accumulatorOf(topic, chosen)

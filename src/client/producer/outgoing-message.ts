@@ -10,7 +10,7 @@ import {
 } from '../arguments.ts'
 import { checkedDelay, conditionFields, type DelayConditions, optionalKeyProblem } from '../delayed/delay-conditions.ts'
 import { delivery, messageToSendProblem, type RawSend, sendFields } from './message-to-send.ts'
-import type { Partitioner } from './producer-options.ts'
+import type { AnyPartitioner } from './producer-options.ts'
 
 /**
  * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `replace`,
@@ -36,7 +36,7 @@ const delayedFields = [...sendFields, ...conditionFields]
  * Validates a message and converts it for the writers. It is copied only if it has a delay or an idempotency key.
  * @throws RingMQError  INVALID_ARGUMENT
  */
-export function checkedMessage (given: OutgoingMessage, partitioner: Partitioner): RawSend {
+export function checkedMessage (given: OutgoingMessage, partitioner: AnyPartitioner): RawSend {
   if (given?.delay !== undefined) return withDelivery(given, partitioner)
   const message = given as RawSend
   const id = given?.idempotencyKey
@@ -48,7 +48,7 @@ export function checkedMessage (given: OutgoingMessage, partitioner: Partitioner
   return { ...fieldsOf(message), key: message.key ?? id, headers: { ...message.headers, 'ringmq-id': id } }
 }
 
-function withDelivery (given: OutgoingMessage, partitioner: Partitioner): RawSend {
+function withDelivery (given: OutgoingMessage, partitioner: AnyPartitioner): RawSend {
   const { delay } = given
   const isAtDate = typeof delay === 'object' && isDate(delay)
   const message = { ...fieldsOf(given), delay: isAtDate ? 0 : delay }

@@ -1,9 +1,14 @@
-/** Chooses a partition for a message that does not name one: by key hash, round-robin, or at random. */
+/** Chooses a partition for a message that does not name one: by key hash, in turn, at random or by a function. */
 import { cryptoRandom } from '../../base/prng.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import type { Partitioner } from './producer-options.ts'
+import { isPromise } from '../../base/host/realms.ts'
+import type { RawMessage } from '../arguments.ts'
+import { RingMQError, shown } from '../errors/error.ts'
+import { errorText } from '../errors/error-text.ts'
+import { namedPartition } from './message-to-send.ts'
+import type { AnyPartitioner, PartitionFunction } from './producer-options.ts'
 
 type Partitions = Pick<TopicInfo, 'partitions'>
 
@@ -17,7 +22,7 @@ interface Rotation {
 }
 
 export class PartitionChoice {
-  readonly #partitioner: Partitioner
+  readonly #partitioner: AnyPartitioner
   /** Counts event loop turns. Messages without a key stick to one partition per turn, and then move to the next. */
   #turn = 0
   #turnEnds = false
@@ -29,10 +34,21 @@ export class PartitionChoice {
   /** The last rotation used. Most messages go to the same topic as the previous one, and so need no lookup. */
   #last: Rotation | undefined
 
-  constructor (partitioner: Partitioner = 'key') {
+  constructor (partitioner: AnyPartitioner = 'key') {
     this.#partitioner = partitioner
   }
 
+  /**
+   * Returns the partition that the message names or the program's function chooses, and otherwise undefined.
+   * @throws RingMQError  INVALID_ARGUMENT if that function fails
+   */
+  chosenByProgram (topic: Partitions, message: RawMessage): number | undefined {
+    const partitioner = this.#partitioner
+    return namedPartition(message, partitioner) ??
+      (typeof partitioner === 'function' ? callPartitioner(partitioner, message, topic.partitions.length) : undefined)
+  }
+
+  /** Chooses for a message for which the program has not. */
   choose (topic: Partitions, key: Uint8Array | null): number {
     const { length } = topic.partitions
     if (this.#partitioner === 'random') return Math.floor(cryptoRandom.next() * length)
@@ -73,4 +89,24 @@ export class PartitionChoice {
     rotation.partition = (led?.[count % led.length] ?? next).index
     rotation.turn = this.#turn
   }
+}
+
+const causeBytesMax = 1000
+
+function callPartitioner (partitioner: PartitionFunction, message: RawMessage, partitionCount: number): number {
+  const { topic, key = null, value, headers = {} } = message
+  let partition: number
+  try {
+    const bytes = key === null || Buffer.isBuffer(key) ? key : Buffer.from(key)
+    partition = partitioner({ topic, partitionCount, key: bytes, value, headers })
+  } catch (cause) {
+    const text = `the partitioner has failed for topic ${topic}: ${errorText(cause, causeBytesMax)}`
+    throw new RingMQError('INVALID_ARGUMENT', text, { cause })
+  }
+  if (Number.isInteger(partition) && partition >= 0 && partition < partitionCount) return partition
+  if (isPromise(partition)) partition.catch(() => {}) // a rejection would otherwise end the process
+  throw new RingMQError(
+    'INVALID_ARGUMENT',
+    `the partitioner returned ${shown(partition)} for topic ${topic}; allowed: a number from 0 to ${partitionCount - 1}`
+  )
 }

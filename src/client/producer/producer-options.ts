@@ -5,6 +5,7 @@ import {
   type Bytes,
   type Duration,
   durationMs,
+  type HeaderValue,
   optionsProblem,
   requireObject,
   type Size,
@@ -24,8 +25,26 @@ const choices = {
 export type Acks = typeof choices.acks[number]
 /** How a producer chooses the partition of a message. */
 export type Partitioner = typeof choices.partitioner[number]
+/**
+ * Returns the partition of a message, from 0 to `partitionCount - 1`. It must be synchronous. If it throws or returns
+ * anything else, the call that sends fails with `INVALID_ARGUMENT`.
+ *
+ * @example const partitioner: PartitionFunction = ({ key, partitionCount }) => Number(key) % partitionCount
+ */
+export type PartitionFunction = (message: MessageToPartition) => number
+export type AnyPartitioner = Partitioner | PartitionFunction
 /** How a producer compresses batches. */
 export type Compression = typeof choices.compression[number] & keyof typeof Codec
+
+/** A message as a {@link PartitionFunction} gets it, after any serializers. */
+export interface MessageToPartition {
+  readonly topic: string
+  /** The number of partitions that the topic has. */
+  readonly partitionCount: number
+  readonly key: Buffer | null
+  readonly value: Bytes | null
+  readonly headers: Readonly<Record<string, HeaderValue>>
+}
 
 /** Options of producers and consumers that run transactions. */
 export interface TransactionIdOptions {
@@ -54,9 +73,9 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
   /**
    * How to choose the partition of a message that does not name one. `key`, the default, hashes the key as Kafka's Java
    * client does, and rotates messages without a key over the partitions. `round-robin` and `random` ignore the key.
-   * `manual` rejects such messages.
+   * `manual` rejects such messages. You can also pass a function of your own.
    */
-  readonly partitioner?: Partitioner | undefined
+  readonly partitioner?: Partitioner | PartitionFunction | undefined
   /**
    * How long a message may wait for others to fill its batch; 0 by default. Messages that are sent in the same turn of
    * the event loop are batched even with 0.
@@ -71,7 +90,7 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes>
 }
 
 export interface BatchSettings {
-  readonly partitioner: Partitioner
+  readonly partitioner: AnyPartitioner
   readonly batchBytes: number
   readonly compression: Compression
   readonly compressionThreshold: number
@@ -111,7 +130,7 @@ export function producerSettings (options: ProducerOptions<never, never> = {}): 
   requireObject('options', options, "{ compression: 'zstd' }")
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
-  const { transactionalId, linger = 0 } = options
+  const { transactionalId, linger = 0, partitioner } = options
   const lingerMs = durationMs(linger)
   if (lingerMs === undefined || lingerMs > lingerMsMax) {
     throw invalidArgument('linger', linger, `${allowedDuration}; at most ${lingerMsMax / 1000} s`)
@@ -120,12 +139,25 @@ export function producerSettings (options: ProducerOptions<never, never> = {}): 
     transactionalId,
     transactionMs: transactionMsOf(options),
     acks: chosen('acks', options.acks),
-    partitioner: chosen('partitioner', options.partitioner),
+    partitioner: typeof partitioner === 'function'
+      ? partitioner
+      : chosen('partitioner', partitioner, ', or a function'),
     compression: chosen('compression', options.compression),
     lingerMs,
     batchBytes: bytes('batchBytes', options.batchBytes, defaultBatchBytes, 1),
     compressionThreshold: bytes('compressionThreshold', options.compressionThreshold, defaultThreshold, 0)
   }
+}
+
+const functionNames = new WeakMap<PartitionFunction, string>()
+let functionCount = 0
+
+/** Returns a text that is the same for equal settings. A partitioner function is equal only to itself. */
+export function settingsText (settings: ProducerSettings): string {
+  const { partitioner } = settings
+  if (typeof partitioner !== 'function') return JSON.stringify(settings)
+  if (!functionNames.has(partitioner)) functionNames.set(partitioner, `function ${++functionCount}`)
+  return JSON.stringify({ ...settings, partitioner: functionNames.get(partitioner) })
 }
 
 /** Returns the transaction timeout in milliseconds. It throws INVALID_ARGUMENT for a bad id or timeout. */
@@ -147,10 +179,11 @@ export function transactionMsOf ({ transactionalId, timeout = defaultTransaction
 
 function chosen<Name extends keyof typeof choices> (
   name: Name,
-  value: typeof choices[Name][number] = choices[name][0]
+  value: typeof choices[Name][number] = choices[name][0],
+  alternative = ''
 ): typeof choices[Name][number] {
   const allowed: readonly string[] = choices[name]
-  if (!allowed.includes(value)) throw invalidArgument(name, value, allowed.join(', '))
+  if (!allowed.includes(value)) throw invalidArgument(name, value, allowed.join(', ') + alternative)
   return value
 }
 

@@ -30,6 +30,8 @@ export interface ReadyBatch {
   readonly records: Uint8Array
   /** The size limit for a request that combines this batch with others. With 0 it is sent alone and at once. */
   readonly sharedBytesMax: number
+  /** The field of this name in DelayedProduce. */
+  readonly keyPartitions?: number
 }
 
 /** A batch and its result callbacks. Exactly one is called, never from within `add`, and it must not throw. */

@@ -245,7 +245,10 @@ t.test('wrong options are refused by name', async t => {
   for (const [options, message] of [
     [{ ack: 'all' }, 'there is no option ack; did you mean acks?'],
     [{ acks: 1 }, 'acks: 1 is not allowed; allowed: all, leader, none'],
-    [{ partitioner: 'hash' }, /^partitioner: "hash" is not allowed; allowed: key, round-robin, random, manual$/],
+    [
+      { partitioner: 'hash' },
+      /^partitioner: "hash" is not allowed; allowed: key, round-robin, random, manual, or a function$/
+    ],
     [{ compression: 'zip' }, /^compression: "zip"/],
     [{ linger: '1h' }, /^linger: "1h"/],
     [{ batchBytes: 0 }, /^batchBytes: 0 /],

@@ -1,0 +1,43 @@
+/** A program's own function chooses partitions. */
+import t from 'tap'
+import type { MessageToPartition, PartitionFunction } from '../../../src/index.ts'
+import { openNumbers } from '../consumer-kit.ts'
+
+const topic = 'numbers'
+
+t.test('every way to send asks the function, unless the message names its partition', async t => {
+  const { client } = await openNumbers(t, 4)
+  const asked: MessageToPartition[] = []
+  const partitioner: PartitionFunction = message => asked.push(message) && Number(message.key)
+  const producer = client.producer({ partitioner })
+  const keyed = (key: number) => ({ topic, key: String(key), value: 'value' })
+  const sent = [
+    await producer.send({ ...keyed(3), headers: { a: 'b' } }),
+    await producer.send(keyed(2)),
+    ...await producer.sendBatch([keyed(1), { ...keyed(0), delay: '1h' }]),
+    await producer.transaction(tx => tx.send(keyed(3))),
+    await producer.send({ ...keyed(3), partition: 1 })
+  ]
+  t.strictSame(sent.map(({ partition }) => partition), [3, 2, 1, 0, 3, 1])
+  t.equal(asked.length, 5)
+  t.strictSame(asked[0], { topic, partitionCount: 4, key: Buffer.from('3'), value: 'value', headers: { a: 'b' } })
+  t.equal(client.producer({ partitioner }), producer)
+  t.match(await client.producer({ partitioner: () => 2 }).send(keyed(0)), { partition: 2 }, 'another function')
+})
+
+t.test('a function that fails is named, and fails only its own call', async t => {
+  const { client } = await openNumbers(t, 2)
+  const failures = [
+    ...[2, -1, 0.5, NaN, '1', null, undefined, {}].map(result => () => result),
+    () => Promise.reject(new Error('late')),
+    () => JSON.parse('{')
+  ]
+  const [good, bad] = [{ topic, value: 'good' }, { topic, value: 'bad' }]
+  const refused = { code: 'INVALID_ARGUMENT', message: /^the partitioner (returned .+|has failed) for topic numbers/ }
+  for (const [offset, fail] of failures.entries()) {
+    const producer = client.producer({ partitioner: ({ value }) => value === 'good' ? 0 : fail() })
+    const calls: Array<Promise<unknown>> = [producer.send(bad), producer.send({ ...bad, delay: 0 }), producer.sendBatch([good, bad])]
+    const [sent] = await Promise.all([producer.send(good), ...calls.map(call => t.rejects(call, refused))])
+    t.equal(sent.offset, offset)
+  }
+})
