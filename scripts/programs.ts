@@ -47,6 +47,10 @@ const trial: Choices = {
     command: 'test/ecosystem/run.ts'
   },
   streams: { about: 'does the same with Kafka Streams alone', command: 'test/ecosystem/run.ts --trial streams' },
+  registry: {
+    about: "runs the guide's consumer while its schema registry is unreachable for a minute",
+    command: 'test/docs/guides/schema-registry.clients.test.ts 60'
+  },
   answers: {
     about: "compares responses with Apache Kafka's, without and with ACLs",
     command: 'test/clients/answers/run.ts'

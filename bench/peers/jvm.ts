@@ -28,13 +28,16 @@ const logging = `<Configuration status="error">
 export async function mavenClasspath (name: string, artifacts: readonly string[]): Promise<string> {
   const root = await installOnce(name, [...artifacts, logging], async cwd => {
     writeFileSync(join(cwd, 'pom.xml'), pomOf(artifacts))
-    const args = ['-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=lib', '-DincludeScope=runtime']
-    const env = { MAVEN_OPTS: [...lightJavaFlags, process.env.MAVEN_OPTS ?? ''].join(' ') }
-    // Maven does not lock its local repository.
-    await exclusively('maven', async () => await runProgram('mvn', args, { cwd, env, withinMs: installMsMax }))
+    await runMaven(cwd, 'dependency:copy-dependencies', '-DoutputDirectory=lib', '-DincludeScope=runtime')
     writeFileSync(join(cwd, 'lib', 'log4j2.xml'), logging)
   })
   return `${root}/lib:${root}/lib/*`
+}
+
+export async function runMaven (cwd: string, ...args: string[]): Promise<void> {
+  const env = { MAVEN_OPTS: [...lightJavaFlags, process.env.MAVEN_OPTS ?? ''].join(' ') }
+  // Maven does not lock its local repository.
+  await exclusively('maven', () => runProgram('mvn', ['-q', '-B', ...args], { cwd, env, withinMs: installMsMax }))
 }
 
 /** Returns the folder .peers/classes/NAME, which has the classes of these source files. */

@@ -62,7 +62,9 @@ const topics: Readonly<Record<string, Topic>> = {
       'Reader',
       'ReaderOptions',
       'GroupConsumer',
-      'DeserializerOptions'
+      'DeserializerOptions',
+      'withContext',
+      'TryAgainError'
     ]
   },
   tables: {

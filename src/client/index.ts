@@ -5,6 +5,8 @@ import { nodeProblem } from '../base/node-version.ts'
 import '../base/timing/bundled-croner.ts'
 
 export { RingMQError } from './errors/error.ts'
+export { TryAgainError } from './errors/try-again-error.ts'
+export { withContext } from './consumer/deserializers.ts'
 export { RingMQ } from './ringmq.ts'
 export type { RingMQOptions } from './cluster/cluster-options.ts'
 export type {
@@ -16,6 +18,7 @@ export type {
   TokenLogin
 } from './security/security-options.ts'
 export type { Admin, GroupDetails, NewTopic, PartitionDetails, TopicDetails, TopicSummary } from './admin/admin.ts'
+export type { OffsetChange, ResetOffsetsOptions } from './admin/group-reset.ts'
 export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.ts'
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
 export type { AlertList, MissingPart, NewSilence, UnavailableSource } from './admin/monitor-admin.ts'
@@ -33,7 +36,7 @@ export type { ExposedPartition } from '../domain/placement/risks.ts'
 export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
 export type { WorkContext } from './consumer/consumer-loop.ts'
-export type { DeserializerOptions, Deserializers } from './consumer/deserializers.ts'
+export type { DeserializerContext, DeserializerOptions, Deserializers } from './consumer/deserializers.ts'
 export type { GroupConsumer } from './consumer/group-consumer.ts'
 export type { CloseOptions } from './runs.ts'
 export type { TransactionalConsumer } from './transactions/transactional-consumer.ts'
@@ -104,7 +107,14 @@ export type {
   OrderedProducer,
   OrderedProducerOptions
 } from './ordered/ordered-producer.ts'
-export type { Acks, Compression, Partitioner, ProducerOptions } from './producer/producer-options.ts'
+export type {
+  Acks,
+  Compression,
+  MessageToPartition,
+  Partitioner,
+  PartitionFunction,
+  ProducerOptions
+} from './producer/producer-options.ts'
 export type {
   DeadLetterChoice,
   DeadLetterFilter,

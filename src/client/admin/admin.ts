@@ -12,6 +12,8 @@ import { invalidArgument } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
 import type { BlockedKey } from './blocked-keys.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
+import type { OffsetChange, ResetOffsetsOptions } from './group-reset.ts'
+import { requirePartitions, startOf } from '../reader/reader.ts'
 import type { AlertList, MonitorAdmin, NewSilence } from './monitor-admin.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { ReleasedSlots, ReleaseSlotsOptions } from '../ordered/slot-release.ts'
@@ -162,7 +164,8 @@ export class Admin {
   }
 
   /**
-   * Adds partitions to a topic.
+   * Adds partitions to a topic. If delayed messages with idempotency keys are waiting, such keys keep their old
+   * partitions, and a warning says how to end that.
    *
    * @param total  the new number of partitions, including the existing ones
    *
@@ -172,7 +175,8 @@ export class Admin {
     if (!isCount(total)) throw invalidArgument('total', total, 'a whole number above the present one')
     await this.#ofTopic(name, async ({ router }) => {
       const { addPartitions } = await import('./topic-admin.ts')
-      await addPartitions(router.cluster, name, total)
+      const warning = await addPartitions(router.cluster, name, total)
+      if (warning !== undefined) warnOnce(warning)
     })
   }
 
@@ -289,6 +293,28 @@ export class Admin {
     requireGroup(group)
     return await this.#read(async ({ router }) =>
       (await (await import('./blocked-keys.ts')).findHoldups(router.cluster, group)).keys
+    )
+  }
+
+  /**
+   * Sets where a consumer group or share group continues, so that it reads messages again or skips them. The group must
+   * have no members. If it does not exist, it is created as a consumer group.
+   *
+   * @returns the old and the new offset of each partition
+   * @throws RingMQError  NON_EMPTY_GROUP, or NOT_FOUND if no topic is named and the group has no offsets
+   * @example await admin.resetOffsets('mails', { topic: 'orders', to: 'earliest' })
+   */
+  async resetOffsets (group: string, options: ResetOffsetsOptions): Promise<OffsetChange[]> {
+    requireGroup(group)
+    requireObject('options', options, "{ topic: 'orders', to: 'earliest' }")
+    const problem = optionsProblem(options, ['to', 'topic', 'partitions', 'dryRun'])
+    if (problem !== undefined) throw problem
+    const { topic, dryRun = false } = options
+    const [to, partitions] = [startOf(options.to, 'to'), requirePartitions(options.partitions)]
+    if (topic !== undefined || partitions !== undefined) requireTopic(topic!)
+    if (typeof dryRun !== 'boolean') throw invalidArgument('dryRun', dryRun, 'true or false')
+    return await this.#run(async ({ router }) =>
+      await (await import('./group-reset.ts')).resetGroup(router.cluster, group, to, { topic, partitions, dryRun })
     )
   }
 

@@ -1,20 +1,20 @@
 /** Reads topics as a member of a group, and processes each message at least once. */
 import { allowedDuration, type CallOptions, type Duration, durationMs } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { BeginWork } from './consumer-loop.ts'
+import type { BeginWork, Reading, WorkContext } from './consumer-loop.ts'
 import { checkCall, type ConsumerOptions, loopOptions, requireWhole } from './consumer-options.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from './deserializers.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { GroupConsumer } from './group-consumer.ts'
-import { iterate } from '../reader/iterate.ts'
+import { iterate, type Steps } from '../reader/iterate.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { type LoopBatch, LoopWork, MessageLoop } from './message-loop.ts'
 import type { MessageWorker } from './ordered-work.ts'
 import type { OpenClient } from '../open-client.ts'
 import { BatchSize } from './batch-size.ts'
 import type { BatchHandler } from './batch-work.ts'
-import { type Offer, Pull } from './pull.ts'
+import { notDone, type Offer, Pull } from './pull.ts'
 import { startProgramTimer } from '../timers.ts'
 import { traced } from '../tracing/tracing.ts'
 
@@ -52,7 +52,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     const { commit = 'auto' } = options
     if (commit !== 'auto' && commit !== 'manual') throw invalidArgument('commit', commit, 'auto or manual')
     super({ ...loop, commits: commit === 'auto' }, clientRuns, load)
-    this.#deserializer = new Deserializer(options.deserializers)
+    this.#deserializer = new Deserializer(options, loop.onError)
   }
 
   /**
@@ -65,10 +65,14 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   async run (work: BatchHandler<Key, Value>, options: CallOptions = {}): Promise<void> {
     checkCall(work, options)
     const size = this.#batchSize()
-    const typed: BatchHandler = (messages, context) => work(this.#deserializer.all(messages), context)
     await this.consume(options, async ({ consume, works, router }, signals) => {
-      const tracedWork = traced(this.options.group, typed, router.cluster)
-      await consume(this.options, reading => new works.BatchWork(reading, size, tracedWork), signals)
+      const handlerOf = ({ over }: Reading): BatchHandler =>
+        traced<BatchHandler>(
+          this.options.group,
+          (raw, context) => this.#withBatch(raw, over, typed => work(typed, context)),
+          router.cluster
+        )
+      await consume(this.options, reading => new works.BatchWork(reading, size, handlerOf(reading)), signals)
     })
   }
 
@@ -86,10 +90,10 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     requireWhole('concurrency', concurrency, 1)
     if (orderBy !== 'partition' && orderBy !== 'key') throw invalidArgument('orderBy', orderBy, 'partition or key')
     const order = { ...this.options, concurrency, orderBy }
-    const typed: MessageWorker = (message, context) => work(this.#deserializer.one(message), context)
     await this.consume(options, async ({ consume, works, router }, signals) => {
-      const tracedWork = traced(this.options.group, typed, router.cluster)
-      await consume(this.options, reading => new works.OrderedWork(reading, order, tracedWork), signals)
+      const handlerOf = ({ over }: Reading): MessageWorker =>
+        traced(this.options.group, this.#deserializer.before<ConsumedMessage, WorkContext>(work, over), router.cluster)
+      await consume(this.options, reading => new works.OrderedWork(reading, order, handlerOf(reading)), signals)
     })
   }
 
@@ -106,9 +110,10 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
       offer => reading => new LoopWork(reading, offer)
     )
     const loop = new MessageLoop(pull)
-    const steps = {
+    const steps: Steps<ConsumedMessage> = {
       ready: () => loop.ready(),
       next: async () => await loop.next(),
+      hold: async (_message, deferred) => await loop.hold(deferred),
       leave: async () => await pull.leave()
     }
     return iterate(steps, message => this.#deserializer.one(message))
@@ -129,7 +134,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
         new works.BatchWork(
           reading,
           size,
-          async raw => await offer({ raw, typed: this.#deserializer.all(raw) }, reading.over)
+          raw => this.#withBatch(raw, reading.over, typed => offer({ raw, typed }, reading.over))
         )
     })
     const timedOut = new AbortController()
@@ -159,6 +164,15 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     const message = `offset ${offset} was not committed, because topic ${topic} was deleted and recreated, ` +
       `and this consumer has not read that far in its new partition ${partition}`
     this.options.onError(new RingMQError('UNKNOWN_TOPIC_ID', message))
+  }
+
+  /** Passes a deserialized batch to `use`, unless the signal ends a wait for a deserializer. */
+  #withBatch (
+    raw: readonly ConsumedMessage[],
+    until: AbortSignal,
+    use: (typed: Polled<Key, Value>['typed']) => unknown
+  ): unknown {
+    return this.#deserializer.all(raw, until, typed => typed.length < raw.length ? notDone : use(typed))
   }
 
   #batchSize (): BatchSize {

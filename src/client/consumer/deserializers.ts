@@ -1,13 +1,20 @@
-/** Turns the keys and values of messages into a program's own types. */
-import { types } from 'node:util'
+/**
+ * Turns the keys and values of messages into a program's own types. Nothing is awaited unless a deserializer returns a
+ * promise or asks to be called again. docs/internals/client.md says how each kind of consumer ends that wait.
+ */
 import { optionsProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { errorText } from '../errors/error-text.ts'
+import { TryAgainError } from '../errors/try-again-error.ts'
+import { untilAborted } from '../timers.ts'
+import { warnOnce } from '../warnings.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
+import { pauseAfter } from './failure-policy.ts'
 
 /**
- * Functions that convert the bytes of keys and values to your own types. They must be synchronous, and are not called
- * for null. An error that they throw becomes the `cause` of a `DESERIALIZER_FAILED` error, which counts as a handler
- * failure for that message.
+ * Functions that convert the bytes of keys and values to your own types. They are not called for null. An error that
+ * they throw becomes the `cause` of a `DESERIALIZER_FAILED` error, which counts as a handler failure for that message,
+ * unless it is a `TryAgainError`.
  *
  * @example const deserializers = { key: String, value: (bytes: Buffer) => JSON.parse(String(bytes)) as Order }
  */
@@ -18,21 +25,65 @@ export interface Deserializers<Key = Buffer, Value = Buffer> {
 
 /** Options of consumers and readers that convert keys and values to your own types. */
 export interface DeserializerOptions<Key = Buffer, Value = Buffer> {
-  /** Functions that convert the bytes of keys and values. Their return types determine the type of the messages. */
-  readonly deserializers?: Deserializers<Key, Value> | undefined
+  /**
+   * Functions that convert the bytes of keys and values. If one returns a promise, it is awaited. Their results
+   * determine the type of the messages.
+   */
+  readonly deserializers?: Deserializers<Key | PromiseLike<Key>, Value | PromiseLike<Value>> | undefined
+}
+
+/** What a deserializer that is wrapped in `withContext` learns about its message. */
+export interface DeserializerContext {
+  /** The message's topic. For a retried message, it is the original one. */
+  readonly topic: string
+  /** The message's headers. They are empty in a table, which does not keep them. */
+  readonly headers: Readonly<Record<string, Buffer | null>>
+}
+
+/** The symbol is registered, so that all copies of the library recognise it. */
+const takesContext = Symbol.for('ringmq.takesContext')
+
+/**
+ * Returns a deserializer that also gets the topic and headers of each message. Other deserializers get only the bytes,
+ * because generated Protobuf decoders would take a second argument for a length.
+ *
+ * @example const value = withContext((bytes, { topic }) => topic === 'prices' ? Number(bytes) : String(bytes))
+ */
+export function withContext<T> (deserialize: (bytes: Buffer, context: DeserializerContext) => T): (bytes: Buffer) => T {
+  if (typeof deserialize !== 'function') throw invalidArgument('withContext', deserialize, 'a function')
+  const wrapped = (bytes: Buffer, context?: DeserializerContext): T => deserialize(bytes, context!)
+  return Object.assign(wrapped, { [takesContext]: true })
 }
 
 const names = ['key', 'value'] as const
-const asItIs = (bytes: Buffer): unknown => bytes
+const causeBytesMax = 2000
+
+type Name = typeof names[number]
+type Convert = (bytes: Buffer, message: ConsumedMessage) => unknown
+type Typed<M, Key, Value> = Omit<M, Name> & ConsumedMessage<Key, Value>
+
+/**
+ * A conversion that has to wait. Call it at once, so that no rejection goes unhandled. It resolves with undefined as
+ * soon as the signal is aborted.
+ */
+export type Deferred<T> = (until: AbortSignal) => Promise<T | undefined>
+
+/** Thrown in place of calling a handler, if the wait for a deserializer was ended. The message has not failed. */
+export class WaitEnded extends Error {
+  override name = 'AbortError'
+}
 
 /** Applies the deserializers. If there are none, it returns its input without allocating. */
 export class Deserializer<Key, Value> {
-  readonly #isNeeded: boolean
-  readonly #key: (bytes: Buffer) => unknown
-  readonly #value: (bytes: Buffer) => unknown
+  readonly #key: Convert | undefined
+  readonly #value: Convert | undefined
+  readonly #onError: (error: unknown) => void
 
-  /** @throws RingMQError  INVALID_ARGUMENT */
-  constructor (deserializers: Deserializers<Key, Value> = {}) {
+  /**
+   * @param onError  is told whenever a deserializer asks to be called again, and never throws
+   * @throws RingMQError  INVALID_ARGUMENT
+   */
+  constructor ({ deserializers = {} }: DeserializerOptions<Key, Value>, onError: (error: unknown) => void) {
     const isObject = typeof deserializers === 'object' && deserializers !== null
     if (
       !isObject || names.some(name => deserializers[name] !== undefined && typeof deserializers[name] !== 'function')
@@ -41,32 +92,144 @@ export class Deserializer<Key, Value> {
     }
     const problem = optionsProblem(deserializers, names)
     if (problem !== undefined) throw problem
-    if (names.some(name => types.isAsyncFunction(deserializers[name]))) {
-      throw new RingMQError('INVALID_ARGUMENT', 'deserializers cannot be async: do asynchronous work in the handler')
-    }
-    const { key = asItIs, value = asItIs } = deserializers
-    this.#isNeeded = key !== asItIs || value !== asItIs
-    this.#key = key
-    this.#value = value
+    this.#key = deserializers.key && converterOf(deserializers.key)
+    this.#value = deserializers.value && converterOf(deserializers.value)
+    this.#onError = onError
   }
 
-  one<M extends ConsumedMessage> (message: M): Omit<M, 'key' | 'value'> & ConsumedMessage<Key, Value> {
+  get #isNeeded (): boolean {
+    return this.#key !== undefined || this.#value !== undefined
+  }
+
+  /** Converts a message, at once if it can. @throws RingMQError  DESERIALIZER_FAILED */
+  one<M extends ConsumedMessage> (message: M): Typed<M, Key, Value> | Deferred<Typed<M, Key, Value>> {
     if (!this.#isNeeded) return message as never
-    const key = deserialized(message, 'key', this.#key) as Key | null
-    return { ...message, key, value: deserialized(message, 'value', this.#value) as Value | null }
+    const key = attempt(message, 'key', message.key, this.#key)
+    if (isThenable(key)) return this.#defer(message, key)
+    const value = attempt(message, 'value', message.value, this.#value)
+    return isThenable(value) ? this.#defer(message, key, value) : { ...message, key, value } as never
   }
 
-  all (messages: readonly ConsumedMessage[]): ReadonlyArray<ConsumedMessage<Key, Value>> {
-    return this.#isNeeded ? messages.map(message => this.one(message)) : messages as never
+  /**
+   * Converts messages one after another, and returns what `use` makes of them. If the signal ends a wait, `use` gets
+   * only the messages before the one that was waiting.
+   */
+  all<R> (
+    messages: readonly ConsumedMessage[],
+    until: AbortSignal,
+    use: (typed: ReadonlyArray<ConsumedMessage<Key, Value>>) => R
+  ): R | Promise<R> {
+    if (!this.#isNeeded) return use(messages as never)
+    const all: Array<ConsumedMessage<Key, Value>> = []
+    const untilDeferred = (): Deferred<ConsumedMessage<Key, Value>> | undefined => {
+      while (all.length < messages.length) {
+        const typed = this.one(messages[all.length]!)
+        if (typeof typed === 'function') return typed
+        all.push(typed)
+      }
+      return undefined
+    }
+    let deferred = untilDeferred()
+    const finish = async (): Promise<R> => {
+      for (let typed; (typed = await deferred?.(until)) !== undefined; deferred = untilDeferred()) all.push(typed)
+      return use(all)
+    }
+    return deferred === undefined ? use(all) : finish()
+  }
+
+  /**
+   * Returns a handler of raw messages that passes them to `work` converted.
+   * @param until  ends a wait, so that the handler throws {@link WaitEnded}; the context's signal by default
+   */
+  before<M extends ConsumedMessage, Context extends { readonly signal: AbortSignal }> (
+    work: (message: Typed<M, Key, Value>, context: Context) => unknown,
+    until?: AbortSignal
+  ): (message: M, context: Context) => unknown {
+    const later = async (deferred: Deferred<Typed<M, Key, Value>>, context: Context): Promise<unknown> => {
+      const typed = await deferred(until ?? context.signal)
+      if (typed === undefined) throw new WaitEnded('the consumer no longer waits for the deserializer')
+      return await work(typed, context)
+    }
+    return (message, context) => {
+      const typed = this.one(message)
+      return typeof typed === 'function' ? later(typed, context) : work(typed, context)
+    }
+  }
+
+  /** Converts one field for a caller that cannot wait, and so gets a promise as it is. */
+  withoutWaiting (message: ConsumedMessage, name: Name, bytes: Buffer): unknown {
+    const convert = name === 'key' ? this.#key : this.#value
+    try {
+      return convert === undefined ? bytes : convert(bytes, message)
+    } catch (cause) {
+      throw failure(message, name, cause)
+    }
+  }
+
+  /** @param firstValue  undefined if the value's deserializer has not been called yet */
+  #defer (message: ConsumedMessage, firstKey: unknown, firstValue?: unknown): Deferred<never> {
+    const tryKey = (): unknown => attempt(message, 'key', message.key, this.#key)
+    const tryValue = (): unknown => attempt(message, 'value', message.value, this.#value)
+    return async until => {
+      const key = isThenable(firstKey) ? await this.#settle(message, 'key', firstKey, tryKey, until) : firstKey
+      const value = await this.#settle(
+        message,
+        'value',
+        firstValue ?? (until.aborted ? null : tryValue()),
+        tryValue,
+        until
+      )
+      return until.aborted ? undefined : { ...message, key, value } as never
+    }
+  }
+
+  /** Awaits a deserializer's result, and calls it again for as long as it asks for that. */
+  async #settle (
+    message: ConsumedMessage,
+    name: Name,
+    result: unknown,
+    again: () => unknown,
+    until: AbortSignal
+  ): Promise<unknown> {
+    for (let failures = 1; isThenable(result); failures++) {
+      try {
+        const value = await untilAborted(Promise.resolve(result), until)
+        if (value !== undefined || until.aborted) return value
+        throw new TypeError("the deserializer's promise resolved with undefined; return null for no value")
+      } catch (cause) {
+        if (!(cause instanceof TryAgainError)) throw failure(message, name, cause)
+        this.#onError(failure(message, name, cause, true))
+      }
+      await pauseAfter(failures, until)
+      result = until.aborted ? undefined : again()
+    }
+    return result
   }
 }
 
-function deserialized (message: ConsumedMessage, name: 'key' | 'value', convert: (bytes: Buffer) => unknown): unknown {
-  const bytes = message[name]
+export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
+  typeof value === 'object' && value !== null && typeof (value as PromiseLike<unknown>).then === 'function'
+
+const converterOf = (deserialize: (bytes: Buffer, context?: DeserializerContext) => unknown): Convert =>
+  Object.hasOwn(deserialize, takesContext)
+    ? (bytes, { topic, headers }) => deserialize(bytes, { topic, headers })
+    : bytes => deserialize(bytes)
+
+/** Calls a deserializer. A {@link TryAgainError} becomes a rejected promise, because it calls for a wait too. */
+function attempt (message: ConsumedMessage, name: Name, bytes: Buffer | null, convert: Convert | undefined): unknown {
+  if (bytes === null || convert === undefined) return bytes
   try {
-    return bytes === null ? null : convert(bytes)
+    const result = convert(bytes, message)
+    if (result === undefined) warnOnce(`the deserializer of the ${name} returned undefined; return null for no value`)
+    return result
   } catch (cause) {
-    const place = `the ${name} at offset ${message.offset} in partition ${message.partition} of ${message.topic}`
-    throw new RingMQError('DESERIALIZER_FAILED', `${place} cannot be deserialized: ${String(cause)}`, { cause })
+    if (cause instanceof TryAgainError) return Promise.reject(cause)
+    throw failure(message, name, cause)
   }
+}
+
+function failure (message: ConsumedMessage, name: Name, cause: unknown, canRetry = false): RingMQError {
+  const place = `the ${name} at offset ${message.offset} in partition ${message.partition} of ${message.topic}`
+  const text = `${place} cannot be deserialized${canRetry ? ' yet' : ''}: ${errorText(cause, causeBytesMax)}`
+  return new RingMQError('DESERIALIZER_FAILED', text, { canRetry, cause })
 }

@@ -7,6 +7,7 @@
  * ```
  */
 import type { Reading, ReadingWork } from './consumer-loop.ts'
+import type { Deferred } from './deserializers.ts'
 import type { EventLoopTurns } from './event-loop-turns.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
@@ -25,12 +26,12 @@ export class LoopWork implements ReadingWork {
   readonly turns: EventLoopTurns
   /** Caches `reading.over.aborted`, because reading the signal costs more than delivering a message. */
   isOver = false
-  readonly #over: AbortSignal
+  readonly over: AbortSignal
   readonly #offer: Offer<LoopBatch>
 
   constructor (reading: Reading, offer: Offer<LoopBatch>) {
-    this.#over = reading.over
-    this.#over.addEventListener('abort', () => {
+    this.over = reading.over
+    this.over.addEventListener('abort', () => {
       this.isOver = true
     }, { once: true })
     this.progress = new OffsetProgress(reading, Infinity)
@@ -39,7 +40,7 @@ export class LoopWork implements ReadingWork {
   }
 
   async process (batch: MessageBatch): Promise<void> {
-    await this.#offer({ messages: this.progress.add(batch), batch, work: this }, this.#over)
+    await this.#offer({ messages: this.progress.add(batch), batch, work: this }, this.over)
   }
 
   async finish (): Promise<void> {
@@ -52,8 +53,6 @@ export class MessageLoop {
   #batch: LoopBatch | undefined
   /** The index in the batch of the message that the program is processing. */
   #at = -1
-  /** The pending request for the next batch, if there is one. Concurrent `next` calls wait for it. */
-  #nextBatch: Promise<LoopBatch | undefined> | undefined
 
   constructor (pull: Pull<LoopBatch>) {
     this.#pull = pull
@@ -73,19 +72,20 @@ export class MessageLoop {
     return undefined
   }
 
+  /** Waits for the conversion of the current message. If the reading ends first, that message is not done. */
+  async hold<T> (deferred: Deferred<T>): Promise<T | undefined> {
+    const converted = await deferred(this.#batch!.work.over)
+    if (converted === undefined) this.#batch = undefined
+    return converted
+  }
+
   /** Waits for the next message, or returns undefined when the loop has ended. */
   async next (): Promise<ConsumedMessage | undefined> {
     if (this.#batch?.work.turns.isDue() === true) await this.#batch.work.turns.next()
-    while (this.#nextBatch !== undefined) await this.#nextBatch // next() was called concurrently
     for (;;) {
       const message = this.#advance()
       if (message !== undefined) return message
-      this.#nextBatch = this.#pull.take()
-      try {
-        this.#batch = await this.#nextBatch
-      } finally {
-        this.#nextBatch = undefined
-      }
+      this.#batch = await this.#pull.take()
       if (this.#batch === undefined) return undefined
       this.#at = -1
     }

@@ -1,9 +1,13 @@
-/** The source of an iterator's values. */
+import type { Deferred } from '../consumer/deserializers.ts'
+
+/** The source of an iterator's values. Only `leave` is called while another call waits. */
 export interface Steps<T> {
   /** Returns the next value if one is buffered. */
   ready(): T | undefined
   /** Waits for the next value, or returns undefined at the end. */
   next(): Promise<T | undefined>
+  /** Waits for a value's conversion. If the source ends that wait, it takes the value back and returns undefined. */
+  hold<R>(value: T, deferred: Deferred<R>): Promise<R | undefined>
   leave(): Promise<void>
 }
 
@@ -13,26 +17,41 @@ export interface Steps<T> {
  *
  * @param convert  maps each value; if it throws, the iterator is closed as by a throw in the loop body
  */
-export function iterate<T, R> (
-  { ready, next, leave }: Steps<T>,
-  convert: (value: T) => R
+export function iterate<T, R extends object> (
+  { ready, next, hold, leave }: Steps<T>,
+  convert: (value: T) => R | Deferred<R>
 ): AsyncIterableIterator<R, undefined> {
   const end = { done: true, value: undefined } as const
-  return {
-    next: async () => {
-      const value = ready() ?? await next()
-      if (value === undefined) return end
-      try {
-        return { done: false, value: convert(value) }
-      } catch (error) {
-        await leave()
-        throw error
+  let isClosed = false
+  let calls = 0
+  let last: Promise<IteratorResult<R, undefined>>
+  const close = async (): Promise<typeof end> => {
+    isClosed = true
+    await leave()
+    return end
+  }
+  const step = async (): Promise<IteratorResult<R, undefined>> => {
+    try {
+      for (;;) {
+        const raw = isClosed ? undefined : ready() ?? await next()
+        if (raw === undefined) return end
+        try {
+          const converted = convert(raw)
+          const value = typeof converted === 'function' ? await hold(raw, converted as Deferred<R>) : converted
+          if (value !== undefined) return { done: false, value }
+        } catch (error) {
+          await close()
+          throw error
+        }
       }
-    },
-    return: async () => {
-      await leave()
-      return end
-    },
+    } finally {
+      calls--
+    }
+  }
+  return {
+    // Concurrent calls take turns, because asking for a value marks the previous one as done.
+    next: () => (last = calls++ === 0 ? step() : last.then(step, step)),
+    return: close,
     [Symbol.asyncIterator] () {
       return this
     }

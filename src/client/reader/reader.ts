@@ -3,7 +3,7 @@ import { type PointInTime, optionsProblem, requireMoment, requireObject, topicPr
 import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -11,7 +11,7 @@ import type { Place } from './find-offsets.ts'
 import { iterate } from './iterate.ts'
 import { outlastOutage } from '../consumer/failure-policy.ts'
 import type { Runs } from '../runs.ts'
-import { untilAborted } from '../timers.ts'
+import { startTimer, untilAborted } from '../timers.ts'
 import type { TopicReading, TopicReadingOptions } from './topic-reading.ts'
 
 /**
@@ -84,10 +84,6 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     const { topic, partitions, from = 'earliest', isolation = 'read-committed' } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
     if (problem !== undefined) throw problem
-    if (partitions !== undefined && (!Array.isArray(partitions) || partitions.length === 0)) {
-      throw invalidArgument('partitions', partitions, 'a list of numbers, such as [0, 1]')
-    }
-    for (const partition of partitions ?? []) requireWhole('partitions', partition, 0)
     requireIsolation(isolation)
     const warn = (error: unknown): void =>
       process.emitWarning(`the reader of ${topic} continues after a failure: ${String(error)}`, 'RingMQWarning')
@@ -95,13 +91,13 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     if (typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
     this.#options = {
       topic,
-      partitions: partitions === undefined ? undefined : [...new Set(partitions)],
+      partitions: requirePartitions(partitions),
       from: startOf(from),
       isolation,
       onError: guarded(onError),
       signal: this.#closed.signal
     }
-    this.#deserializer = new Deserializer(options.deserializers)
+    this.#deserializer = new Deserializer(options, this.#options.onError)
     this.#clientRuns = clientRuns
     this.#load = load
   }
@@ -155,7 +151,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       reading ??= await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
       return await reading?.next(stop)
     }
-    return iterate({
+    return iterate<ConsumedMessage, ConsumedMessage<Key, Value>>({
       ready: () => isStopped ? undefined : reading?.ready(),
       next: async () => {
         let message: ConsumedMessage | undefined
@@ -165,6 +161,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
           if (message === undefined) endRun?.()
         }
       },
+      hold: async (message, deferred) => await reading!.hold(message, deferred, stop!),
       leave: async () => {
         left.abort()
         endRun?.()
@@ -194,8 +191,30 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     requireWhole('partition', partition, 0)
     requireWhole('offset', offset, 0)
     requireWhole('maxBytes', maxBytes, 1)
-    const { messages, nextOffset } = await this.#call(async reading => await reading.fetch(partition, offset, maxBytes))
-    return { messages: this.#deserializer.all(messages), nextOffset }
+    const closing = [this.#closed.signal, ...this.#clientRuns.isWithinHandler ? [] : [this.#clientRuns.draining]]
+    return await this.#call(async reading =>
+      await this.#deserialize(await reading.fetch(partition, offset, maxBytes), closing)
+    )
+  }
+
+  /** Converts as many fetched messages as the deserializers allow within the client's timeout, and at least one. */
+  async #deserialize (fetched: FetchResult, closing: AbortSignal[]): Promise<FetchResult<Key, Value>> {
+    const { timeoutMs } = (await this.#open()).router.cluster
+    const late = new AbortController()
+    const cancel = startTimer(timeoutMs, () => late.abort())
+    try {
+      return await this.#deserializer.all(fetched.messages, AbortSignal.any([late.signal, ...closing]), messages => {
+        const waiting = fetched.messages[messages.length]
+        if (waiting === undefined || messages.length > 0) {
+          return { messages, nextOffset: waiting?.offset ?? fetched.nextOffset }
+        }
+        throw late.signal.aborted
+          ? new RingMQError('TIMEOUT', `a deserializer gave no result within ${timeoutMs} ms`, { canRetry: true })
+          : new RingMQError('CLOSED', 'the reader was closed while it waited for a deserializer')
+      })
+    } finally {
+      cancel()
+    }
   }
 
   /**
@@ -236,7 +255,17 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
   }
 }
 
-export function startOf (from: ReadFrom): number | Place {
+/** Validates the option `partitions`, and returns a copy without duplicates. */
+export function requirePartitions (partitions: readonly number[] | undefined): number[] | undefined {
+  if (partitions === undefined) return undefined
+  if (!Array.isArray(partitions) || partitions.length === 0) {
+    throw invalidArgument('partitions', partitions, 'a list of numbers, such as [0, 1]')
+  }
+  for (const partition of partitions) requireWhole('partitions', partition, 0)
+  return [...new Set(partitions)]
+}
+
+export function startOf (from: ReadFrom, name = 'from'): number | Place {
   if (from === 'earliest' || from === 'latest') return from
   if (typeof from === 'object' && from !== null && optionsProblem(from, ['offset', 'time']) === undefined) {
     if ('time' in from && !('offset' in from)) return { time: requireMoment('time', from.time) }
@@ -245,5 +274,5 @@ export function startOf (from: ReadFrom): number | Place {
       return from.offset
     }
   }
-  throw invalidArgument('from', from, "'earliest', 'latest', { offset: 17 } or { time: new Date('2026-12-01') }")
+  throw invalidArgument(name, from, "'earliest', 'latest', { offset: 17 } or { time: new Date('2026-12-01') }")
 }

@@ -6,6 +6,7 @@ import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { idsOf } from '../cluster/topic-ids.ts'
 import { invalidArgument } from '../errors/error.ts'
+import type { Deferred } from '../consumer/deserializers.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { endOf, messagesIn } from './fetched-messages.ts'
 import { findOffsets, type Place } from './find-offsets.ts'
@@ -47,6 +48,8 @@ export class TopicReading {
   #topic: TopicInfo
   /** The current feed and its dedicated connections, or undefined until the program requests messages. */
   #open: { readonly feed: MessageFeed, readonly cluster: Cluster } | undefined
+  /** The messages that wait for a deserializer, one for each loop at most, and the means to end each wait. */
+  readonly #held = new Map<ConsumedMessage, AbortController>()
 
   private constructor (router: TopicRouter, admission: Admission, options: TopicReadingOptions, topic: TopicInfo) {
     this.#topic = topic
@@ -127,14 +130,34 @@ export class TopicReading {
 
   /** Stops fetching and saves each partition's offset. Waiting `next` calls then restart fetching from there. */
   #closeFeed (): void {
-    if (this.#open === undefined) return
-    const { feed, cluster } = this.#open
-    for (const { partition, position } of feed.sources) {
+    const { feed, cluster } = this.#open ?? {}
+    for (const { partition, position } of feed?.sources ?? []) {
       if (position !== undefined) this.#offsets.set(partition, position)
     }
     this.#open = undefined
-    feed.close()
-    cluster.close()
+    for (const [{ partition }, wait] of this.#held) {
+      this.#offsets.set(partition, this.position(partition))
+      wait.abort()
+    }
+    this.#held.clear()
+    feed?.close()
+    cluster?.close()
+  }
+
+  /** Waits for a message's conversion. A seek, a pause or the signal ends the wait, and leaves the message unread. */
+  async hold<T> (message: ConsumedMessage, deferred: Deferred<T>, until: AbortSignal): Promise<T | undefined> {
+    const wait = new AbortController()
+    const giveBack = (): void => this.#closeFeed()
+    this.#held.set(message, wait)
+    if (until.aborted) giveBack()
+    else until.addEventListener('abort', giveBack)
+    try {
+      const converted = await deferred(wait.signal)
+      return wait.signal.aborted ? undefined : converted
+    } finally {
+      this.#held.delete(message)
+      until.removeEventListener('abort', giveBack)
+    }
   }
 
   /** Returns the next message if one is buffered and the reader need not yield to the event loop first. */
@@ -206,6 +229,7 @@ export class TopicReading {
       this.#paused.add(one)
       this.#open?.feed.pause({ topic: this.#options.topic, partition: one })
     }
+    if (this.#held.keys().some(held => this.#paused.has(held.partition))) this.#closeFeed()
   }
 
   resume (partition: number | undefined): void {
@@ -219,7 +243,8 @@ export class TopicReading {
   position (partition: number): number {
     this.#selected(partition)
     const source = this.#open?.feed.sources.find(source => source.partition === partition)
-    return source?.position ?? this.#offsets.get(partition)!
+    const held = this.#held.keys().find(message => message.partition === partition)
+    return held?.offset ?? source?.position ?? this.#offsets.get(partition)!
   }
 
   /** Returns the given partition as a list, or all partitions if it is undefined. */

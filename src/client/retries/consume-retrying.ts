@@ -21,14 +21,15 @@ export interface RetryingOptions {
   readonly loop: ConsumerLoopOptions
   readonly transactions: TransactionSessionOptions
   readonly policy: CheckedPolicy
-  readonly work: RetriedWork
+  /** Returns the handler for a reading that ends with this signal. */
+  readonly workUntil: (over: AbortSignal) => RetriedWork
   readonly concurrency: number
 }
 
 /** Resolves after the stop signal, when the member has left its group. */
 export async function consumeRetrying (
   client: OpenClient,
-  { loop, policy, work, concurrency, ...options }: RetryingOptions,
+  { loop, policy, workUntil, concurrency, ...options }: RetryingOptions,
   signals: RunSignals
 ): Promise<void> {
   const { router, consume } = client
@@ -50,7 +51,6 @@ export async function consumeRetrying (
   for (const { retries, topic } of names) loop.control.follow(retries, topic)
   const shared = {
     policy,
-    work,
     concurrency,
     messagesMax: loop.messagesMax,
     onError: loop.onError,
@@ -61,7 +61,7 @@ export async function consumeRetrying (
   const retryTopics = names.map(({ retries }) => retries)
   await consume(
     { ...loop, topics: [...loop.topics, ...retryTopics], wholeTopics: retryTopics },
-    reading => new RetryingWork(reading, shared),
+    reading => new RetryingWork(reading, { ...shared, work: workUntil(reading.over) }),
     signals
   )
 }

@@ -65,7 +65,7 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     const { transactionalId, retry, retries } = options
     transactionMsOf({ transactionalId }) // validates the id
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
-    this.#deserializer = new Deserializer(options.deserializers)
+    this.#deserializer = new Deserializer(options, loop.onError)
     this.#policy = checkedPolicy(retry, retries)
   }
 
@@ -88,13 +88,13 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     requireWhole('concurrency', concurrency, 1)
     const loop = this.options
     const transactions = { transactionalId: loop.instanceId ?? generateTransactionalId(loop.group), transactionMs }
-    const typed: RetriedWork = (message, context) => work(this.#deserializer.one(message), context)
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')
-      const tracedWork = traced(loop.group, typed, client.router.cluster)
+      const workUntil = (over: AbortSignal): RetriedWork =>
+        traced<RetriedWork>(loop.group, this.#deserializer.before(work, over), client.router.cluster)
       await consumeRetrying(
         client,
-        { loop, policy: this.#policy, transactions, work: tracedWork, concurrency },
+        { loop, policy: this.#policy, transactions, workUntil, concurrency },
         signals
       )
     })

@@ -27,6 +27,7 @@
 import { systemClock } from '../../base/clock.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
+import { WaitEnded } from '../consumer/deserializers.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
@@ -219,7 +220,7 @@ export class RetryingWork implements ReadingWork {
       if (this.#isOver) return
       const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken)
       if (failure !== undefined) {
-        if (context.signal.aborted) return
+        if (context.signal.aborted || failure.error instanceof WaitEnded) return
         // The message was recorded as "in progress" to detect crashes. Clear that before storing the failure, which may
         // take long: a consumer that took over the partition meanwhile would assume a crash.
         if (isMarked && !this.#isOver) await (this.#marking = marks.unmark(message, this.#reading))

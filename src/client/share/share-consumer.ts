@@ -88,7 +88,7 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
   /** Get an instance from `client.shareConsumer()`. @internal */
   constructor (options: ShareConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     this.#options = checkedOptions(options)
-    this.#deserializer = new Deserializer(options.deserializers)
+    this.#deserializer = new Deserializer(options, this.#options.onError)
     this.#runs = new Runs('consumer', clientRuns)
     this.#load = load
   }
@@ -108,7 +108,7 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
     checkCall(work, options, ['concurrency'])
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
-    const typed: ShareHandler = (message, context) => work(this.#deserializer.one(message), context)
+    const typed: ShareHandler = this.#deserializer.before(work)
     await this.#runs.run(async signals => {
       const [client, { consumeShared }] = await Promise.all([this.#load(), import('./consume-shared.ts')])
       const handler = traced(this.#options.group, typed, client.router.cluster)

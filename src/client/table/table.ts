@@ -1,4 +1,5 @@
 /** The public API of tables. The first call of `ready` or `catchUp` loads the implementation. */
+import { types } from 'node:util'
 import { isPromise } from '../../base/host/realms.ts'
 import {
   type Bytes,
@@ -11,7 +12,7 @@ import {
   topicProblem
 } from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
-import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
+import { Deserializer, type Deserializers, isThenable } from '../consumer/deserializers.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Producer } from '../producer/producer.ts'
@@ -35,11 +36,11 @@ export interface TableChange<Key = Buffer, Value = Buffer> {
 }
 
 /** Options of `client.table()`. */
-export interface TableOptions<Key = Buffer, Value = Buffer>
-  extends SerializerOptions<Key, Value>, DeserializerOptions<Key, Value>
-{
+export interface TableOptions<Key = Buffer, Value = Buffer> extends SerializerOptions<Key, Value> {
   /** An existing topic with `cleanup.policy=compact`. */
   readonly topic: string
+  /** Synchronous functions that convert the bytes of keys and values. Their return types determine the table's. */
+  readonly deserializers?: Deserializers<Key, Value> | undefined
   /**
    * The memory limit for keys and values, counting 200 bytes of overhead per key; 256 MiB by default, and at most 2
    * GiB. A table that needs more stops with `TABLE_FULL`.
@@ -118,7 +119,10 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
       closed: this.#closed.signal
     }
     this.#serializers = serializers === undefined ? undefined : checkSerializers(serializers)
-    this.#deserializer = new Deserializer(options.deserializers)
+    this.#deserializer = new Deserializer<Key, Value>(options, report)
+    if (Object.values(options.deserializers ?? {}).some(types.isAsyncFunction)) {
+      throw new RingMQError('INVALID_ARGUMENT', "a table's deserializers cannot be async, because its reads are not")
+    }
     this.#writer = new TableWriter(topic, producer)
     this.#clientRuns = clientRuns
     this.#load = load
@@ -283,7 +287,13 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
 
   #deserialized (name: 'key' | 'value', text: string, { partition, offset, timestamp }: Entry): unknown {
     const message = { topic: this.#options.topic, partition, offset, timestamp, key: null, value: null, headers: {} }
-    return this.#deserializer.one({ ...message, [name]: Buffer.from(text, 'latin1') })[name]
+    const result = this.#deserializer.withoutWaiting(message, name, Buffer.from(text, 'latin1'))
+    if (isThenable(result)) {
+      warnOnce(
+        `table ${message.topic}: the deserializer of the ${name} returned a promise, which a table does not await`
+      )
+    }
+    return result
   }
 
   #deserializing (onChange: (change: TableChange<Key, Value>) => unknown): EntryListener {

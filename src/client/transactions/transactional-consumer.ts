@@ -17,7 +17,7 @@ import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
 import type { Transaction } from './transaction.ts'
 import { generateTransactionalId } from './transactional-id.ts'
-import type { TransactionalWorker } from './transactional-work.ts'
+import type { PrepareBatch, PreparedBatch, TransactionalWorker } from './transactional-work.ts'
 
 /**
  * The default rebalance timeout exceeds the transaction timeout by at least this margin. A member learns of a rebalance
@@ -42,7 +42,7 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
     const rebalanceMs = Math.min(Math.max(defaultRebalanceMs, transactionMs + rebalanceMarginMs), 2 ** 31 - 1)
     const loop = loopOptions(options, ['transactionalId', 'timeout'], 'read-committed', rebalanceMs)
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
-    this.#deserializer = new Deserializer(options.deserializers)
+    this.#deserializer = new Deserializer(options, loop.onError)
     this.#transactionMs = transactionMs
   }
 
@@ -81,10 +81,16 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
     const transactionMs = this.#transactionMs
     const size = new BatchSize(messagesMax, Math.min(transactionMs, sessionMs))
     await this.consume(options, async ({ consume, runTransactions, works, router }, signals) => {
-      const handle: TransactionalWorker = async (messages, transaction, context) => {
-        const typed = (raw: typeof messages): unknown => work(this.#deserializer.all(raw), transaction, context)
-        await traced(group, typed, router.cluster)(messages)
-      }
+      const prepare: PrepareBatch = (raw, until) =>
+        this.#deserializer.all(
+          raw,
+          until,
+          (typed): PreparedBatch | undefined =>
+            typed.length < raw.length
+              ? undefined
+              : (transaction, context) =>
+                traced(group, (_raw: typeof raw) => work(typed, transaction, context), router.cluster)(raw)
+        )
       const transactions = runTransactions({
         transactionalId: instanceId ?? generateTransactionalId(group),
         transactionMs
@@ -97,7 +103,7 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
       }
       await consume(
         { ...this.options, onAssigned },
-        reading => new works.TransactionalWork(reading, size, transactions, handle),
+        reading => new works.TransactionalWork(reading, size, transactions, prepare),
         signals
       )
     })

@@ -19,17 +19,25 @@ export type TransactionalWorker<Key = Buffer, Value = Buffer> = (
   context: WorkContext
 ) => void | Promise<void>
 
+/** Calls the handler with a deserialized batch. */
+export type PreparedBatch = (transaction: Transaction, context: WorkContext) => unknown
+/** Deserializes a batch. It returns undefined if the signal has ended a wait for a deserializer. */
+export type PrepareBatch = (
+  messages: readonly ConsumedMessage[],
+  until: AbortSignal
+) => PreparedBatch | undefined | Promise<PreparedBatch | undefined>
+
 export class TransactionalWork implements ReadingWork {
   readonly #reading: Reading
   readonly #size: BatchSize
   readonly #transactions: TransactionRunner
-  readonly #work: TransactionalWorker
+  readonly #prepare: PrepareBatch
 
-  constructor (reading: Reading, size: BatchSize, transactions: TransactionRunner, work: TransactionalWorker) {
+  constructor (reading: Reading, size: BatchSize, transactions: TransactionRunner, prepare: PrepareBatch) {
     this.#reading = reading
     this.#size = size
     this.#transactions = transactions
-    this.#work = work
+    this.#prepare = prepare
   }
 
   get messagesMax (): number {
@@ -38,6 +46,9 @@ export class TransactionalWork implements ReadingWork {
 
   async process ({ messages, next }: MessageBatch): Promise<void> {
     const { generation, offsets, context } = this.#reading
+    // A deserializer may wait for longer than a transaction can stay open.
+    const work = await this.#prepare(messages, this.#reading.over)
+    if (work === undefined) return
     let deadline: AbortSignal | undefined
     let watch: HandlerWatch | undefined
     const { transactionMs } = this.#transactions
@@ -47,7 +58,7 @@ export class TransactionalWork implements ReadingWork {
         deadline = transaction.signal
         if (messages.length === 1) watch = new HandlerWatch(transaction, transactionMs)
         try {
-          await this.#work(messages, transaction, context)
+          await work(transaction, context)
         } finally {
           watch?.end()
         }

@@ -156,7 +156,6 @@ t.test('a message that cannot be deserialized has failed', async t => {
   const options = { ...group, deserializers: { value: (bytes: Buffer): unknown => JSON.parse(String(bytes)) } }
   const message = /^the value at offset 1 in partition 0 of numbers cannot be deserialized: SyntaxError/
   const failure = { code: 'DESERIALIZER_FAILED', message, cause: { name: 'SyntaxError' } }
-  t.throws(() => client.consumer({ ...group, deserializers: { value: async () => 1 } }), /cannot be async/)
   await t.rejects(Array.fromAsync(client.consumer(options)), failure)
   t.same(await committedBy(raw), [1])
   await t.rejects(client.consumer({ ...options, retries: 0 }).poll('1m'), failure)

@@ -1,0 +1,71 @@
+/** Implements `admin.resetOffsets`. */
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { topicsOf } from '../cluster/topic-ids.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+import type { Place } from '../reader/find-offsets.ts'
+import type { ReadFrom } from '../reader/reader.ts'
+import { byPartition, GroupAdmin, memberErrors } from './group-admin.ts'
+import { planReset, resetPartitionsOf, type Target } from './offset-reset.ts'
+
+/** Options of `admin.resetOffsets`. */
+export interface ResetOffsetsOptions {
+  /** Where the group continues. An offset outside a partition is moved to that partition's start or end. */
+  readonly to: ReadFrom
+  /** The topic to reset; by default all topics in which the group has offsets. */
+  readonly topic?: string | undefined
+  /** The partitions of `topic` to reset; all by default. */
+  readonly partitions?: readonly number[] | undefined
+  /** If true, the call only returns the changes that it would make, and the group may have members. */
+  readonly dryRun?: boolean | undefined
+}
+
+/** How `admin.resetOffsets` has changed a group's offset in one partition. */
+export interface OffsetChange {
+  readonly topic: string
+  readonly partition: number
+  /** The offset that was committed, or null if the group had none. */
+  readonly before: number | null
+  /** The offset of the next message that the group reads. */
+  readonly after: number
+}
+
+export async function resetGroup (
+  cluster: Cluster,
+  group: string,
+  to: number | Place,
+  { topic, partitions, dryRun }: Omit<ResetOffsetsOptions, 'to'>
+): Promise<OffsetChange[]> {
+  const admin = new GroupAdmin(cluster)
+  const type = await admin.kindOf(group)
+  const committed = await admin.offsets(group, type)
+  const names = topic === undefined
+    ? (await cluster.existingTopics(topicsOf(committed))).map(({ name }) => name)
+    : [topic]
+  if (names.length === 0) throw new RingMQError('NOT_FOUND', `group ${group} has no committed offsets; name a topic`)
+  const target = targetOf(to)
+  const found = await Promise.all(names.map(name =>
+    cluster.askLeaders(name, async info => {
+      const { length } = info.partitions
+      const missing = partitions?.find(index => index >= length)
+      if (missing !== undefined) throw invalidArgument('partitions', missing, `0 to ${length - 1} in topic ${name}`)
+      return await resetPartitionsOf(cluster, info, partitions, committed, target)
+    })
+  ))
+  const changes = found.flat().map(one => planReset(target, one)).sort(byPartition)
+    .map(({ topic, partition, before, after }) => ({ topic, partition, before, after: after! }))
+  if (dryRun === true) return changes
+  try {
+    await admin.commit(group, changes.map(change => ({ ...change, offset: change.after })), type)
+  } catch (error) {
+    if (!(error instanceof BrokerError && memberErrors.includes(error.code))) throw error
+    throw new BrokerError(ErrorCode.NON_EMPTY_GROUP, `group ${group} has members; close its consumers first`)
+  }
+  return changes
+}
+
+function targetOf (to: number | Place): Target {
+  if (typeof to === 'number') return { kind: 'offset', offset: to }
+  return typeof to === 'string' ? { kind: to } : { kind: 'time', ms: to.time }
+}

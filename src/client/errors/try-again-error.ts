@@ -1,0 +1,13 @@
+import { recogniseCopies } from '../../base/host/copies.ts'
+
+/**
+ * A deserializer throws this error to say that the message is not at fault, for example because a schema registry is
+ * down. The consumer or reader tells `onError`, waits, and calls the deserializer again, for as long as it takes. The
+ * message keeps its place and uses up no retry. In a handler or a table, it is an error like any other.
+ *
+ * @example throw new TryAgainError('the schema registry is unavailable')
+ */
+export class TryAgainError extends Error {
+  override name = 'TryAgainError'
+}
+recogniseCopies(TryAgainError, 'TryAgainError')

@@ -1,0 +1,102 @@
+/**
+ * Runs the guide's programs against Apicurio Registry, which serves Confluent's API. For the outage, a proxy in front of
+ * it resets all connections. An argument gives the least length of the outage in seconds.
+ */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { installMsMax, installOnce } from '../../../bench/peers/install-once.ts'
+import { lightJavaFlags, runMaven } from '../../../bench/peers/jvm.ts'
+import { adopt, runProgram } from '../../../bench/process-stats.ts'
+import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { connect, numbers } from '../../client/consumer-kit.ts'
+import { OutageProxy } from '../../client/outage-kit.ts'
+import { freePort } from '../../ports.ts'
+import { until } from '../../until.ts'
+import { blocksOf, fileNameOf } from '../pages.ts'
+import { followGuide } from './follow.ts'
+import { readersProject } from './project.ts'
+
+const page = 'docs/guides/schema-registry.md'
+const version = '2.3.1.Final'
+const outageMs = 1000 * Number(process.argv[2] ?? 3)
+t.setTimeout(1_200_000)
+
+function start (t: Test, cwd: string, command: string, ...args: string[]) {
+  const child = adopt(spawn(command, args, { cwd }))
+  const program = { child, stdout: '', stderr: '', ended: once(child, 'close') }
+  for (const name of ['stdout', 'stderr'] as const) child[name]!.on('data', text => (program[name] += text))
+  t.teardown(() => child.kill('SIGKILL') && program.ended)
+  return program
+}
+
+/** Starts the registry, and returns its port. */
+async function startRegistry (t: Test): Promise<number> {
+  const folder = await installOnce('apicurio', [version], async cwd => {
+    const artifact = `io.apicurio:apicurio-registry-app:${version}:tar.gz:all`
+    await runMaven(cwd, 'dependency:copy', `-Dartifact=${artifact}`, '-DoutputDirectory=.')
+    await runProgram('tar', ['xzf', `apicurio-registry-app-${version}-all.tar.gz`], { cwd, withinMs: installMsMax })
+  })
+  const [port, cwd] = [await freePort(), await temporaryFolder(t)]
+  const flags = [
+    ...lightJavaFlags,
+    '-Dquarkus.http.host=127.0.0.1',
+    `-Dquarkus.http.port=${port}`,
+    `-Djava.io.tmpdir=${cwd}`
+  ]
+  const server = start(t, cwd, 'java', ...flags, '-jar', join(folder, `apicurio-registry-app-${version}-runner.jar`))
+  await until(() => server.stdout.includes('Listening on'))
+  return port
+}
+
+const proxy = await OutageProxy.open(t, await startRegistry(t))
+const [shownUrl, url] = ['http://127.0.0.1:8081', `http://${proxy.address}/apis/ccompat/v6`]
+
+await t.test(
+  'an outage with a rebalance and a stop delays messages, and fails only bad ones',
+  { timeout: 600_000 },
+  async t => {
+    const [broker, project] = [await openBroker(t, { threads: 1 }), await readersProject()]
+    for (const block of blocksOf(page).filter(fileNameOf)) {
+      writeFileSync(
+        join(project, fileNameOf(block)!),
+        block.code.replace(shownUrl, url).replace('127.0.0.1:9092', broker.address)
+      )
+    }
+    const run = (...args: string[]) => start(t, project, process.execPath, ...args)
+    const [client, items] = [connect(t, broker), numbers(200)]
+    const sender = run('order.mjs', ...items)
+    t.strictSame([await sender.ended, sender.stderr], [[0, null], ''])
+
+    proxy.goAway()
+    const outage = sleep(outageMs)
+    const first = run('ship.mjs')
+    await until(() => first.stderr.includes('the schema registry is unavailable'))
+    const second = run('ship.mjs')
+    await until(async () => {
+      const { state, members } = (await client.admin().getGroupInfo('shipping'))!
+      return state === 'Stable' && members!.length === 2
+    })
+    first.child.kill('SIGTERM')
+    t.strictSame([await first.ended, first.stdout], [[0, null], ''])
+    await until(() => second.stderr.includes('the schema registry is unavailable'))
+    await outage
+    proxy.recover()
+    await until(() => second.stdout.includes(`a ${items.at(-1)}\n`))
+    t.equal(second.stdout, items.map(item => `shipping a ${item}\n`).join(''))
+    const retried = async () => (await client.admin().getTopicInfo('orders.shipping.retry')).partitions[0]!.end
+    const waiting = async () => (await client.delayedProducer().stats()).pending
+    const letters = await Array.fromAsync(client.deadLetters({ group: 'shipping', topic: 'orders' }).list())
+    t.strictSame([letters, await retried(), await waiting()], [[], 0, 0], 'no message has failed')
+
+    await client.producer().sendBatch(
+      ['no Avro', Buffer.from([0, 0, 0, 9, 9, 0])].map(value => ({ topic: 'orders', value }))
+    )
+    await until(async () => await waiting() === 2, 'bad bytes and an unknown schema wait for their retries')
+  }
+)
+
+await followGuide(t, page, { replace: { [shownUrl]: url } })
