@@ -47,3 +47,9 @@ export function recordStarts (starts: RecentStarts, { perMs }: Rate, nowMs: numb
     starts.push([nowMs, count])
   }
 }
+
+/** Removes one start that was recorded at `atMs`, unless it has left the window and no longer counts anyway. */
+export function forgetStart (starts: RecentStarts, { perMs }: Rate, atMs: number): void {
+  const index = starts.findIndex(([lastMs, count]) => lastMs >= atMs && lastMs - atMs <= perMs / slices && count > 0)
+  if (index !== -1 && --starts[index]![1] === 0) starts.splice(index, 1)
+}

@@ -11,8 +11,10 @@ export const reactMsMax = 100
 /** When closing times out, the storage has this long to release the jobs that workers have abandoned. */
 export const giveBackMsMax = 500
 
-/** Makes a job ready again as if it had not been reserved. */
-export const givenBack: Outcome = { to: 'ready', delayMs: 0, postpone: true }
+/** Makes a job that no handler has got ready again, as if it had not been reserved. */
+export const givenBack = { to: 'ready', delayMs: 0, postpone: true, isUnstarted: true } as const satisfies Outcome
+/** Makes a job ready again whose handler was stopped. It uses no attempt, but its start counts for a rate limit. */
+export const interrupted: Outcome = { to: 'ready', delayMs: 0, postpone: true }
 
 export interface RunningHandler {
   /** The handler's task and queue. Closing either of them waits for this handler. */

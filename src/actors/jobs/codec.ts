@@ -97,6 +97,7 @@ export const jobCodecs = [
     priority: float64,
     to: oneOf('deleted', 'ready', 'buried'),
     postpone: flag,
+    isUnstarted: flag,
     error: optional(text),
     stack: optional(text),
     result: optional(bytes),

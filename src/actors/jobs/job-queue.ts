@@ -182,8 +182,9 @@ export class JobQueue {
       results,
       statuses
     })
+    const refund: LimitRows['refund'] = (tube, chargedAt) => limitRows.refund(tube, chargedAt)
     const changes = this.#changes = new JobChanges(
-      { jobLimits, tables, time, featureLevel, entries, bodies, histories, results, waiters }
+      { jobLimits, tables, time, featureLevel, entries, bodies, histories, reservations, results, waiters, refund }
     )
     const cancellations = this.#cancellations = new Cancellations({ busy, tables, time, entries, changes })
     const flowCancels = this.#flowCancels = new FlowCancels(

@@ -345,6 +345,8 @@ export const jobRequests = {
     priority: integerOf(-1, 2 ** 32 - 1),
     /** Whether the released reservation is left out of the job's `attempts`. It applies only if `to` is `ready`. */
     postpone: optional(isBoolean),
+    /** Set if no handler has got the job, which refunds the tube's rate. Requests from other brokers never set it. */
+    isUnstarted: optional(isBoolean),
     /** Why the worker releases or buries the job, in at most 256 bytes. Earlier versions ignore it. */
     error: optional(isText),
     /** The stack trace of `error`, in at most 4 KiB. */

@@ -125,6 +125,8 @@ export interface JobToFinish {
   readonly priority?: number | undefined
   /** If true, releasing a reserved job does not count as an attempt. This is ignored below feature level 8. */
   readonly postpone?: boolean | undefined
+  /** Set if no handler has got the released or buried job, so that it does not use the tube's rate. */
+  readonly isUnstarted?: boolean | undefined
   /** Why the job is released or buried. */
   readonly error?: string | undefined
   readonly stack?: string | undefined
@@ -287,6 +289,7 @@ export class JobClient {
             delayMs,
             priority,
             postpone,
+            isUnstarted: jobs[index]!.isUnstarted,
             error,
             stack,
             value,

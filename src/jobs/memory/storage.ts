@@ -9,13 +9,13 @@ import { RingMQError } from '../../client/errors/error.ts'
 import { checkedBytes, checkOptions } from '../queue/arguments.ts'
 import { limitedTopicsMax, tooManyPauses } from '../storage/bounds.ts'
 import {
-  charged,
   claimFairly,
   expiredOutcome,
   type FairTopic,
   hasLimits,
   type Limited,
   nextTokenMs,
+  RateCharges,
   tokensAt,
   tooManyLimits,
   unlimited,
@@ -28,6 +28,7 @@ import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { MemorySchedules } from './schedules.ts'
 import type { MemoryTopic, Row } from './topic.ts'
 import {
+  isUnstarted,
   type JobCounts,
   type JobKey,
   type JobState,
@@ -72,6 +73,7 @@ export class MemoryStorage implements JobStorage {
   readonly #clock: Clock
   readonly #jobs: MemoryJobs
   readonly #limited = new Map<string, Limited>()
+  readonly #charges = new RateCharges()
   readonly #paused = new Set<string>()
   #schedules: LocalSchedules | undefined
 
@@ -119,7 +121,9 @@ export class MemoryStorage implements JobStorage {
 
   async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
     const row = this.#jobs.row(id)
-    return row !== undefined && this.#isHeldBy(row, token) && this.#settle(row, outcome)
+    if (row === undefined || !this.#isHeldBy(row, token)) return false
+    if (isUnstarted(token, outcome)) this.#refund(row.topic.name, token)
+    return this.#settle(row, outcome)
   }
 
   async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
@@ -285,10 +289,15 @@ export class MemoryStorage implements JobStorage {
     for (const [index, taken] of claimFairly(views, count).entries()) {
       const { name } = topics[index]!
       if (taken > 0 && views[index]!.tokens < Infinity) {
-        this.#limited.set(name, charged(this.#limitedOf(name), taken, nowMs))
+        this.#limited.set(name, this.#charges.charge(this.#limitedOf(name), name, token, taken, nowMs))
       }
     }
     return claimed
+  }
+
+  #refund (topic: string, token: string): void {
+    const limited = this.#charges.refund(this.#limitedOf(topic), topic, token, this.#clock.monotonicMs())
+    if (limited !== undefined) this.#limited.set(topic, limited)
   }
 
   #reserve (row: Row, token: string): StoredJob {

@@ -12,7 +12,7 @@ import type { Job } from '../job.ts'
 import { ReleaseCounts } from '../tasks/release-counts.ts'
 import { StatusPolls } from '../storage/status-polls.ts'
 import { StatusWaiters } from './status-waiters.ts'
-import { giveBackMsMax, givenBack, reactMsMax, within } from '../stopping.ts'
+import { giveBackMsMax, givenBack, interrupted, reactMsMax, within } from '../stopping.ts'
 import type { JobStorage, NewJob, Outcome } from '../storage/storage.ts'
 import { StorageCalls } from './storage-calls.ts'
 import { checkSupport, type Features, withFeature } from './support.ts'
@@ -178,7 +178,7 @@ export class QueueCore {
   }
 
   /** Releases a job that has no worker any more. If that fails, the job becomes ready again after its TTR. */
-  #releaseJob (job: Job, outcome = givenBack): void {
+  #releaseJob (job: Job, outcome: Outcome = givenBack): void {
     this.finish(job, outcome).catch(() => this.held.drop(job))
   }
 
@@ -231,7 +231,7 @@ export class QueueCore {
       await within(reactMsMax, this.held.idle())
       // Do not release jobs taken with `reserve`. The program may still finish them, even from another process.
       for (const { job, hasHandler, outcome } of this.held.all()) {
-        if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
+        if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome ?? interrupted)
       }
     }
     // A request for jobs may still be in flight. Wait briefly, so that the jobs that it reserves are released too.

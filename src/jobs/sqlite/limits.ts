@@ -2,13 +2,13 @@
 import type { RecentStarts } from '../../base/rate-window.ts'
 import { limitedTopicsMax } from '../storage/bounds.ts'
 import {
-  charged,
   claimFairly,
   type FairTopic,
   hasLimits,
   type Lane,
   type Limited,
   nextTokenMs,
+  RateCharges,
   tokensAt,
   tooManyLimits,
   unlimited,
@@ -22,6 +22,7 @@ import type { StoredLimits } from '../storage/storage-features.ts'
 export class SQLiteLimits {
   readonly #file: SQLiteFile
   readonly #jobs: SQLiteJobs
+  readonly #charges = new RateCharges()
 
   constructor (file: SQLiteFile, jobs: SQLiteJobs) {
     this.#file = file
@@ -82,9 +83,16 @@ export class SQLiteLimits {
     })
     for (const [index, taken] of claimFairly(views, count).entries()) {
       const { limited, tokens } = views[index]!
-      if (taken > 0 && tokens < Infinity) this.#store(topics[index]!, charged(limited, taken, nowMs))
+      const topic = topics[index]!
+      if (taken > 0 && tokens < Infinity) this.#store(topic, this.#charges.charge(limited, topic, token, taken, nowMs))
     }
     return claimed
+  }
+
+  /** Refunds the rate of one job that was claimed with this token, and that no handler has got. */
+  refund (topic: string, token: string): void {
+    const limited = this.#charges.refund(this.of(topic), topic, token, this.#jobs.nowMs)
+    if (limited !== undefined) this.#store(topic, limited)
   }
 
   nextTokenMs (topics: readonly string[]): number {

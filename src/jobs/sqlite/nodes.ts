@@ -15,7 +15,7 @@ import {
 import { limit, type SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
 import type { SQLiteLimits } from './limits.ts'
-import { type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
+import { isUnstarted, type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface SQLiteNode extends JobNode {
@@ -123,6 +123,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     const job = this.node(id)
     if (job === undefined) return false
     const isHeld = job.state === 'reserved' ? job.token === token && job.rank > this.#jobs.nowMs : token === undefined
+    if (isHeld && isUnstarted(token, outcome)) this.#limits.refund(job.topic, token)
     return isHeld && settle(this, job, outcome)
   }
 

@@ -5,6 +5,7 @@
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
 import {
   admittedStarts,
+  forgetStart,
   nextStartMs,
   type Rate,
   type RecentStarts,
@@ -127,12 +128,33 @@ export function tokensAt ({ limits, tokens, atMs, starts }: Limited, nowMs: numb
   return rate === undefined ? Infinity : Math.min(burst!, tokens + Math.max(0, nowMs - atMs) * rate / perMs!)
 }
 
-/** Returns the new state of a topic's rate limit after `count` jobs have started. */
-export function charged (before: Limited, count: number, nowMs: number): Limited {
-  const { limits, starts } = before
-  const tokens = tokensAt(before, nowMs) - count
-  if (starts !== undefined) recordStarts(starts, windowOf(limits as Rate), nowMs, count)
-  return { limits, tokens, atMs: nowMs, starts }
+const chargesMax = 10_000
+
+/** Charges the rate limits of topics, and remembers the latest charges so that it can refund them. */
+export class RateCharges {
+  /** The time of each charge, by the claim's token and the topic. */
+  readonly #times = new Map<string, number>()
+
+  /** Returns the new state of a topic's rate limit after a claim has reserved `count` of its jobs. */
+  charge (before: Limited, topic: string, token: string, count: number, nowMs: number): Limited {
+    const { limits, starts } = before
+    const tokens = tokensAt(before, nowMs) - count
+    if (starts !== undefined) recordStarts(starts, windowOf(limits as Rate), nowMs, count)
+    this.#times.set(`${token} ${topic}`, nowMs)
+    if (this.#times.size > chargesMax) this.#times.delete(this.#times.keys().next().value!)
+    return { limits, tokens, atMs: nowMs, starts }
+  }
+
+  /** Returns the new state after one of the claim's jobs has come back unstarted, or undefined if nothing is owed. */
+  refund (before: Limited, topic: string, token: string, nowMs: number): Limited | undefined {
+    const { limits: { rate, perMs, burst }, starts } = before
+    const chargedMs = this.#times.get(`${token} ${topic}`)
+    if (chargedMs === undefined || rate === undefined) return undefined
+    if (starts !== undefined) forgetStart(starts, windowOf(before.limits as Rate), chargedMs)
+    // A bucket that has had time to refill gets nothing back.
+    else if ((nowMs - chargedMs) * rate >= burst! * perMs!) return undefined
+    return { ...before, tokens: before.tokens + 1 }
+  }
 }
 
 /** Changes the limits without refilling the rate allowance, so that setting them on each deploy causes no burst. */

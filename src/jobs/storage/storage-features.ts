@@ -136,6 +136,7 @@ export interface StoredLimits {
  * - An expired reservation no longer counts, at the latest after the next sweep.
  * - The rate is charged when a job is claimed. It is a sliding window if it is strict, and otherwise a token bucket
  *   that starts full. Setting the limits again admits no further jobs.
+ * - An outcome with `isUnstarted` refunds the charge, if it goes through the storage object that made the claim.
  */
 export interface LimitStorage {
   /**

@@ -40,7 +40,8 @@ export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
  * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
  * starts again with no attempts and no crashes.
  *
- * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved.
+ * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved. `isUnstarted` says
+ * that no handler has got the reserved job, and refunds its place in the topic's rate limit.
  *
  * `error` (1 to 256 bytes) becomes the job's last error. Without it the job keeps the one it has, also when it is
  * kicked or postponed. `stack` (at most 4 KiB) belongs to `error`, so each new error replaces or removes it. Stack
@@ -61,6 +62,7 @@ export type Outcome =
   {
     readonly to: 'buried'
     readonly priority?: number | undefined
+    readonly isUnstarted?: boolean | undefined
     readonly error?: string | undefined
     readonly stack?: string | undefined
   } |
@@ -69,6 +71,7 @@ export type Outcome =
     readonly delayMs: number
     readonly priority?: number | undefined
     readonly postpone?: boolean | undefined
+    readonly isUnstarted?: boolean | undefined
     readonly error?: string | undefined
     readonly stack?: string | undefined
   }
@@ -173,3 +176,7 @@ export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 
 /** Whether a call of `finish` releases a reserved job without counting the attempt. */
 export const isPostponed = (token: string | undefined, outcome: Outcome): boolean =>
   token !== undefined && outcome.to === 'ready' && outcome.postpone === true
+
+/** Whether a call of `finish` ends the reservation of a job that no handler has got. */
+export const isUnstarted = (token: string | undefined, outcome: Outcome): token is string =>
+  token !== undefined && outcome.to !== 'deleted' && outcome.isUnstarted === true

@@ -20,7 +20,7 @@ import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
 import { Reservation } from './reservation.ts'
 import { retryDelayMs } from './retry-delay.ts'
-import { currentHandler, giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from '../stopping.ts'
+import { currentHandler, giveBackMsMax, givenBack, interrupted, reactMsMax, untilStopped, within } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
 import { TaskListeners } from './task-events.ts'
 import { json, type TaskContext, type TaskSettings } from './task-options.ts'
@@ -150,13 +150,13 @@ export class TaskWorkers {
     ) {
       reservation.ending = { job, error: neverFinished(id, attempts - 1) }
       this.#report(reservation.ending.error, job)
-      await reservation.finish({ to: 'buried' })
+      await reservation.finish({ to: 'buried', isUnstarted: true })
     } else if (isolation.closed.aborted) {
       await reservation.finish(givenBack)
     } else if (crashes === 0 || this.#cleared.get(id) === crashes) {
       await this.#run(reservation, worker)
     } else if (!isolation.admitsStalled) {
-      await reservation.finish({ to: 'ready', delayMs: stalledDelayMs, postpone: true })
+      await reservation.finish({ ...givenBack, delayMs: stalledDelayMs })
     } else {
       warnOnce(`job ${id} has stalled and may have crashed its worker, so it runs alone; other jobs wait`, 'stalled')
       await isolation.alone(worker, this.#stopping, async () => await this.#run(reservation, worker))
@@ -192,7 +192,7 @@ export class TaskWorkers {
     const call = (): unknown => currentHandler.run(handler, this.#settings.handler!, this.#valueOf(job), run)
     try {
       const result = await reservation.run(hasTracer() ? () => runJobInSpan(job, call) : call, this.#settings.timeoutMs)
-      if (reservation.isCancelled) return givenBack
+      if (reservation.isCancelled) return interrupted
       reservation.ending = { job, result }
       children.check()
       if (signal.aborted && !reservation.hasOutcome) {
@@ -205,11 +205,11 @@ export class TaskWorkers {
       return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
     } catch (error) {
       reservation.ending = { job, error }
-      // No outcome is stored for a cancelled job, so `givenBack` is only a placeholder here.
-      if (reservation.isCancelled && !reservation.hasHung) return givenBack
+      // No outcome is stored for a cancelled job, so `interrupted` is only a placeholder here.
+      if (reservation.isCancelled && !reservation.hasHung) return interrupted
       if (reservation.isCut && this.#settings.onError === undefined) printCut(job)
       else this.#report(error, job)
-      if (reservation.isCut || reservation.isCancelled) return givenBack
+      if (reservation.isCut || reservation.isCancelled) return interrupted
       const failures = stored.attempts - (stored.crashes ?? 0)
       const failure = failureOf(error ?? String(error))
       if (failures <= this.#settings.retries && !(error instanceof PermanentError)) {

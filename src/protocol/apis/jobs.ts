@@ -127,7 +127,9 @@ export const jobFinish = defineApi({
        * it has no reservation token.
        */
       isLate: bool().tagged(4),
-      retry: retryToken.tagged(5)
+      retry: retryToken.tagged(5),
+      /** No handler has got the released or buried job, so it does not use the tube's rate. Older brokers ignore it. */
+      isUnstarted: bool().tagged(6)
     })
   },
   response: {

@@ -83,6 +83,17 @@ export class LimitRows {
     return -1
   }
 
+  /** Refunds the rate of a job that no handler has got, once the end of its reservation is committed. */
+  refund (tube: Tube, chargedAt: number): void {
+    tube.limiter?.refund(chargedAt)
+    this.#recordSoon(tube)
+  }
+
+  #recordSoon (tube: Tube): void {
+    const busyRow = tube.limiter === undefined ? -1 : this.recordUsage(tube.limiter)
+    if (busyRow !== -1) this.#options.busy.wait(busyRow, () => this.#recordSoon(tube))
+  }
+
   /** Called when a tube's first limits are committed. Responds, then handles the requests that had to wait. */
   stored (request: SetLimits, out: Outbox): void {
     const waiting = this.#waiting.get(request.tube)!

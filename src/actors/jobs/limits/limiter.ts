@@ -3,7 +3,14 @@
  * every job, so that switching between them lets no extra jobs through. They run on the monotonic clock, so a change of
  * the wall clock has no effect.
  */
-import { nextStartMs, type Rate, type RecentStarts, recordStarts, windowOf } from '../../../base/rate-window.ts'
+import {
+  forgetStart,
+  nextStartMs,
+  type Rate,
+  type RecentStarts,
+  recordStarts,
+  windowOf
+} from '../../../base/rate-window.ts'
 import type { TubeLimits } from '../messages.ts'
 
 /** Without stored state, a new leader assumes that a rate limit is used up. That may delay jobs by at most this. */
@@ -33,7 +40,7 @@ export interface LimiterOptions {
 export class Limiter {
   readonly id: number
   readonly freed: () => void
-  /** Whether a job has been counted against the rate limit since the limiter's state was last written to the log. */
+  /** Whether a job has been charged or refunded since the limiter's state was last written to the log. */
   isCharged = false
   readonly #now: () => number
   #limits: TubeLimits
@@ -81,14 +88,21 @@ export class Limiter {
   }
 
   /**
-   * Called when a job's reservation is committed. A strict rate limit then counts the job as started now instead of at
+   * Called when a job's reservation is committed. The sliding window then counts the job as started now instead of at
    * `chargedAt`, so that a slow commit does not bring it too close to the jobs of the next period.
    */
   started (chargedAt: number): void {
-    if (this.#limits.isStrict !== true) return
-    const charged = this.#starts.find(([at, count]) => at >= chargedAt && count > 0)
-    if (charged !== undefined) charged[1]--
+    forgetStart(this.#starts, this.#window, chargedAt)
     recordStarts(this.#starts, this.#window, this.#now(), 1)
+  }
+
+  /** Undoes the charge of a job that no handler has got. A bucket that has had time to refill gets nothing back. */
+  refund (chargedAt: number): void {
+    const { rate, perMs, burst } = this.#limits
+    if (rate === 0) return
+    if ((this.#now() - chargedAt) * rate < (burst || rate) * perMs) this.#setCredit(this.#creditNow + perMs)
+    forgetStart(this.#starts, this.#window, chargedAt)
+    this.isCharged = true
   }
 
   /** Treats the rate limit as used up, because a new leader does not know how many jobs were just started. */

@@ -406,6 +406,7 @@ export class Claims {
     if (body !== undefined && replica.canAppend) return this.#reserve(claim, row, body, out)
     const { rows } = tables
     claim.open--
+    tables.tubes.limiterOf(row)?.refund(claim.pickedAt)
     // The job cannot be handed out now. Requeue it after a delay, so that it does not block the jobs behind it.
     out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
     if (body === undefined) reportUnread([row], rows, replica, out)
@@ -414,7 +415,7 @@ export class Claims {
   }
 
   #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
-    const { entries, tables, busy, inherited, recordUsage } = this.#options
+    const { entries, tables, busy, inherited, reservations, time, recordUsage } = this.#options
     const limiter = tables.tubes.limiterOf(row)
     const busyRow = limiter === undefined ? -1 : recordUsage(limiter)
     if (busyRow !== -1) return busy.wait(busyRow, () => this.#reserve(claim, row, body, out))
@@ -423,7 +424,10 @@ export class Claims {
     const change = { state: RowState.reserved, token, attempts }
     entries.change(row, inherited.usedMs(row) === 0 ? change : { ...change, ...unusedTtr }, () => {
       claim.open--
-      limiter?.started(claim.pickedAt)
+      if (limiter !== undefined && limiter.limits.rate > 0) {
+        limiter.started(claim.pickedAt)
+        reservations.of(row)!.chargedAt = time.now
+      }
       claim.jobs.push({ ...describe(row, tables.store), body })
       this.#resume(claim, out)
     })

@@ -8,6 +8,8 @@
  * | taken back: TTR over, worker lost   | kept     | + 1     |
  * | kicked while buried                 | 0        | 0       |
  *
+ * If no handler has got the job, the end of its reservation also refunds the tube's rate.
+ *
  * Postponing jobs and counting crashes need the feature level {@link jobCrashesLevel}. A job's last error is kept only
  * in the leader's memory below {@link schedulesLevel}, or if the space for storing errors is used up.
  */
@@ -20,6 +22,7 @@ import type { FinishJob } from '../messages.ts'
 import { atOnce } from './new-jobs.ts'
 import type { Reservation } from './reservations.ts'
 import type { Ending, Results } from '../flows/results.ts'
+import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
 /** The texts stored as a job's last error when the broker, rather than the worker, ends its reservation. */
@@ -33,10 +36,13 @@ const cancelled: Ending = { outcome: 'cancelled', token: 0 }
 
 type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
 
-type Parts = JobParts<'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'entries' | 'bodies' | 'histories'>
+type Parts = JobParts<
+  'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'entries' | 'bodies' | 'histories' | 'reservations'
+>
 export interface JobChangesOptions extends Parts {
   readonly results: Results
   readonly waiters: Waiters
+  readonly refund: (tube: Tube, chargedAt: number) => void
 }
 
 /** Call these methods only for a job with no change in flight. Each locks the job until the new change commits. */
@@ -72,7 +78,9 @@ export class JobChanges {
     const count = to === 'buried' ? 'buries' : tables.rows.state(row) === RowState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
     const uncounted = count === 'kicks' ? this.#reset(row, change) : isPostponed ? this.#postpone(row, change) : 0
+    const refund = request.isUnstarted === true ? this.#refundOf(row) : undefined
     this.#change(row, change, token, count === 'kicks' ? {} : request, hasEnded => {
+      refund?.()
       if (hasEnded) return committed()
       const history = histories.of(id)
       history[count]++
@@ -111,7 +119,9 @@ export class JobChanges {
     const uncounted = isPostponed ? this.#postpone(row, change) : 0
     if (!isPostponed && this.#countsCrashes) change.crashes = Math.min(tables.rows.jobs!.crashes(row) + 1, crashesMax)
     const { totals } = tables.tubes.pick(row)!
+    const refund = abandoned === 'postponed' ? this.#refundOf(row) : undefined
     this.#change(row, change, 0, isPostponed ? {} : { error: takenBackErrors[abandoned ?? 'expired'] }, hasEnded => {
+      refund?.()
       if (isExhausted) totals.exhausted++
       if (abandoned === undefined) totals.timeouts++
       if (hasEnded) return
@@ -119,6 +129,14 @@ export class JobChanges {
       if (abandoned === undefined) histories.of(id).timeouts++
       if (isExhausted) histories.of(id).buries++
     })
+  }
+
+  /** Returns the function that refunds a reservation's rate at the commit, by which time the job may be gone. */
+  #refundOf (row: number): (() => void) | undefined {
+    const { tables, reservations, refund } = this.#options
+    const chargedAt = reservations.of(row)?.chargedAt
+    const tube = tables.tubes.get(tables.rows.jobs!.tube(row))
+    return chargedAt === undefined ? undefined : () => refund(tube, chargedAt)
   }
 
   /**

@@ -7,7 +7,7 @@ import { NumberMap } from '../../../base/collections/number-map.ts'
 
 /**
  * Why a worker no longer holds a job: its connection was `lost`, it never received the job (`postponed`), or its broker
- * has stopped (`interrupted`). In the last two cases, the attempt is not counted.
+ * has stopped (`interrupted`). In the last two cases, the attempt is not counted. `postponed` also refunds the rate.
  */
 export type Abandonment = 'lost' | 'postponed' | 'interrupted'
 
@@ -15,6 +15,8 @@ export interface Reservation extends HeapItem {
   readonly row: number
   readonly token: number
   abandoned: Abandonment | undefined
+  /** When this leader counted the job against its tube's rate limit, if it did. */
+  chargedAt?: number
 }
 
 const none: readonly Reservation[] = []

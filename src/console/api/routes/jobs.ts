@@ -82,7 +82,7 @@ export const jobRoutes = [
     const claimed = await jobs.reserve([params.tube], { token, limit: query.limit, waitMs: query.wait, signal })
     // If the HTTP client has disconnected, release the reserved jobs at once, without counting an attempt.
     if (signal.aborted && claimed.length > 0) {
-      await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true })))
+      await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true, isUnstarted: true })))
     }
     return { items: claimed.map(job => ({ ...job, ...textsOf(job), body: showBytes(job.body, query), token })) }
   }),

@@ -143,8 +143,9 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
     exchange,
     context,
     jobs.map(
-      ({ id, token, to: action, delayMs, priority, postpone, error, stack, value, resultDropped, isLate, retry }) => {
-        const to = finishActions[action]!
+      job => {
+        const { id, token, delayMs, priority, postpone, error, stack, value, resultDropped, isLate, retry } = job
+        const to = finishActions[job.to]!
         return {
           target,
           body: to === 'extended'
@@ -157,6 +158,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
               delayMs,
               priority,
               postpone,
+              isUnstarted: job.isUnstarted,
               error: cut(error, jobBounds.errorBytesMax),
               stack: cut(stack, jobBounds.stackBytesMax),
               result: value ?? undefined,
