@@ -1,6 +1,7 @@
 /** `jobs reserve` reserves jobs as a worker does, prints them, and then finishes them as --then says. */
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
 import { type ClaimedJob, JobClient, type JobToFinish } from '../../client/jobs/job-client.ts'
+import { JobLease } from '../../client/jobs/job-lease.ts'
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -47,6 +48,7 @@ export async function reserveJobs (
   try {
     while (count < countMax && !signal.aborted) {
       const limit = Math.min(countMax - count, batchJobsMax)
+      const lease = new JobLease()
       let token = newToken()
       let jobs = await client.reserve(tubes, { limit, token })
       if (jobs.length === 0 && waitMs > 0) {
@@ -55,6 +57,12 @@ export async function reserveJobs (
         jobs = await client.reserve(tubes, { limit, token, waitMs, signal })
       }
       if (jobs.length === 0) break
+      if (signal.aborted) {
+        await client.finish(jobs.map(({ id }) => ({ id, token, to: 'ready', postpone: true, isUnstarted: true })))
+        break
+      }
+      if (jobs.some(({ ttrMs }) => lease.isDoubtful(ttrMs))) jobs = await stillReserved(client, jobs, token)
+      if (jobs.length === 0) continue
       hasCome = true
       const isPrinted = !signal.aborted && await print(jobs, json, to === undefined ? token : undefined, signal)
       const outcome = isPrinted ? to : 'ready'
@@ -86,6 +94,14 @@ export async function reserveJobs (
 
 /** Returns a random token from 1 to 2^53 - 1, which identifies one reservation of jobs. */
 const newToken = (): number => Math.max(1, uint53(cryptoRandom))
+
+/** Renews reservations that may have ended, for example while the command was suspended, and drops those that have. */
+async function stillReserved (client: JobClient, jobs: readonly ClaimedJob[], token: number): Promise<ClaimedJob[]> {
+  const renewals = await client.finish(jobs.map(({ id }) => ({ id, token, to: 'extended' })))
+  const lost = jobs.filter((_job, i) => !renewals[i]!.isDone)
+  for (const { id } of lost) printNote(`job ${id} is skipped: it was cancelled, or its time to run expired on the way`)
+  return jobs.filter(job => !lost.includes(job))
+}
 
 /** Prints the jobs. Returns false if stdout is closed, or the command is stopped before the output is read. */
 async function print (

@@ -18,6 +18,8 @@ import { byTopicId, noLeader, type SharePartition, type SharePartitions } from '
 export interface Lease {
   readonly holder: MemberName
   readonly sentAtMs: number
+  /** The same moment by the wall clock, which also advances while the machine is suspended. */
+  readonly sentAtWallMs: number
   readonly lockMs: number
 }
 
@@ -89,7 +91,7 @@ export class Acknowledger {
     const { holder } = batch[0]!
     const byPartition = Map.groupBy(batch, ({ partition }) => partition)
     const { username: user } = this.#cluster
-    const sentAtMs = systemClock.monotonicMs()
+    const [sentAtMs, sentAtWallMs] = [systemClock.monotonicMs(), systemClock.wallMs()]
     try {
       const response = await (await this.#cluster.to(node)).request(shareAcknowledge, 2, {
         ...holder,
@@ -98,7 +100,7 @@ export class Acknowledger {
         topics: byTopicId(byPartition.keys(), each => ({ acknowledgementBatches: rangesOf(byPartition.get(each)!) }))
       })
       check(response.errorCode, response.errorMessage, { group: ['Read', holder.groupId], user })
-      const lease = { holder, sentAtMs, lockMs: response.acquisitionLockTimeoutMs }
+      const lease = { holder, sentAtMs, sentAtWallMs, lockMs: response.acquisitionLockTimeoutMs }
       for (const [{ topic, topicId, partition }, same] of byPartition) {
         const results = response.topics.find(each => each.topicId === topicId)?.partitions
         const { errorCode = ErrorCode.UNKNOWN_SERVER_ERROR } = results?.find(({ index }) => index === partition) ?? {}

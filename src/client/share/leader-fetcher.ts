@@ -121,7 +121,7 @@ export class LeaderFetcher {
     this.#session = led
     this.#sessionHolder = holder
     this.#epoch = isOpen ? this.#epoch % epochMax + 1 : ShareSessionEpoch.open
-    const [waits, sentAtMs] = [this.#isIdle, systemClock.monotonicMs()]
+    const [waits, sentAtMs, sentAtWallMs] = [this.#isIdle, systemClock.monotonicMs(), systemClock.wallMs()]
     for (const partition of led) partition.unansweredFetches++
     const response = await this.#connection!.request(shareFetch, 2, {
       ...holder,
@@ -132,7 +132,7 @@ export class LeaderFetcher {
       topics: isOpen ? [] : byTopicId(led)
     })
     for (const partition of led) partition.unansweredFetches--
-    this.#receive(response, { holder, sentAtMs, lockMs: response.acquisitionLockTimeoutMs })
+    this.#receive(response, { holder, sentAtMs, sentAtWallMs, lockMs: response.acquisitionLockTimeoutMs })
     for (const partition of led) if (partition.leader === this.#node) partition.failingSinceMs = Infinity
     const restMs = waits && this.#isIdle ? sentAtMs + emptyMsMin - systemClock.monotonicMs() : 0
     return Math.max(response.throttleTimeMs, restMs)

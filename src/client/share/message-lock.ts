@@ -29,6 +29,7 @@ export class MessageLock {
   /** Whether the lock has certainly ended. Releasing it could then only end a newer lock on the same message. */
   #hasEnded = false
   #endMs = 0
+  #endWallMs = 0
   #timer: NodeJS.Timeout | undefined
   #renewal: Acknowledgement | undefined
 
@@ -43,6 +44,11 @@ export class MessageLock {
   /** It reads the clock, because a blocked event loop delays the timer. */
   get isHeld (): boolean {
     return this.#state === 'held' && systemClock.monotonicMs() < this.#endMs
+  }
+
+  /** Whether only the wall clock says that the lock has ended: the machine was suspended, or its date was changed. */
+  get isDoubtful (): boolean {
+    return systemClock.wallMs() >= this.#endWallMs && this.isHeld
   }
 
   /** Resolves when the leader has responded to {@link settle}. */
@@ -121,7 +127,8 @@ export class MessageLock {
     return { ...lock, type, isRepeated: false, isWithdrawn: false }
   }
 
-  #extend ({ sentAtMs, lockMs }: Lease): void {
+  #extend ({ sentAtMs, sentAtWallMs, lockMs }: Lease): void {
+    this.#endWallMs = sentAtWallMs + lockMs
     this.#endMs = sentAtMs + lockMs
     this.#at(sentAtMs + lockMs * renewalFraction, () => this.renew())
   }

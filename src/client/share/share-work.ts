@@ -124,6 +124,7 @@ export class ShareWork {
     if (this.#running < concurrency) this.#running++
     else if (!await this.#succeedHandler()) return
     while (this.#turns.isDue()) await this.#turns.next()
+    if (delivery.lock.isDoubtful) await delivery.lock.renew()
     if (delivery.lock.isHeld && !stop.aborted) delivery.lock.settle(await attempts.run(delivery))
     const [next] = this.#queued
     if (next !== undefined) next()

@@ -1,12 +1,15 @@
 /** Tracks a queue's reserved jobs and running handlers, so that `close` can wait for both. */
 import { programClock } from '../../base/host/program-time.ts'
+import type { JobLease } from '../../client/jobs/job-lease.ts'
 import { startProgramTimer } from '../../client/timers.ts'
 import type { Job } from '../job.ts'
 import type { Outcome } from '../storage/storage.ts'
 
 export interface Hold {
   readonly job: Job
-  /** When the reservation ends, by the monotonic clock. */
+  /** The request that last reserved or renewed the job. */
+  lease: JobLease
+  /** When the reservation ends at the latest, by the monotonic clock. */
   deadlineMs: number
   /** Whether a task's handler is working on the job. If so, the task watches the deadline and removes this `Hold`. */
   hasHandler: boolean
@@ -39,10 +42,11 @@ export class HeldJobs {
   }
 
   /** Records that a job was reserved or touched just now. */
-  hold (job: Job): Hold {
+  hold (job: Job, lease: JobLease): void {
     const deadlineMs = programClock.monotonicMs() + job.ttrMs
     const hold = this.of(job) ??
-      { job, deadlineMs, hasHandler: false, isTaken: false, outcome: undefined, onCancelled: undefined }
+      { job, lease, deadlineMs, hasHandler: false, isTaken: false, outcome: undefined, onCancelled: undefined }
+    hold.lease = lease
     hold.deadlineMs = deadlineMs
     this.#holds.set(job.id, hold)
     this.#lapsed.delete(job.id)
@@ -50,7 +54,11 @@ export class HeldJobs {
       this.#clean()
       this.#cleanAt = Math.max(cleanAtMin, 2 * this.#holds.size)
     }
-    return hold
+  }
+
+  /** Whether the reservation may have ended, so that the job must not start without a confirmation. */
+  isDoubtful (job: Job): boolean {
+    return this.of(job)?.lease.isDoubtful(job.ttrMs) ?? true
   }
 
   /** Records that user code has reserved or touched the job directly, rather than through a task's handler. */
@@ -99,10 +107,10 @@ export class HeldJobs {
     if (this.isIdle) this.#wake()
   }
 
-  /** Records that a handler has started on the job. It must be followed by {@link endHandler}. */
+  /** Records that a handler is to run a job that is held. It must be followed by {@link endHandler}. */
   beginHandler (job: Job, onCancelled: () => void): Hold {
     this.#handlers++
-    const hold = this.hold(job)
+    const hold = this.of(job)!
     hold.hasHandler = true
     hold.onCancelled = onCancelled
     return hold

@@ -3,10 +3,15 @@
  * validate arguments before passing them in.
  */
 import { recogniseCopies, sharedByCopies } from '../../base/host/copies.ts'
+import { programClock } from '../../base/host/program-time.ts'
 import { unlessAborted } from '../../client/arguments.ts'
+import { isRetriable, retryDelayMs } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import { JobLease } from '../../client/jobs/job-lease.ts'
 import { Lifecycle } from '../../client/lifecycle.ts'
+import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, putInSpan } from '../../client/tracing/spans.ts'
+import { warnOnce } from '../../client/warnings.ts'
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from '../job.ts'
 import { ReleaseCounts } from '../tasks/release-counts.ts'
@@ -21,6 +26,8 @@ import { WaitingWorkers, type WaitOptions } from './waiting-workers.ts'
 
 /** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
 const storagesInUse = sharedByCopies('storagesInUse', new WeakSet<JobStorage>())
+/** A job is given back if this many confirmations in a row take longer than its TTR. */
+const confirmationsMax = 3
 
 export class QueueCore {
   readonly storage: JobStorage
@@ -46,8 +53,8 @@ export class QueueCore {
   constructor (storage: JobStorage) {
     this.storage = storage
     const sweeps = new BusySweeps(storage, this.held, this.draining)
-    const hold = (job: Job): void => {
-      this.held.hold(job)
+    const hold = (job: Job, lease: JobLease): void => {
+      this.held.hold(job, lease)
       sweeps.start()
     }
     this.workers = new WaitingWorkers(storage, hold, job => this.#releaseJob(job))
@@ -124,19 +131,68 @@ export class QueueCore {
     return putInSpan(jobs, trace => this.admit(jobs, () => request(jobs.map(job => ({ ...job, trace })))))
   }
 
+  /** Waits for jobs, and returns only those whose reservations are beyond doubt. */
   async reserve (topics: readonly string[], count: number, options: WaitOptions): Promise<Job[]> {
     if (this.draining.aborted) throw new RingMQError('CLOSED', 'the queue was stopped')
     this.#checkOpen()
     if (this.mustStart) await this.start()
-    return this.draining.aborted ? [] : await this.workers.wait(topics, count, options)
+    const endMs = options.timeoutMs === undefined ? undefined : programClock.monotonicMs() + options.timeoutMs
+    for (let wait = options; !this.draining.aborted;) {
+      const jobs = await this.workers.wait(topics, count, wait)
+      if (!jobs.some(job => this.held.isDoubtful(job))) return jobs
+      const confirmed = await this.confirm(jobs, options)
+      // Other jobs may be ready, so the storage is asked once more even after the timeout.
+      if (confirmed.length > 0 || (wait !== options && wait.timeoutMs === 0)) return confirmed
+      wait = { ...options, timeoutMs: endMs && Math.max(0, endMs - programClock.monotonicMs()) }
+    }
+    return []
+  }
+
+  /**
+   * Renews the reservations of jobs that have not started, and returns the jobs that may start now. After an abort, a
+   * stop or an error of the storage, it gives them all back.
+   */
+  async confirm (jobs: readonly Job[], { signal, awaitsClaim }: WaitOptions): Promise<Job[]> {
+    const ending = signal === undefined ? this.draining : AbortSignal.any([signal, this.draining])
+    let held = [...jobs]
+    try {
+      for (let left = confirmationsMax; left > 0 && !ending.aborted; left--) {
+        const areHeld = await untilAborted(Promise.all(held.map(job => this.#isStillReserved(job))), ending)
+        if (areHeld === undefined) break
+        held = held.filter((_, index) => areHeld[index])
+        if (!held.some(job => this.held.isDoubtful(job))) return held
+      }
+    } catch (error) {
+      for (const job of held) this.#releaseJob(job)
+      throw error
+    }
+    const releases = held.map(job => this.#releaseJob(job))
+    if (awaitsClaim === true) await Promise.all(releases)
+    return []
+  }
+
+  async #isStillReserved (job: Job): Promise<boolean> {
+    if (await this.#renew(job)) return true
+    if ((this.held.of(job)?.lease.ageMs ?? 0) >= job.ttrMs) {
+      const cause = `it was cancelled, or its TTR of ${job.ttrMs} ms expired on the way to this worker`
+      warnOnce(`job ${job.id} of ${job.topic} was not started: ${cause}`, 'unstarted')
+    }
+    this.held.lapse(job)
+    return false
   }
 
   /** @throws RingMQError  NOT_RESERVED */
   async touch (job: Job, progress: Buffer | undefined): Promise<void> {
+    if (!await this.#renew(job, progress)) throw this.#lost(job)
+  }
+
+  async #renew (job: Job, progress?: Buffer): Promise<boolean> {
     const before = this.held.of(job)
-    if (!await this.call(storage => storage.extend(job, job.token, progress))) throw this.#lost(job)
+    const lease = new JobLease()
+    if (!await this.call(storage => storage.extend(job, job.token, progress))) return false
     // Renew the local deadline, unless the job was finished while this call waited for the storage.
-    if (this.held.of(job) === before) this.held.hold(job)
+    if (this.held.of(job) === before) this.held.hold(job, lease.confirm())
+    return true
   }
 
   /** @throws RingMQError  NOT_RESERVED */
@@ -177,9 +233,14 @@ export class QueueCore {
     if (this.#isClosed || this.held.isIdle) this.#checkOpen()
   }
 
-  /** Releases a job that has no worker any more. If that fails, the job becomes ready again after its TTR. */
-  #releaseJob (job: Job, outcome: Outcome = givenBack): void {
-    this.finish(job, outcome).catch(() => this.held.drop(job))
+  /** Releases a job that has no worker any more. It retries in an outage, as an expired TTR would count as a crash. */
+  async #releaseJob (job: Job, outcome: Outcome = givenBack): Promise<void> {
+    const endMs = this.held.of(job)?.deadlineMs ?? 0
+    for (let failures = 1;; failures++) {
+      const mayRetry = await this.finish(job, outcome).then(() => false, isRetriable)
+      if (!mayRetry || this.draining.aborted || programClock.monotonicMs() >= endMs) return this.held.lapse(job)
+      await programSleep(retryDelayMs(failures), this.draining)
+    }
   }
 
   #lost (job: Job): RingMQError {

@@ -19,6 +19,7 @@ import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { hasFakeTimers } from '../../base/host/program-time.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
+import { JobLease } from '../../client/jobs/job-lease.ts'
 import { startProgramTimer } from '../../client/timers.ts'
 import type { Job } from '../job.ts'
 import { reactMsMax } from '../stopping.ts'
@@ -73,7 +74,7 @@ const changed = 'the waiting workers have changed'
 
 export class WaitingWorkers {
   readonly #storage: JobStorage
-  readonly #onReserved: (job: Job) => void
+  readonly #onReserved: (job: Job, lease: JobLease) => void
   /** Returns a job to the storage if it was reserved for a worker that has stopped waiting. */
   readonly #release: (job: Job) => void
   readonly #lines = new Map<string, Line>()
@@ -82,7 +83,7 @@ export class WaitingWorkers {
   readonly #instanceId = uuidHex(cryptoRandom)
   #claims = 0
 
-  constructor (storage: JobStorage, onReserved: (job: Job) => void, release: (job: Job) => void) {
+  constructor (storage: JobStorage, onReserved: (job: Job, lease: JobLease) => void, release: (job: Job) => void) {
     this.#storage = storage
     this.#onReserved = onReserved
     this.#release = release
@@ -245,11 +246,12 @@ export class WaitingWorkers {
     try {
       const wanted = workers.reduce((sum, { count }) => sum + count, 0)
       const waiting = line.waking?.signal
+      const lease = new JobLease()
       const claimed = await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, waiting)
       const found = claimed.map(job => ({ ...job, token }))
       const mayHaveMore = found.length === claimJobsMax
       if (mayHaveMore) line.mustRetry = true
-      for (const job of found) this.#onReserved(job)
+      for (const job of found) this.#onReserved(job, lease)
       let given = 0
       for (const worker of workers) {
         if (!line.workers.has(worker)) continue

@@ -66,7 +66,7 @@ export class Reservation implements StatusWatcher {
     this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
     // Avoid an unhandled rejection if the reservation is lost while `run` is not awaiting this promise.
     this.#abandoned.promise.catch(nothing)
-    this.#renew(programClock.monotonicMs())
+    this.#renew(programClock.monotonicMs() - this.#hold.lease.ageMs)
   }
 
   get id (): number {

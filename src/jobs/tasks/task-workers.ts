@@ -50,6 +50,12 @@ export class TaskWorkers {
    * kept here, so that its retries can run alongside other jobs.
    */
   readonly #cleared = new Map<number, number>()
+  /**
+   * Whether the last job had stalled. A killed worker leaves many of those, and only one can run, so the workers then
+   * reserve one at a time. `#scouting` settles when that one request has ended.
+   */
+  #expectsStalled = false
+  #scouting: Promise<unknown> | undefined
   #workers: Promise<void> | undefined
 
   constructor (core: QueueCore, settings: TaskSettings) {
@@ -94,7 +100,7 @@ export class TaskWorkers {
     for (let failures = 0; !this.#stopping.aborted;) {
       try {
         if (isolation.closed.aborted) await isolation.opened(this.#stopping)
-        else await this.#takeJob()
+        else await (this.#scouting ?? this.#takeJob())
         failures = 0
       } catch (error) {
         this.#report(error, undefined)
@@ -109,8 +115,11 @@ export class TaskWorkers {
     const signal = this.#reserving
     const worker = isolation.enter()
     try {
-      const [job] = await this.#core.reserve([this.#settings.topic], 1, { signal, awaitsClaim: true })
-      if (job !== undefined) await this.#process(job, worker)
+      const reserving = this.#core.reserve([this.#settings.topic], 1, { signal, awaitsClaim: true })
+      if (this.#expectsStalled) this.#scouting = Promise.allSettled([reserving]).then(() => (this.#scouting = undefined))
+      const [job] = await reserving
+      // This process may have cancelled the job in the meantime.
+      if (job !== undefined && this.#core.held.of(job) !== undefined) await this.#process(job, worker)
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
@@ -154,19 +163,25 @@ export class TaskWorkers {
     } else if (isolation.closed.aborted) {
       await reservation.finish(givenBack)
     } else if (crashes === 0 || this.#cleared.get(id) === crashes) {
+      this.#expectsStalled = false
       await this.#run(reservation, worker)
     } else if (!isolation.admitsStalled) {
       await reservation.finish({ ...givenBack, delayMs: stalledDelayMs })
     } else {
       warnOnce(`job ${id} has stalled and may have crashed its worker, so it runs alone; other jobs wait`, 'stalled')
+      this.#expectsStalled = true
       await isolation.alone(worker, this.#stopping, async () => await this.#run(reservation, worker))
     }
   }
 
   async #run (reservation: Reservation, worker: symbol): Promise<void> {
-    while (this.#turns.isDue() && !hasFakeTimers()) await this.#turns.next()
-    const isTooLate = this.#stopping.aborted || reservation.signal.aborted
-    await reservation.finish(isTooLate ? givenBack : await this.#handle(reservation, worker))
+    const { job, signal } = reservation
+    do {
+      while (this.#turns.isDue() && !hasFakeTimers()) await this.#turns.next()
+      if (this.#stopping.aborted || signal.aborted) return await reservation.finish(givenBack)
+      // Nothing may be awaited between this check and the handler, because another handler can block the event loop.
+      if (!this.#core.held.isDoubtful(job)) return await reservation.finish(await this.#handle(reservation, worker))
+    } while ((await this.#core.confirm([job], { signal: this.#stopping, awaitsClaim: true })).length > 0)
   }
 
   /** Calls the handler, and returns the job's outcome. */

@@ -129,6 +129,7 @@ const messages: readonly Hot[] = [
     resultDropped: to === 'buried',
     stack: to === 'buried' ? 'at größer' : undefined,
     retry: to === 'deleted' ? undefined : retry,
+    isUnstarted: to === 'ready',
     mayBeLate: to === 'ready',
     isLate: to === 'deleted',
     caller

@@ -146,6 +146,28 @@ t.test('the leader buries a job whose last attempt ends without its worker', asy
   await jobs.done()
 })
 
+t.test('the rate of jobs that no worker has got is refunded, and the next leader knows it', async t => {
+  const jobs = await setUp()
+  await jobs.call(setLimits({ rate: 4, perMs: 86_400_000, isStrict: true }))
+  await jobs.call(putKeys('........'))
+  for (const wasReceived of [true, false]) {
+    const [{ token }] = await jobs.claim()
+    await jobs.call({ kind: 'abandon-jobs', tokens: [token], postpone: true, wasReceived })
+  }
+  const giveBack = ({ id, token }: any): unknown =>
+    jobs.send({ kind: 'finish-job', id, token, to: 'ready', delayMs: 0, priority: -1, isUnstarted: true })
+  const [first, ...others] = await claimAll(jobs)
+  const waiting = jobs.send(jobs.claimRequest({ waitMs: 60_000 }))
+  giveBack(first)
+  await jobs.cluster.run(100)
+  t.match(waiting(), { jobs: [{ id: first.id }] }, 'a worker that waits for the rate gets the place')
+  for (const job of others) giveBack(job)
+  await jobs.cluster.run(100)
+  await jobs.failOver()
+  t.equal((await claimAll(jobs)).length, 2)
+  await jobs.done()
+})
+
 t.test('limits and keys follow their rows to other numbers', async t => {
   const { keptSizeMax } = shrinkLimits
   t.teardown(() => {

@@ -1,4 +1,5 @@
 /** The conformance tests of keys and limits. */
+import { givenBack, interrupted } from '../../../src/jobs/stopping.ts'
 import type { NewJob } from '../../../src/jobs/storage/storage.ts'
 import { newJob } from '../kit.ts'
 import { bodiesOf, bodyOf, type Check, deleted, end, kicked, take } from './kit.ts'
@@ -96,6 +97,26 @@ export function limits (check: Check): void {
     await subject.advance(2 * 3_600_000)
     t.equal((await take(storage, 'a', 9)).length, 1)
   })
+
+  for (const isStrict of [true, false]) {
+    const kind = isStrict ? 'a strict rate' : 'a bucket'
+    check(`${kind} refunds each unstarted job once, while its charge still counts`, async (t, storage, subject) => {
+      await storage.put(jobsOf('-', 20, { ttrMs: 86_400_000 }))
+      const [uncharged] = await take(storage, 'a')
+      await storage.setLimits('a', { rate: 4, perMs: 3_600_000, burst: 4, isStrict })
+      const [released, buried, started, late] = await take(storage, 'a', 9)
+      await end(storage, uncharged, givenBack)
+      await end(storage, released, givenBack)
+      t.notOk(await storage.finish(released!, released!.token, givenBack))
+      await end(storage, buried, { to: 'buried', isUnstarted: true })
+      await end(storage, started, interrupted)
+      t.equal((await take(await subject.connect(), 'a', 9)).length, 2)
+      await subject.advance(2 * 3_600_000)
+      t.equal((await take(storage, 'a', 9)).length, 4)
+      await end(storage, late, givenBack)
+      t.strictSame(await take(storage, 'a', 9), [])
+    })
+  }
 
   check(
     'a job that loses its worker too often is buried, and postponing does not count',

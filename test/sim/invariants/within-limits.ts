@@ -1,7 +1,7 @@
 /**
  * A tube whose limits precede its jobs and never change has at most `concurrency` reserved jobs, and
  * `keyConcurrency` of one key. In any interval it hands out at most its burst plus what its rate allows, and a new
- * leader begins without the burst.
+ * leader begins without the burst. A pick whose attempt was refunded may have had its rate refunded too.
  *
  * The moment of a pick is not in the log. It lies between the claim, or the election, and the append.
  */
@@ -21,7 +21,7 @@ interface Limited {
   isChanged: boolean
   /** The key of each reserved job. */
   readonly reserved: Map<number, string | undefined>
-  readonly picks: Array<{ readonly earliestMs: number, readonly term: number }>
+  readonly picks: Array<{ readonly id: number, readonly earliestMs: number, readonly term: number }>
 }
 
 export class WithinLimits implements Invariant {
@@ -46,9 +46,12 @@ export class WithinLimits implements Invariant {
         const isChanged = step.rows.values().some(other => other.tube === name && other !== after)
         this.#tubes.set(name, { row: after!, term: step.entry.term, isChanged, reserved: new Map(), picks: [] })
       } else if (state === RowState.limits) tube!.isChanged ||= difference(id, after, tube!.row) !== undefined
-      else if (after?.state !== RowState.reserved) tube?.reserved.delete(id)
-      else if (tube?.isChanged === false && !tube.reserved.has(id)) {
-        const problem = problemOfSlots(tube, id, after.optional) ?? this.#problemOfRate(tube, after.token, step)
+      else if (after?.state !== RowState.reserved) {
+        if (tube?.reserved.delete(id) === true && after !== undefined && after.attempts < row!.attempts) {
+          tube.picks.splice(tube.picks.findLastIndex(pick => pick.id === id), 1)
+        }
+      } else if (tube?.isChanged === false && !tube.reserved.has(id)) {
+        const problem = problemOfSlots(tube, id, after.optional) ?? this.#problemOfRate(tube, id, after.token, step)
         if (problem !== undefined) this.#violate('WithinLimits', `with job ${id}, tube ${name} ${problem}`)
       }
     }
@@ -56,13 +59,14 @@ export class WithinLimits implements Invariant {
 
   #problemOfRate (
     tube: Limited,
+    id: number,
     token: number,
     { entry: { term }, electedMs, appendedMs }: TimedStep
   ): string | undefined {
     const { rate = 0, perMs = 1, burst = rate } = tube.row.optional
     if (rate === 0) return undefined
     const allowedSince = (sinceMs: number): number => rate * (appendedMs - sinceMs) * clockRateMax / perMs
-    tube.picks.push({ earliestMs: Math.max(this.#claimedMs.get(token) ?? 0, electedMs), term })
+    tube.picks.push({ id, earliestMs: Math.max(this.#claimedMs.get(token) ?? 0, electedMs), term })
     const inTerm = tube.picks.filter(pick => pick.term === term).length
     if (term !== tube.term && inTerm > allowedSince(electedMs)) {
       return `hands out ${inTerm} jobs within ${Math.round(appendedMs - electedMs)} ms of an election`

@@ -1,0 +1,32 @@
+/**
+ * Tells a worker whether it must confirm a reservation before it starts the job. A response may have waited in the
+ * network or in the socket of a frozen process, so the reservation's time counts from the request.
+ */
+import { programClock } from '../../base/host/program-time.ts'
+
+/** Older news of a reservation is confirmed even within its TTR, because the job may have been cancelled since. */
+const trustedMsMax = 1000
+const trustedFraction = 1 / 3
+
+/** Create it just before the request that reserves or renews jobs. */
+export class JobLease {
+  readonly #monotonicMs = programClock.monotonicMs()
+  readonly #wallMs = programClock.wallMs()
+  #latencyMs = 0
+
+  /** The time since the request. It takes both clocks: one stands still in a suspension, and one can be set back. */
+  get ageMs (): number {
+    return Math.max(programClock.monotonicMs() - this.#monotonicMs, programClock.wallMs() - this.#wallMs)
+  }
+
+  /** Notes that a renewal has succeeded. Its latency raises no new doubt, or no job would start on a slow network. */
+  confirm (): this {
+    this.#latencyMs = this.ageMs
+    return this
+  }
+
+  isDoubtful (ttrMs: number): boolean {
+    const { ageMs } = this
+    return ageMs >= ttrMs || ageMs - this.#latencyMs >= Math.min(trustedMsMax, ttrMs * trustedFraction)
+  }
+}

@@ -1,0 +1,64 @@
+/** Workers that are frozen or killed, beside a broker of this version and one that refunds no rate. */
+import { spawn } from 'node:child_process'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import t from 'tap'
+import { checkOut } from '../../../bench/earlier-commit.ts'
+import { projectRoot } from '../../../bench/harness.ts'
+import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { JobClient } from '../../../src/client/jobs/job-client.ts'
+import type * as RingMQ from '../../../src/index.ts'
+import { BrokerStorage, JobQueue } from '../../../src/jobs/index.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { until } from '../../until.ts'
+import { concurrency, recoverFromKill } from './kit.ts'
+
+process.removeAllListeners('warning')
+const release: typeof RingMQ = await import(join(checkOut('be458845'), 'src/index.ts'))
+const released = await release.startBroker({ port: 0 })
+const current = await openBroker(t)
+t.teardown(async () => await released.close())
+
+const task = (brokers: string, topic: string): string[] => [join(import.meta.dirname, 'frozen-worker.ts'), brokers, topic]
+const command = (brokers: string, topic: string): string[] =>
+  [join(projectRoot, 'src/cli/main.ts'), 'jobs', 'reserve', topic, '--count', '8', '--brokers', brokers]
+const cases = [
+  ['a task', task, current],
+  ['`jobs reserve`', command, current],
+  ['a task of a be458845 broker', task, released]
+] as const
+
+for (const [name, argumentsOf, { address: brokers }] of cases) {
+  t.test(`after SIGSTOP, ${name} starts no job that was cancelled, done or superseded`, async t => {
+    const topic = argumentsOf.name
+    const storage = new BrokerStorage({ brokers })
+    await using queue = await new JobQueue({ storage }).start()
+    const cluster = new Cluster(clusterAt({ brokers }))
+    t.teardown(() => cluster.close())
+    const worker = spawn(process.execPath, argumentsOf(brokers, topic), { stdio: ['ignore', 'pipe', 'ignore'] })
+    t.teardown(() => worker.kill('SIGKILL'))
+    const started: string[] = []
+    createInterface(worker.stdout).on('line', line => started.push(JSON.parse(line)))
+    const isWaiting = async (): Promise<boolean> => (await new JobClient(cluster).tubes(topic))[0]?.waiting === 1
+    await until(isWaiting)
+    worker.kill('SIGSTOP')
+
+    const [cancelled, done] = await queue.putBatch(
+      ['cancelled', 'done', 'revision'].map(name => ({ topic, body: `"${name}"`, debounceId: name, ttr: '300ms' }))
+    )
+    await until(async () => (await queue.stats(topic)).ready === 3)
+    await queue.cancel(cancelled!)
+    await until(async () => await storage.finish({ id: done!, topic }, undefined, { to: 'deleted', isLate: true }))
+    await queue.put(topic, '"last revision"', { debounceId: 'revision' })
+    worker.kill('SIGCONT')
+    await until(() => started.includes('last revision'))
+    t.same(started, ['last revision'])
+  })
+}
+
+t.test('with a be458845 broker, a kill wastes the rate of one claim, not of one for each stalled job', async t => {
+  const queue = await new JobQueue({ storage: new BrokerStorage({ brokers: released.address }) }).start()
+  t.teardown(async () => await queue.stop({ timeout: 0 }))
+  t.ok(await recoverFromKill(queue) < 2 * concurrency)
+})
