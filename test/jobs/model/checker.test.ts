@@ -20,7 +20,8 @@ function problemOf (lines: readonly Line[], freedoms: Freedoms = {}): string | u
       isRead: step === stats,
       start,
       end,
-      endMs: 0,
+      startMs: start,
+      endMs: end,
       step,
       seen,
       effect
@@ -54,4 +55,26 @@ t.test('a cancellation takes steps only where it may, and never leaves a child r
   t.ok(problemOf(inSteps))
   t.equal(problemOf(inSteps, { cancelsInSteps: true }), undefined)
   t.ok(problemOf([...cancelled, [5, 6, stats, { ready: 1 }]], { cancelsInSteps: true }))
+})
+
+const claim = (model: Model): number => model.claim('a', 1, 't', undefined, false).length
+
+t.test('a reservation expires only after its TTR', async t => {
+  const reserved: Line[] = [[1, 2, model => model.add({ ...leaf, isBrief: true }, 1).id, 1], [3, 4, claim, 1]]
+  t.ok(problemOf([...reserved, [5, 6, stats, { ready: 1 }]]))
+  t.equal(problemOf([...reserved, [500, 501, stats, { ready: 1 }]]), undefined)
+})
+
+t.test('a limit holds a job back until another is given back', async t => {
+  for (const limits of [{ rate: 1 }, { concurrency: 1 }, { keyConcurrency: 1 }]) {
+    const full: Line[] = [
+      [1, 2, model => model.setLimits('a', limits), 'ok'],
+      [3, 4, model => [1, 2].map(id => model.add(leaf, id).id), [1, 2]],
+      [5, 6, claim, 1]
+    ]
+    const freed: Line[] = [...full, [7, 8, model => model.giveBack(model.held('t')), 'ok']]
+    t.match(problemOf([...full, [7, 8, claim, 1]]), '7-8')
+    t.match(problemOf([...freed, [9, 10, claim, 0]]), '9-10')
+    t.equal(problemOf([...freed, [9, 10, claim, 1]]), undefined)
+  }
 })

@@ -52,7 +52,7 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
     return reads.some(({ next, call }) => explains(next, without(call))) ||
       (due.effect === 'optional' && explains(model, without(due), state)) ||
       takes('certain') ||
-      outcomes(model, next => next.advance(due.endMs >= tickMs)).some(({ next }) => explains(next, left)) ||
+      outcomes(model, next => next.advance(due.endMs, tickMs)).some(({ next }) => explains(next, left)) ||
       takes('unknown') || takes('optional')
   }
 
@@ -67,8 +67,8 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
 }
 
 /** Yields each state in which the call can leave the model, given what its client has seen. */
-const successors = (model: Model, { step, effect, seen }: Call): IteratorObject<Model> =>
-  outcomes(model, step)
+const successors = (model: Model, { step, effect, seen, startMs }: Call): IteratorObject<Model> =>
+  outcomes(model, next => step(Object.assign(next, { calledMs: startMs })))
     .filter(({ result }) => effect !== 'certain' || JSON.stringify(result) === JSON.stringify(seen))
     .map(({ next }) => next)
 

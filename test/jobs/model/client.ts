@@ -14,6 +14,7 @@ export interface Program {
   readonly site: Site
   /** Whether the library has `add`, `cancel` and the other calls that came with them. */
   readonly hasControl: boolean
+  readonly hasLimits: boolean
   readonly isFull: boolean
   /** The actions to leave out, by their names. */
   readonly without: RegExp | undefined
@@ -38,7 +39,7 @@ export interface Process {
   /** All jobs that `reserve` has returned. */
   readonly reserved: Held[]
   /** Notes that a claimed job has reached a worker. */
-  readonly noteSeen: (id: number, token: string) => void
+  readonly noteSeen: (job: Job, token: string) => void
 }
 
 export interface Held {

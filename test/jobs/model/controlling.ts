@@ -1,7 +1,7 @@
 /** The calls that put jobs, and those that change a job without having reserved it. */
 import type { Client } from './client.ts'
-import type { Call } from './history.ts'
-import type { Plan } from './model.ts'
+import { type Call, shown } from './history.ts'
+import type { Limits, Plan } from './model.ts'
 import { described, uniqueIds } from './plans.ts'
 
 export async function put (client: Client, plan = client.program.plans.job(client.dice)): Promise<void> {
@@ -78,6 +78,11 @@ export async function deleteById (client: Client, id = client.anyId(), handlerTo
     const isOwn = job?.token === token ||
       (reserved.some(held => held.token === job?.token) && model.choose([true, false])!)
     if (isOwn) return model.finish(job, { to: 'done' })
+    // A worker may complete its job late, unless the job is with another worker.
+    const mayBeLate = job?.plan.isBrief === true && (token !== 'none' || reserved.some(held => held.job.id === id))
+    if (mayBeLate && (handlerToken !== undefined || model.choose([true, false])!)) {
+      return ['ready', 'delayed', 'buried'].includes(model.stateOf(job)) ? model.finish(job, { to: 'done' }) : 'NOT_FOUND'
+    }
     return model.cancel(job, wasRunning || job?.state === 'reserved') === true ? 'ok' : 'NOT_FOUND'
   })
   client.lookedFirst(model => model.find(id)?.state === 'reserved' ? 'reserved' : 'other')
@@ -104,5 +109,20 @@ export async function pause (
     `${verb} ${topic}`,
     async () => await client.queue[verb](client.real(topic)),
     model => model.setPaused(topic, isPaused)
+  )
+}
+
+export async function setLimits (
+  client: Client,
+  topic = client.anyTopic(),
+  limits: Limits = client.program.plans.anyLimits(client.dice)
+): Promise<void> {
+  const { rate } = limits
+  const period = rate !== undefined && { per: '1d', ...client.program.plans.hasBursts && { burst: rate } } as const
+  await client.call(
+    'stores',
+    `setLimits ${topic} ${shown(limits)}`,
+    async () => await client.queue.setLimits(client.real(topic), { ...limits, ...period }),
+    model => model.setLimits(topic, limits)
   )
 }

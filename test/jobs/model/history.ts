@@ -8,7 +8,8 @@ export interface Call {
   /** Positions in the order of all beginnings and ends. */
   readonly start: number
   end: number
-  /** The wall clock at the end, which tells whether a schedule's tick can have preceded it. */
+  /** The wall clock at both, which tells whether a schedule's tick or the end of a TTR can have preceded the end. */
+  readonly startMs: number
   endMs: number
   /** What the client has seen: plain data, or the code of an error. */
   seen?: unknown
@@ -29,18 +30,19 @@ export interface Call {
 
 export class History {
   readonly calls: Call[] = []
-  #position = 0
+  /** The wall clock at each position. */
+  readonly #times: number[] = []
 
   get position (): number {
-    return this.#position
+    return this.#times.length
   }
 
   next (): number {
-    return ++this.#position
+    return this.#times.push(Date.now())
   }
 
   begin (call: Pick<Call, 'client' | 'text' | 'isRead' | 'step'>, start = this.next()): Call {
-    this.calls.push({ ...call, start, end: Infinity, endMs: Infinity, effect: 'none' })
+    this.calls.push({ ...call, start, startMs: this.#times[start - 1]!, end: Infinity, endMs: Infinity, effect: 'none' })
     return this.calls.at(-1)!
   }
 

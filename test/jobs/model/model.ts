@@ -13,10 +13,26 @@ export interface Plan {
   readonly priority: number
   readonly delay: Delay
   readonly isKept: boolean
+  /** Whether its TTR is {@link briefTtrMs}. Any other outlasts the program. */
+  readonly isBrief?: boolean
+  readonly key?: string
   readonly uniqueId?: string
   readonly debounceId?: string
   readonly policy?: 'fail' | 'run'
   readonly children: readonly Plan[]
+}
+
+export const briefTtrMs = 60
+/** Storages round their clocks. */
+const roundingMs = 2
+const expiredText = 'the time to run (TTR) expired'
+
+export interface Limits {
+  readonly concurrency?: number
+  readonly keyConcurrency?: number
+  readonly attemptsMax?: number
+  /** The starts in a day, and so in the whole program. */
+  readonly rate?: number
 }
 
 /** A short delay may end at any moment, and a long one outlasts the program. */
@@ -39,7 +55,13 @@ export interface Job {
   state: 'waiting' | 'reserved' | 'buried' | 'done' | 'failed' | 'cancelled'
   delay: Delay
   attempts: number
+  crashes: number
+  /** A reserved job loses its token at its deadline, "even before a sweep has run". */
   token: string | undefined
+  /** The earliest time at which the reservation may expire. */
+  deadlineMs: number
+  /** Whether the reservation has used the rate. */
+  isCharged: boolean
   debounceId: string | undefined
   error: string | undefined
   result: string | undefined
@@ -88,6 +110,11 @@ export class Model {
   jobs: Job[] = []
   schedules: Schedule[] = []
   paused: readonly string[] = []
+  /** When the call that takes the current step began. */
+  calledMs = 0
+  #limits: Readonly<Record<string, Limits>> = {}
+  /** How much of each topic's rate is used. */
+  #starts: Readonly<Record<string, number>> = {}
   readonly choose: Choose
   readonly #freedoms: Freedoms
   /** What the calls that take two steps have found in their first. */
@@ -103,6 +130,8 @@ export class Model {
     copy.jobs = this.jobs.map(job => ({ ...job }))
     copy.schedules = this.schedules.map(schedule => ({ ...schedule }))
     copy.paused = this.paused
+    copy.#limits = this.#limits
+    copy.#starts = this.#starts
     copy.#findings = this.#findings
     return copy
   }
@@ -110,16 +139,16 @@ export class Model {
   /** The whole state, which is the same text for equal models. */
   toString (): string {
     const jobs = this.jobs.map(job =>
-      `${job.label} #${job.id} ${job.state} delay=${job.delay} attempts=${job.attempts}` +
+      `${job.label} #${job.id} ${job.state} delay=${job.delay} attempts=${job.attempts} crashes=${job.crashes}` +
+      (job.token === undefined ? '' : ` until=${job.deadlineMs} charged=${job.isCharged}`) +
       ` ${job.token ?? ''} ${job.debounceId ?? ''} ${job.error ?? ''} ${job.result ?? ''}` +
       ` ${job.isResultDropped ?? ''}${job.interrupts ? ' interrupts' : ''}`
     )
     const schedules = this.schedules.map(({ name, plan, tick, isPaused, lastRun }) =>
       `schedule ${name} ${plan.name} tick=${tick} paused=${isPaused} last=${this.jobs[lastRun]?.label}`
     )
-    return [...jobs.sort(), ...schedules.sort(), `paused: ${this.paused.join()}`, JSON.stringify(this.#findings)].join(
-      '\n'
-    )
+    const rest = { paused: this.paused, limits: this.#limits, starts: this.#starts, findings: this.#findings }
+    return [...jobs.sort(), ...schedules.sort(), JSON.stringify(rest)].join('\n')
   }
 
   remember (call: number, finding: unknown): void {
@@ -158,7 +187,10 @@ export class Model {
       state: 'waiting',
       delay: plan.delay,
       attempts: 0,
+      crashes: 0,
       token: undefined,
+      deadlineMs: 0,
+      isCharged: false,
       debounceId: plan.debounceId,
       error: undefined,
       result: undefined,
@@ -184,20 +216,35 @@ export class Model {
       const wanted = seen?.[claimed.length]
       const mayEnd = claimed.length > 0 || mayPassOver
       if (mayEnd && (seen === undefined ? this.choose([true, false])! : wanted === undefined)) break
-      const ready = this.listed(topic, 'ready')
+      const ready = this.listed(topic, 'ready').filter(job => this.#isAdmitted(job))
       if (wanted !== undefined) this.#identify(ready, wanted)
-      const first = ready.filter(job => mayPassOver || !ready.some(other => goesBefore(other, job)))
+      const first = ready.filter(job => mayPassOver || !ready.some(other => this.#goesBefore(other, job)))
       const job = first.find(({ id }) => id === wanted?.id) ?? this.choose(first)
       if (job === undefined) break
       job.state = 'reserved'
       job.token = token
-      claimed.push({ id: job.id, name: job.plan.name, attempts: ++job.attempts })
+      this.touch(job)
+      job.isCharged = this.#limits[topic]?.rate !== undefined
+      if (job.isCharged) this.#countStarts(topic, 1)
+      claimed.push({ id: job.id, name: job.plan.name, attempts: ++job.attempts, crashes: job.crashes })
     }
     return claimed
   }
 
   held (token: string, id?: number): Job | undefined {
     return this.jobs.find(job => job.state === 'reserved' && job.token === token && job.id === (id ?? job.id))
+  }
+
+  touch (job: Job | undefined): 'ok' | 'NOT_RESERVED' {
+    if (job === undefined) return 'NOT_RESERVED'
+    job.deadlineMs = job.plan.isBrief === true ? this.calledMs + briefTtrMs - roundingMs : Infinity
+    return 'ok'
+  }
+
+  /** Ends the reservation of a job that no worker has started. */
+  giveBack (job: Job | undefined, delay: Delay = 'none'): 'ok' | 'NOT_RESERVED' {
+    if (job?.isCharged === true) this.#countStarts(job.plan.topic, -1)
+    return this.finish(job, { to: 'waiting', delay, isPostponed: true })
   }
 
   finish (job: Job | undefined, outcome: Outcome): 'ok' | 'NOT_RESERVED' {
@@ -230,7 +277,7 @@ export class Model {
   makeReady (id: number): 'ok' | 'NOT_FOUND' {
     const job = this.find(id)
     if (job === undefined || !['ready', 'delayed', 'buried'].includes(this.stateOf(job))) return 'NOT_FOUND'
-    if (job.state === 'buried') job.attempts = 0
+    if (job.state === 'buried') job.attempts = job.crashes = 0
     job.state = 'waiting'
     job.delay = 'none'
     return 'ok'
@@ -239,6 +286,16 @@ export class Model {
   setPaused (topic: string, isPaused: boolean): 'ok' {
     this.paused = [...this.paused.filter(other => other !== topic), ...isPaused ? [topic] : []].sort()
     return 'ok'
+  }
+
+  setLimits (topic: string, limits: Limits): 'ok' {
+    this.#limits = { ...this.#limits, [topic]: limits }
+    if (limits.rate === undefined) this.#countStarts(topic, -Infinity)
+    return 'ok'
+  }
+
+  #countStarts (topic: string, change: number): void {
+    this.#starts = { ...this.#starts, [topic]: Math.max(0, (this.#starts[topic] ?? 0) + change) }
   }
 
   setSchedule (schedule: Omit<Schedule, 'isPaused' | 'lastRun'>): 'ok' {
@@ -255,14 +312,23 @@ export class Model {
   }
 
   /** Takes one of the steps that need no call, if there is any. */
-  advance (isTickDue: boolean): void {
+  advance (nowMs: number, tickMs: number): void {
+    const overdue = this.jobs.filter(job => job.state === 'reserved' && job.deadlineMs <= nowMs)
     const delays = this.jobs.filter(job => job.delay === 'short' && this.stateOf(job) === 'delayed')
-    const ticks = this.schedules.filter(({ tick, isPaused }) => isTickDue && tick !== 'over' && !isPaused)
+    const ticks = this.schedules.filter(({ tick, isPaused }) => nowMs >= tickMs && tick !== 'over' && !isPaused)
     this.choose([
       ...this.#doomed().map(job => () => this.#doom(job)),
       ...delays.map(job => () => Object.assign(job, { delay: 'none' })),
+      ...overdue.map(job => () => job.token === undefined ? this.#sweep(job) : (job.token = undefined)),
       ...ticks.map(schedule => () => this.#tick(schedule))
     ])?.()
+  }
+
+  #sweep (job: Job): void {
+    const isExhausted = job.attempts >= (this.#limits[job.plan.topic]?.attemptsMax ?? Infinity)
+    const error = job.error = expiredText
+    job.crashes++
+    this.finish(job, isExhausted ? { to: 'buried', error } : { to: 'waiting', delay: 'none', isPostponed: false })
   }
 
   #tick (schedule: Schedule): void {
@@ -365,6 +431,27 @@ export class Model {
     )
   }
 
+  #isAdmitted (job: Job): boolean {
+    const { topic } = job.plan
+    const { concurrency = Infinity, keyConcurrency = Infinity, rate = Infinity } = this.#limits[topic] ?? {}
+    return (this.#starts[topic] ?? 0) < rate && this.#reserved(topic).length < concurrency &&
+      this.#reservedOfKey(job) < keyConcurrency
+  }
+
+  /** Keys with equally many reservations may go in any order, because a new key has no defined turn. */
+  #goesBefore (a: Job, b: Job): boolean {
+    if (a.plan.priority !== b.plan.priority) return a.plan.priority < b.plan.priority
+    return a.plan.key === b.plan.key ? a.id !== 0 && a.id < b.id : this.#reservedOfKey(a) < this.#reservedOfKey(b)
+  }
+
+  #reserved (topic: string): Job[] {
+    return this.jobs.filter(job => job.state === 'reserved' && job.plan.topic === topic)
+  }
+
+  #reservedOfKey ({ plan: { topic, key } }: Job): number {
+    return this.#reserved(topic).filter(job => job.plan.key === key).length
+  }
+
   #identify (jobs: readonly Job[], { id, name }: Named): void {
     if (jobs.some(job => job.id === id)) return
     const job = this.choose(jobs.filter(job => job.id === 0 && job.plan.name === name))
@@ -412,6 +499,3 @@ export class Model {
 }
 
 export const countedStates = ['delayed', 'ready', 'reserved', 'buried', 'blocked', 'failed'] as const
-
-const goesBefore = (a: Job, b: Job): boolean =>
-  a.plan.priority < b.plan.priority || (a.plan.priority === b.plan.priority && a.id !== 0 && a.id < b.id)

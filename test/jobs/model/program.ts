@@ -7,7 +7,7 @@ import type { JobQueue, RingMQError } from '../../../src/jobs/index.ts'
 import { until } from '../../until.ts'
 import { check, type Violation } from './checker.ts'
 import { Client, type Process, type Program } from './client.ts'
-import { cancel, cancelByKey, deleteById, kick, pause, put, putBatch, putFlow } from './controlling.ts'
+import { cancel, cancelByKey, deleteById, kick, pause, put, putBatch, putFlow, setLimits } from './controlling.ts'
 import { Dice } from './dice.ts'
 import { History } from './history.ts'
 import { Link } from './link.ts'
@@ -16,7 +16,7 @@ import { Plans } from './plans.ts'
 import { deleteSchedule, getSchedule, pauseSchedule, setSchedule, triggerSchedule } from './scheduling.ts'
 import { Scope } from './sites.ts'
 import { recordUnseenClaims } from './unseen-claims.ts'
-import { finish, reserve, runTask, work } from './working.ts'
+import { finish, reserve, runTask, stopTask, work } from './working.ts'
 
 type Action = (client: Client) => Promise<unknown>
 
@@ -26,6 +26,8 @@ const changes: readonly Action[][] = [
   [putFlow, putFlow],
   [work, work, reserve],
   [runTask, runTask, runTask],
+  [stopTask, stopTask],
+  [setLimits],
   [deleteById, deleteById],
   [cancel, cancel, cancelByKey],
   [kick, kickBuried],
@@ -60,7 +62,8 @@ export async function runProgram (
   const { library, site } = given
   const dice = new Dice(seed)
   const name = `p${++programs}`
-  const traits = { hasControl: 'cancel' in library.JobQueue.prototype, isFull: isFullSeed(seed) }
+  const hasControl = 'cancel' in library.JobQueue.prototype
+  const traits = { hasControl, hasLimits: hasControl && site.lacksLimits !== true, isFull: isFullSeed(seed) }
   const history = new History()
   const program: Program = {
     ...given,
@@ -84,7 +87,7 @@ export async function runProgram (
       ? undefined
       : Object.assign(new Link(site.commitsLate !== true), { latencyMs })
     const storage = await site.storage({ name, link, scope, isFull: traits.isFull })
-    const noteSeen = recordUnseenClaims(storage, link, `q${processes.length}`, program)
+    const noteSeen = recordUnseenClaims(storage, link, `q${processes.length}`, program, dice.fork())
     processes.push({ queue: new library.JobQueue({ storage }), link, reserved: [], noteSeen })
     if (!storage.isShared) break
   }
@@ -109,14 +112,16 @@ export async function runProgram (
 }
 
 async function act (clients: readonly Client[], dice: Dice): Promise<void> {
-  const { hasControl, without } = clients[0]!.program
+  const { hasControl, hasLimits, plans, without } = clients[0]!.program
   const exists = (action: Action): boolean =>
-    (hasControl || !needsControl.has(action)) && without?.test(action.name) !== true
+    (hasControl || !needsControl.has(action)) && (hasLimits || action !== setLimits) &&
+    without?.test(action.name) !== true
   const polls = [stats, ...reads.filter(() => dice.chance(0.5)).filter(exists)]
   const poll: Action = async client => await client.dice.pick(polls)(client)
   const first = dice.pick([put, putFlow])
   const actions = [first, work, work, poll, ...changes.filter(() => dice.chance(0.45)).flat()].filter(exists)
   const faultChance = dice.pick([0, 0.1, 0.2])
+  if (dice.chance(0.4) && exists(setLimits)) { for (const topic of plans.topics) await setLimits(clients[0]!, topic) }
   await Promise.all(clients.map(async (client, index) => {
     const own = client.dice
     client.faultChance = faultChance
@@ -164,7 +169,13 @@ async function drain (clients: readonly Client[]): Promise<string | undefined> {
       if (!('ready' in counts)) continue
       await reserve(client, topic, 100)
       if (client.held.length === 0 && has(`pause ${topic}`)) await pause(client, topic, false)
+      if (client.held.length === 0 && has(`setLimits ${topic}`)) await setLimits(client, topic, {})
       await complete(client)
+      // On a busy machine, a brief TTR may expire every time.
+      if (round < 3) continue
+      for (const { id, name } of await peekBatch(client, topic, 'ready') ?? []) {
+        if (plans.briefNames.has(name)) await cancel(client, id)
+      }
     }
   }
   await Promise.all([...waits, ...[...ids].map(async id => await status(client, id))])

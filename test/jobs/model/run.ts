@@ -54,7 +54,7 @@ for (const storage of storages) {
   console.log(`${storage}: ${failures} of ${programs} programs failed, in ${seconds} s`)
   const groups = Map.groupBy(
     Object.keys(counts).sort(),
-    name => /^(lost|reconnect)/.test(name) ? 'faults' : /^[A-Z]| /.test(name) ? 'errors' : 'calls'
+    name => /^(lost|reconnect|frozen)/.test(name) ? 'faults' : /^[A-Z]| /.test(name) ? 'errors' : 'calls'
   )
   for (const [group, names] of groups) {
     const total = names.reduce((sum, name) => sum + counts[name]!, 0)

@@ -37,6 +37,7 @@ export interface Site {
   readonly storage: (access: Access) => Promise<Jobs.JobStorage>
   /** Makes a server full for a while. Without it, each program has a small storage and fills that itself. */
   readonly squeeze?: (dice: Dice) => Promise<void>
+  readonly lacksLimits?: boolean
   readonly freedoms?: Freedoms
   /** A claim "may pass over a job that another call has locked". This says whose calls can lock a program's jobs. */
   readonly lockedBy?: 'any program' | 'its program'
@@ -77,6 +78,7 @@ const redis: Start = async (scope, { RedisStorage }) => {
   // The buffer of the append-only file counts as used memory, but not towards the limit.
   await server.call('CONFIG', 'SET', 'appendonly', 'no')
   return {
+    lacksLimits: true,
     storage: async access => {
       const target = { host: '127.0.0.1', port: server.port }
       const url = access.link === undefined ? server.url : `redis://${await proxied(access, target)}`
@@ -116,6 +118,7 @@ const mysql: Start = async (scope, { MySQLStorage }) => {
   await database.run(`${spare} SELECT REPEAT('x', 7000) AS bytes FROM seq_1_to_1400`)
   let filling: Promise<void> | undefined
   return {
+    lacksLimits: true,
     lockedBy: 'any program',
     repeatsRefused: true,
     lacksReserve: true,

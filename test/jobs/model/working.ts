@@ -1,10 +1,11 @@
 /** The calls of workers, which either reserve jobs by hand or run a task. */
 import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { RingMQError, TaskRun } from '../../../src/jobs/index.ts'
 import type { Client, Held } from './client.ts'
 import { cancel, deleteById, put } from './controlling.ts'
 import { type Call, shown } from './history.ts'
-import type { Named, Outcome } from './model.ts'
+import { briefTtrMs, type Named, type Outcome } from './model.ts'
 import { children, stats } from './observing.ts'
 import { delays } from './plans.ts'
 import { claimedOf, mayPassOver } from './unseen-claims.ts'
@@ -25,7 +26,8 @@ export async function reserve (
       const held = { job, token, isEnding: false }
       client.held.push(held)
       client.process.reserved.push(held)
-      client.process.noteSeen(client.learn(job.id), job.token)
+      client.process.noteSeen(job, token)
+      client.learn(job.id)
     }
     return jobs.map(claimedOf)
   }, (model, seen, call) => model.claim(topic, count, token, seen, mayPassOver(client.program, call)))
@@ -51,13 +53,14 @@ export async function work (client: Client): Promise<void> {
   if (held.length === 0) return
   const next = dice.chance(0.1) ? held[0]! : held.shift()!
   const { job, token } = next
+  if (job.ttrMs === briefTtrMs) await sleep(briefTtrMs * dice.pick([0, 0.6, 1, 1.5]))
   if (dice.chance(0.4)) await children(client, job.id)
   if (dice.chance(0.2)) {
     await client.call(
       'changes',
       `touch #${job.id} ${token}`,
       async () => await queue.touch(job),
-      model => model.held(token, job.id) === undefined ? 'NOT_RESERVED' : 'ok'
+      model => model.touch(model.held(token, job.id))
     )
   }
   await finish(client, next, anyOutcome(client))
@@ -73,7 +76,7 @@ function anyOutcome ({ dice, program: { plans } }: Client): Outcome {
  * Runs a task for one job. Its own requests are not visible: the claim lies between its start and the call of its
  * handler, and the outcome is stored between the handler's end and the end of the stop.
  */
-export async function runTask (client: Client, topic = client.anyTopic()): Promise<void> {
+export async function runTask (client: Client, topic = client.anyTopic(), stopsAtOnce = false): Promise<void> {
   if ((await stats(client, topic))?.['ready'] === undefined) return
   const { library, history, plans, count } = client.program
   const token = plans.name('t')
@@ -85,11 +88,14 @@ export async function runTask (client: Client, topic = client.anyTopic()): Promi
   )
   const stopping = Promise.withResolvers<void>()
   let end: Call | undefined
+  let mayGiveUp = false
   let handling: Promise<string> | undefined
   const handle = async (run: TaskRun): Promise<string> => {
     history.end(claim, 'certain', [claimedOf(run.job)])
-    client.process.noteSeen(run.job.id, run.job.token)
+    client.process.noteSeen(run.job, token)
     count('handler')
+    // A task stores no outcome once it believes that the TTR has expired.
+    mayGiveUp = run.job.ttrMs === briefTtrMs
     stopping.resolve()
     await actAsHandler(client, run, token)
     const hasDeleted = client.last.text.startsWith('delete')
@@ -107,28 +113,32 @@ export async function runTask (client: Client, topic = client.anyTopic()): Promi
   const task = new library.Task(client.queue, {
     topic: client.real(topic),
     retries: 1000,
+    ...client.program.hasControl && { crashRetries: 100, timeout: '1h' },
     handler: async (_, run) => await (handling = handle(run)),
     onError: () => stopping.resolve()
   })
   task.start()
   const timer = setTimeout(stopping.resolve, idleMs)
-  await stopping.promise
+  if (!stopsAtOnce) await stopping.promise
   clearTimeout(timer)
   await task.stop()
   await handling?.catch(() => {})
   if (end === undefined) history.end(claim, 'none', 'no job')
-  else history.end(end, 'certain', 'ok')
+  else history.end(end, mayGiveUp ? client.program.effectOfFailure : 'certain', 'ok')
 }
+
+/** Stops a task while its claim is in flight, so that it gives the job back. */
+export const stopTask = (client: Client): Promise<void> => runTask(client, client.anyTopic(), true)
 
 async function actAsHandler (client: Client, run: TaskRun, token: string): Promise<void> {
   const { dice, program: { hasControl } } = client
-  const { job: { id }, signal } = run
+  const { job: { id, ttrMs }, signal } = run
   await children(client, client.learn(id), run)
   await client.yield(dice.pick([0, 2, 8]))
   if (dice.chance(0.1)) await put(client)
   if (dice.chance(0.1)) return await deleteById(client, id, token)
   const isCancelled = hasControl && dice.chance(0.1) && await cancel(client, id) === true
-  if (!isCancelled && !signal.aborted) return
+  if ((!isCancelled && !signal.aborted) || ttrMs === briefTtrMs) return
   await client.call('reads', `abort of #${id}`, async () => {
     if (!signal.aborted) await once(signal, 'abort')
     return (signal.reason as RingMQError).code
