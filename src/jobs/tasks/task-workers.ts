@@ -116,7 +116,9 @@ export class TaskWorkers {
     const worker = isolation.enter()
     try {
       const reserving = this.#core.reserve([this.#settings.topic], 1, { signal, awaitsClaim: true })
-      if (this.#expectsStalled) this.#scouting = Promise.allSettled([reserving]).then(() => (this.#scouting = undefined))
+      if (this.#expectsStalled) {
+        this.#scouting = Promise.allSettled([reserving]).then(() => (this.#scouting = undefined))
+      }
       const [job] = await reserving
       // This process may have cancelled the job in the meantime.
       if (job !== undefined && this.#core.held.of(job) !== undefined) await this.#process(job, worker)

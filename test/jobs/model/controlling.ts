@@ -81,7 +81,9 @@ export async function deleteById (client: Client, id = client.anyId(), handlerTo
     // A worker may complete its job late, unless the job is with another worker.
     const mayBeLate = job?.plan.isBrief === true && (token !== 'none' || reserved.some(held => held.job.id === id))
     if (mayBeLate && (handlerToken !== undefined || model.choose([true, false])!)) {
-      return ['ready', 'delayed', 'buried'].includes(model.stateOf(job)) ? model.finish(job, { to: 'done' }) : 'NOT_FOUND'
+      return ['ready', 'delayed', 'buried'].includes(model.stateOf(job))
+        ? model.finish(job, { to: 'done' })
+        : 'NOT_FOUND'
     }
     return model.cancel(job, wasRunning || job?.state === 'reserved') === true ? 'ok' : 'NOT_FOUND'
   })

@@ -42,7 +42,14 @@ export class History {
   }
 
   begin (call: Pick<Call, 'client' | 'text' | 'isRead' | 'step'>, start = this.next()): Call {
-    this.calls.push({ ...call, start, startMs: this.#times[start - 1]!, end: Infinity, endMs: Infinity, effect: 'none' })
+    this.calls.push({
+      ...call,
+      start,
+      startMs: this.#times[start - 1]!,
+      end: Infinity,
+      endMs: Infinity,
+      effect: 'none'
+    })
     return this.calls.at(-1)!
   }
 

@@ -24,7 +24,8 @@ export const claimedOf = ({ id, body, attempts, crashes }: StoredJob): Named & P
 
 /** A call that has dropped some jobs of its claim, as their confirmation failed, shows only the others. */
 export const mayPassOver = ({ site: { lockedBy }, history }: Program, call: Call): boolean =>
-  lockedBy === 'any program' || history.changesDuring(call).some(({ client, text }) =>
+  lockedBy === 'any program' ||
+  history.changesDuring(call).some(({ client, text }) =>
     lockedBy === 'its program' || (call.client.startsWith(`${client}/`) && /^(confirm|give back)/.test(text))
   )
 
@@ -85,7 +86,11 @@ export function recordUnseenClaims (
     const isHeld = await extend(job, realToken, progress)
     if (isHeld || token === undefined || !unseen.has(`${job.id} ${realToken}`)) return isHeld
     const step = (model: Model): boolean => model.held(token) !== undefined
-    history.end(history.begin({ client, text: `confirm #${job.id} ${token}`, isRead: false, step }, start), 'certain', false)
+    history.end(
+      history.begin({ client, text: `confirm #${job.id} ${token}`, isRead: false, step }, start),
+      'certain',
+      false
+    )
     return false
   }
 
@@ -108,6 +113,10 @@ export function recordUnseenClaims (
     unseen.delete(`${id} ${realToken}`)
     if (thawedAt === undefined) return
     const step = (model: Model): string => model.held(token, id) === undefined ? 'NOT_RESERVED' : 'ok'
-    history.end(history.begin({ client, text: `start #${id} after a freeze`, isRead: true, step }, thawedAt), 'certain', 'ok')
+    history.end(
+      history.begin({ client, text: `start #${id} after a freeze`, isRead: true, step }, thawedAt),
+      'certain',
+      'ok'
+    )
   }
 }

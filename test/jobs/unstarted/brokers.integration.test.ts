@@ -16,13 +16,25 @@ import { concurrency, recoverFromKill } from './kit.ts'
 
 process.removeAllListeners('warning')
 const release: typeof RingMQ = await import(join(checkOut('be458845'), 'src/index.ts'))
-const released = await release.startBroker({ port: 0 })
+const released = await release.startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal' })
 const current = await openBroker(t)
 t.teardown(async () => await released.close())
 
-const task = (brokers: string, topic: string): string[] => [join(import.meta.dirname, 'frozen-worker.ts'), brokers, topic]
-const command = (brokers: string, topic: string): string[] =>
-  [join(projectRoot, 'src/cli/main.ts'), 'jobs', 'reserve', topic, '--count', '8', '--brokers', brokers]
+const task = (brokers: string, topic: string): string[] => [
+  join(import.meta.dirname, 'frozen-worker.ts'),
+  brokers,
+  topic
+]
+const command = (brokers: string, topic: string): string[] => [
+  join(projectRoot, 'src/cli/main.ts'),
+  'jobs',
+  'reserve',
+  topic,
+  '--count',
+  '8',
+  '--broker',
+  brokers
+]
 const cases = [
   ['a task', task, current],
   ['`jobs reserve`', command, current],

@@ -36,7 +36,8 @@ function suspend (t: Test, ms: number): void {
 /** Each returns the first job of the topic `a` that it would work on. */
 const workers: Record<string, (queue: JobQueue) => Promise<number | undefined>> = {
   reserve: async queue => (await queue.reserve('a', { timeout: 0 }))?.id,
-  'a task': queue => new Promise(resolve => new Task(queue, { topic: 'a', handler: (_, { job }) => resolve(job.id) }).start())
+  'a task': queue =>
+    new Promise(resolve => new Task(queue, { topic: 'a', handler: (_, { job }) => resolve(job.id) }).start())
 }
 
 for (const kind of await storageKinds(t)) {
