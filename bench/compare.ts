@@ -38,7 +38,7 @@ const others: readonly Contestant[] = [
   // The topic's messages can be delayed, and are not.
   { name: 'delay', root: projectRoot, topicSettings: { 'ringmq.delay': 'true' } }
 ]
-/** Kafka gets more turns of warm-up until its compilers take less than this share of its CPU. */
+/** A server gets more turns of warm-up until its compilers take less than this share of its CPU. */
 const compilingShareMax = 0.05
 const warmUpTurns = {
   short: { min: 20, max: 40 },
@@ -73,9 +73,9 @@ async function openWarm (row: Row, targets: readonly Target[], kind: keyof typeo
   const cold = new Set(options.smoke ? [] : works)
   for (let done = 1; done <= max; done++) {
     for (const work of cold) {
-      const { ranSeconds, compilingSeconds = 0 } = await work.turn()
-      const share = compilingSeconds / ranSeconds
-      if (share > 0) report(`${row.name}, unmeasured turn ${done}: ${figure(100 * share)}% of CPU for JVM compilers`)
+      const { ranSeconds, compilingSeconds = 0, helperSeconds = 0 } = await work.turn()
+      const share = (compilingSeconds + helperSeconds) / ranSeconds
+      if (share > 0) report(`${row.name}, unmeasured turn ${done}: ${figure(100 * share)}% of CPU for compilers`)
       if (done >= min && share < compilingShareMax) cold.delete(work)
     }
   }

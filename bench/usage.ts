@@ -7,6 +7,8 @@ export interface Usage {
   readonly ranSeconds: number
   /** The part of that which a JVM's compiler threads took. */
   readonly compilingSeconds: number
+  /** The part which V8's helper threads took. They compile, and also collect garbage. */
+  readonly helperSeconds: number
   /** How often a thread slept and had to be woken. */
   readonly wakeUps: number
   /** Context switches: the wake-ups, and the times that a thread lost its core to another. */
@@ -30,6 +32,7 @@ function usageByThread (pids: readonly number[]): Map<string, Usage> {
         threads.set(tid, {
           ranSeconds,
           compilingSeconds: /^Name:\s+C[12] Compiler/.test(text) ? ranSeconds : 0,
+          helperSeconds: /^Name:.*V8Worker/.test(text) ? ranSeconds : 0,
           wakeUps: field('voluntary_ctxt_switches'),
           switches: field('voluntary_ctxt_switches') + field('nonvoluntary_ctxt_switches'),
           reads: field('syscr'),
@@ -49,7 +52,8 @@ function usageByThread (pids: readonly number[]): Map<string, Usage> {
 export function watchUsage (pids: readonly number[]): () => Usage {
   const before = usageByThread(pids)
   return () => {
-    const sum = { ranSeconds: 0, compilingSeconds: 0, wakeUps: 0, switches: 0, reads: 0, writes: 0, diskReadBytes: 0 }
+    const times = { ranSeconds: 0, compilingSeconds: 0, helperSeconds: 0 }
+    const sum = { ...times, wakeUps: 0, switches: 0, reads: 0, writes: 0, diskReadBytes: 0 }
     for (const [tid, now] of usageByThread(pids)) {
       for (const key of Object.keys(sum) as Array<keyof Usage>) sum[key] += now[key] - (before.get(tid)?.[key] ?? 0)
     }

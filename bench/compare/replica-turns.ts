@@ -124,7 +124,7 @@ async function measure ({ pids, root }: Target, clients: TopicClients, load: Rep
   const used = watchUsage(pids)
   const { seconds, p50, p99, networkBytes } = await clients.run(messages)
   if (tailMs !== undefined) await sleep(tailMs).then(async () => await untilIdle(pids))
-  const { ranSeconds, compilingSeconds, switches } = used()
+  const { ranSeconds, compilingSeconds, helperSeconds, switches } = used()
   const details: Record<string, number> = {
     'median ms': p50,
     'p99 ms': p99,
@@ -133,10 +133,12 @@ async function measure ({ pids, root }: Target, clients: TopicClients, load: Rep
   }
   if (counted === undefined) details['% more CPU in JVM compilers'] = 100 / (ranSeconds / compilingSeconds - 1)
   else {
+    details["% of CPU in V8's helper threads"] = 100 * helperSeconds / ranSeconds
     const { batches, perBatch } = await counted()
     const all = { messages: messages / batches, ...perBatch, 'context switches': switches / batches }
     for (const [name, count] of Object.entries(all)) details[`per batch: ${name}`] = count
   }
   // Three JVMs go on compiling for many minutes, which a cluster in production has long finished.
-  return { count: messages, seconds, ranSeconds: ranSeconds - compilingSeconds, compilingSeconds, details }
+  const times = { seconds, ranSeconds: ranSeconds - compilingSeconds, compilingSeconds, helperSeconds }
+  return { count: messages, ...times, details }
 }

@@ -24,6 +24,8 @@ export interface Turn {
   /** The servers' CPU time, and what a JVM spent compiling. On one broker, the first includes the second. */
   readonly ranSeconds: number
   readonly compilingSeconds?: number
+  /** The part of `ranSeconds` that V8's helper threads took, mostly to compile. */
+  readonly helperSeconds?: number
   /** Further figures to print. */
   readonly details?: Values
 }
