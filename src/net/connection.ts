@@ -215,7 +215,7 @@ export class Connection implements CutterOwner {
   flush (): boolean {
     // The cast is safe: a queue that contains file ranges is written by #writeWithRanges, which does not use `out`.
     const out = this.#out as Uint8Array[]
-    if (!this.#canWrite || out.length === 0) {
+    if (!this.#canWrite() || out.length === 0) {
       out.length = 0
       this.#releaseAll()
       return true
@@ -250,7 +250,7 @@ export class Connection implements CutterOwner {
    * @returns true if the kernel or the thread's shared write batch took the bytes, or if they will never be sent
    */
   send (bytes: Uint8Array, lender: Lender): boolean {
-    if (!this.#canWrite || this.#ending) return true
+    if (!this.#canWrite() || this.#ending) return true
     this.#bytesWritten += bytes.length
     this.#sendBatched()
     if (this.#addToBatch([bytes], bytes.length)) return true
@@ -467,7 +467,7 @@ export class Connection implements CutterOwner {
    * Whether the socket still takes writes. After a client's half-close, Node sends what was written and ends the
    * output. A further write would make Node destroy the socket and cut those responses short.
    */
-  get #canWrite (): boolean {
+  #canWrite (): boolean {
     return !this.closed && this.#socket.writableEnded !== true
   }
 

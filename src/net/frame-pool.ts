@@ -168,7 +168,7 @@ export class FramePool {
         if (!this.#hasCapacity(classBytesMin)) break
         // Once the oldest waiter has been overtaken too often, the next buffer is reserved for it. Do not wake the
         // others then: they would get no buffer and rejoin the queue, so this loop would never end.
-        if (this.#isOverdue && waiter !== this.#first) break
+        if (this.#isOverdue() && waiter !== this.#first()) break
         if (!this.#hasCapacity(wantedBytes)) continue
         this.#remove(waiter)
         waiter.memoryFree()
@@ -199,29 +199,29 @@ export class FramePool {
 
   /** Removes `waiter` from the queue, if it is there, and serves the waiters that it was blocking. */
   leave (waiter: FrameWaiter): void {
-    const heldUp = this.#isOverdue
+    const heldUp = this.#isOverdue()
     this.#remove(waiter)
-    if (heldUp && !this.#isOverdue) this.#serve()
+    if (heldUp && !this.#isOverdue()) this.#serve()
     this.#whole?.leave(waiter)
   }
 
   #remove (waiter: FrameWaiter): void {
-    if (this.#first === waiter) this.#passes = 0
+    if (this.#first() === waiter) this.#passes = 0
     if (this.#kept.oversized === waiter) this.#kept.oversized = undefined
     this.#kept.bytes -= this.#waits.get(waiter)?.keptBytes ?? 0
     this.#waits.delete(waiter)
   }
 
-  get #first (): FrameWaiter | undefined {
+  #first (): FrameWaiter | undefined {
     return this.#waits.size === 0 ? undefined : this.#waits.keys().next().value
   }
 
-  get #isOverdue (): boolean {
+  #isOverdue (): boolean {
     return this.#passes >= passesMax
   }
 
   #mayLend (bytes: number): boolean {
-    return this.#hasCapacity(bytes) && !this.#isOverdue
+    return this.#hasCapacity(bytes) && !this.#isOverdue()
   }
 
   #hasCapacity (bytes: number): boolean {

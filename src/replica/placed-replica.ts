@@ -156,7 +156,7 @@ export class PlacedReplica {
    */
   resumeHandOver (out: Outbox, now: number): void {
     const to = this.#successor
-    if (to === undefined || (this.#mustFinish && !this.#held.isOver(now))) return
+    if (to === undefined || (this.#mustFinish() && !this.#held.isOver(now))) return
     this.#successor = undefined
     if (!this.#replica.transfer(to, out)) this.#release(out, now)
   }
@@ -212,12 +212,12 @@ export class PlacedReplica {
    * new leader before there is one.
    */
   #handOver ({ to }: TransferLeader, out: Outbox, now: number): void {
-    if (this.#mustFinish) this.#successor = to
+    if (this.#mustFinish()) this.#successor = to
     else if (!this.#replica.transfer(to, out)) return
     this.#held.begin(now)
   }
 
-  get #mustFinish (): boolean {
+  #mustFinish (): boolean {
     return this.#replica.role === 'leader' && this.#options.owner.hasUnrepeatable?.() === true
   }
 

@@ -130,6 +130,23 @@ t.test('logs that sync together share one synced write, and a clean stop leaves 
   t.equal(folder.disk.descriptors.size, 0)
 })
 
+t.test('logs stay in the journal through a lull, and one that goes on writing alone leaves it', async t => {
+  const folder = await Folder.open(t, {}, { fileBytes: 1 << 20 })
+  const writeAlone = async (host: LogHost): Promise<void> => {
+    host.append(batchOf(1, 100))
+    await host.flush()
+    await turn()
+  }
+  await folder.write(40)
+  folder.records.length = 0
+  for (let round = 0; round < 6; round++) for (const host of folder.hosts) await writeAlone(host)
+  t.same(folder.records, Array(24).fill(1))
+  for (let round = 0; round < 10; round++) await writeAlone(folder.hosts[0]!)
+  t.equal(folder.hosts[0]!.log.syncedEndOffset, 56)
+  folder.losePower()
+  for (let i = 0; i < 4; i++) t.equal((await folder.openLog(i)).log.durableEndOffset, i === 0 ? 56 : 46)
+})
+
 /** Four batches of `burstBytes` make a record that fills a file. */
 const burstPace = { recordBytes: 4096, groupBytes: 1024, burstRecordsMax: 4, crowdLogsMin: 4 }
 const burstBytes = 3500

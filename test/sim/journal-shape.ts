@@ -34,7 +34,8 @@ export function paceJournals (world: World, counts: JournalCounts, isEager: bool
       burstRecordsMax: pick(0, 1, 1, 3) * fileBlocks,
       recordBytes: pick(blockBytes, fileBytes),
       groupBytes: pick(512, 65_536, 65_536),
-      crowdLogsMin: 2
+      crowdLogsMin: 2,
+      groupsBeforeLeaving: pick(0, 1, 8)
     }),
     override(Journal.prototype, 'add', add =>
       function (this: Journal, ...group) {

@@ -116,14 +116,14 @@ export class Maintenance {
   }
 
   started (out: Outbox): void {
-    out.timer(this.#checkMs, retentionCheck)
+    out.timer(this.#checkMs(), retentionCheck)
   }
 
   /**
    * The interval between retention checks. A compacted topic with a short `segment.ms` is checked more often, because
    * only this check closes segments by age, and only closed segments can be compacted.
    */
-  get #checkMs (): number {
+  #checkMs (): number {
     const { compaction, segmentMs } = this.#options.limits()
     return Math.min(retentionPace.checkMs, compaction.isEnabled ? Math.max(maintenanceMs, segmentMs) : Infinity)
   }
@@ -133,7 +133,7 @@ export class Maintenance {
     else if (message.kind === 'checkpoint-due') {
       this.#awaitsCheckpoint = false
       this.#checkpoint(out)
-    } else out.timer(this.#applyRetention(out, now) ? this.#checkMs : 2 * maintenanceMs, retentionCheck)
+    } else out.timer(this.#applyRetention(out, now) ? this.#checkMs() : 2 * maintenanceMs, retentionCheck)
   }
 
   /**
@@ -146,7 +146,7 @@ export class Maintenance {
     if (log.isWorking) return true
     const isCovered = this.#applyRetention(out, now, Infinity)
     if (this.#compaction.needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
-    if (this.#canSaveSnapshot) this.#checkpoint(out)
+    if (this.#canSaveSnapshot()) this.#checkpoint(out)
     return log.isWorking || !isCovered || this.#pending.isDelivering || this.#compaction.isWorking
   }
 
@@ -176,8 +176,8 @@ export class Maintenance {
       this.#written = true
     }
     if (this.#isScheduled) return
-    const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot ||
-      this.#isDeletedUnsaved
+    const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
+      this.#isDeletedUnsaved()
     if (this.#written || isWaiting || this.#pending.needsMaintenance || this.#compaction.isPreparing) {
       this.#schedule(out, now)
     }
@@ -208,7 +208,7 @@ export class Maintenance {
     if (due) {
       this.#checkpointedAt = now
       this.#compaction.step(out, now)
-      const needsSnapshot = this.#isDeletedUnsaved || this.#compaction.needsSnapshot
+      const needsSnapshot = this.#isDeletedUnsaved() || this.#compaction.needsSnapshot
       if (needsSnapshot && this.#snapshot === undefined) this.#takeSnapshot()
       this.#requestCheckpoint(out, now)
       this.#fileAborted(out)
@@ -223,7 +223,7 @@ export class Maintenance {
 
   #requestCheckpoint (out: Outbox, now: number): void {
     const { log } = this.#replica
-    if (this.#canSaveSnapshot || this.#bytesSinceCheckpoint >= promptCheckpointBytes) return this.#checkpoint(out)
+    if (this.#canSaveSnapshot() || this.#bytesSinceCheckpoint >= promptCheckpointBytes) return this.#checkpoint(out)
     if (!log.needsCheckpoint) return
     if (log.tryQuickCheckpoint(out, now)) this.#bytesSinceCheckpoint = 0
     else if (!this.#awaitsCheckpoint) this.#queueCheckpoint(out, now)
@@ -261,7 +261,7 @@ export class Maintenance {
    * Whether deleted segments are waiting for a snapshot. Their files must stay until a snapshot has saved the state
    * built from those files: producers, transactions and the deduplication table.
    */
-  get #isDeletedUnsaved (): boolean {
+  #isDeletedUnsaved (): boolean {
     const { savedEnd } = this.#options.state
     const { log } = this.#replica
     return log.logStartOffset > savedEnd && log.readableSegments[0]!.base > savedEnd
@@ -275,7 +275,7 @@ export class Maintenance {
   }
 
   /** Whether the batches that the snapshot covers are durable and committed, and so will not be truncated. */
-  get #canSaveSnapshot (): boolean {
+  #canSaveSnapshot (): boolean {
     const { log, highWatermark } = this.#replica
     return this.#snapshot !== undefined && this.#snapshot.offset <= log.durableEndOffset &&
       this.#snapshot.offset <= highWatermark
@@ -283,7 +283,7 @@ export class Maintenance {
 
   /** Hands over the unsaved snapshot if it can be saved now. A restart replays the log only from the snapshot on. */
   #takeSavableSnapshot (): Snapshot | undefined {
-    if (!this.#canSaveSnapshot) return undefined
+    if (!this.#canSaveSnapshot()) return undefined
     const snapshot = this.#snapshot
     this.#snapshot = undefined
     return snapshot

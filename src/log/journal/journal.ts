@@ -133,7 +133,7 @@ export class Journal {
     return this.#tickets.size > 0
   }
 
-  get #hasGrown (): boolean {
+  #hasGrown (): boolean {
     for (let i = 0; i < filesMax; i++) if (this.#sizes[i]! > this.#options.fileBytes) return true
     return false
   }
@@ -230,7 +230,7 @@ export class Journal {
     const mayGrow = this.#fileRecords < burstRecordsMax && this.#fileGroups < burstGroupsMax
     const fits = end <= (mayGrow ? this.#fileBytesMax : fileBytes)
     // After a burst, files are left early, so that the grown ones are soon reused and cut back.
-    if (this.#spare !== undefined && (!fits || (!mayGrow && this.#hasGrown))) {
+    if (this.#spare !== undefined && (!fits || (!mayGrow && this.#hasGrown()))) {
       const full = this.#current!
       this.#current = this.#spare
       this.#spare = undefined

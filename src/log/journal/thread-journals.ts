@@ -26,14 +26,19 @@ export const journalPace = {
   logsMin: 3,
   /** Joining the journal costs two folder syncs, so a log joins only after this many writes that would have gained. */
   groupsBeforeTicket: 8,
+  /**
+   * A log's first write past the journal must sync all its earlier ones. So it stays through this many of its own
+   * writes in a row that gain nothing, and a short lull on a thread with many logs costs no sync.
+   */
+  groupsBeforeLeaving: 8,
   idleTicks: 5,
   /** A journal is closed after this many seconds without a write, so that it does not take disk space for ever. */
   unusedTicks: 60,
   retryTicks: 30
 }
 /**
- * Logs stop using the journal after this many consecutive writes with too few other logs syncing to make sharing pay. A
- * single such write proves nothing, because the first write after each shared sync is always alone.
+ * Sharing no longer pays after this many consecutive writes with too few other logs syncing. A single such write proves
+ * nothing, because the first write after each shared sync is always alone.
  */
 const loneGroupsMax = 8
 const groupFactorMax = 4
@@ -98,14 +103,19 @@ export class ThreadJournals {
 
   /**
    * Records that a log has begun a write that needs an fsync. Call {@link groupEnded} when it is done.
-   * @returns whether the write is small enough, and enough logs sync concurrently, for the journal to be worthwhile
+   * @returns whether enough logs sync concurrently for the journal to be worthwhile
    */
-  groupBegan (bytes: number): boolean {
+  groupBegan (): boolean {
     if (++this.#syncsInFlight >= journalPace.logsMin) this.#loneGroups = 0
     else if (this.#loneGroups < loneGroupsMax) this.#loneGroups++
     if (this.#syncsInFlight >= journalPace.crowdLogsMin) this.#crowdedUntilTick = this.#ticks + crowdTicks
+    return this.#loneGroups < loneGroupsMax
+  }
+
+  /** The size of the largest group that is worth writing twice. */
+  get groupBytesMax (): number {
     const factor = this.#ticks < this.#crowdedUntilTick ? Math.min(this.#growth, groupFactorMax) : 1
-    return this.#loneGroups < loneGroupsMax && bytes <= factor * journalPace.groupBytes
+    return factor * journalPace.groupBytes
   }
 
   groupEnded (): void {

@@ -82,6 +82,8 @@ export class GroupWriter {
   #parts: readonly Uint8Array[] = []
   /** How many writes could have shared an fsync with other logs. Once there are enough, the log joins the journal. */
   #sharableGroups = 0
+  /** How many more writes may use the journal although too few other logs sync. */
+  #loneGroupsLeft = 0
 
   constructor (appender: Appender, files: LogFiles, { clock, journals, onGroup = () => {} }: GroupWriterOptions) {
     this.#appender = appender
@@ -121,7 +123,7 @@ export class GroupWriter {
     this.#post = post
     this.#inFlight = true
     this.#isAlways = sync
-    const isSharable = sync && this.#journals?.groupBegan(this.bytes) === true
+    const isSharable = sync && this.#beginSync(ticket !== undefined)
     if (isSharable && ticket === undefined) this.#sharableGroups++
     this.#ticket = isSharable ? ticket : undefined
     this.needsSync = sync && ticket !== undefined && (isSharable || !canWriteSynced)
@@ -150,6 +152,16 @@ export class GroupWriter {
     const endMs = this.#clock.monotonicMs()
     if (endMs - startMs > slowWriteMs) this.#noteSlow(endMs, endMs - startMs)
     if (!this.#addToJournal(parts, error)) this.#complete(endMs)
+  }
+
+  /** Counts the current write among the thread's syncs, and returns whether the journal is the better way for it. */
+  #beginSync (hasTicket: boolean): boolean {
+    const journals = this.#journals
+    if (journals === undefined) return false
+    if (journals.groupBegan()) this.#loneGroupsLeft = journalPace.groupsBeforeLeaving
+    else if (hasTicket && this.#loneGroupsLeft > 0) this.#loneGroupsLeft--
+    else return false
+    return this.bytes <= journals.groupBytesMax
   }
 
   /** Whether the log makes plain writes on this thread, and they have been quick. */

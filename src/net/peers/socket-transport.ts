@@ -202,7 +202,7 @@ class SocketConnection implements FrameConnection, CutterOwner {
     inner.setNoDelay(true)
     inner.setKeepAlive(true, keepAliveMs)
     // Node counts a partly sent write as activity, so a slow peer does not time out.
-    inner.setTimeout(this.#stalledMs).on('timeout', () => {
+    inner.on('timeout', () => {
       if (inner.writableLength > 0) this.destroy(`the peer read nothing for ${this.#stalledMs} ms`)
     })
     inner.on('error', (error: NodeJS.ErrnoException) => {
@@ -284,7 +284,10 @@ class SocketConnection implements FrameConnection, CutterOwner {
     }
     if (socket.writableLength === 0) return true
     // The kernel has not accepted all bytes. The callback of an empty write signals when it has.
+    // The timeout is set only for that time, because Node restarts it at every read and write.
+    innerOf(socket).setTimeout(this.#stalledMs)
     socket.write(nothing, error => {
+      if (socket.writableLength === 0) innerOf(socket).setTimeout(0)
       if (error == null) this.handler.taken()
     })
     return false

@@ -45,7 +45,7 @@ export class ThreadLinks implements RaftLinks {
   }
 
   mayRetry (to: MemberId): boolean {
-    const tick = this.#tick
+    const tick = this.#tick()
     if (tick !== this.#retriesTick) this.#retries.clear()
     this.#retriesTick = tick
     const count = this.#retries.get(to) ?? 0
@@ -60,7 +60,7 @@ export class ThreadLinks implements RaftLinks {
   }
 
   queueCampaign (): number {
-    const tick = this.#tick
+    const tick = this.#tick()
     const place = this.#campaignTick < tick + queueTicksMax ? Math.max(this.#campaignTick, tick) : tick
     this.#campaignTick = place + 1 / campaignsPerTick
     return Math.floor(place) - tick
@@ -68,13 +68,13 @@ export class ThreadLinks implements RaftLinks {
 
   /** Returns in how many ticks a member is next ticked, which is 1 unless many members are awake. */
   queueTick (ticksMax: number): number {
-    const tick = this.#tick
+    const tick = this.#tick()
     const place = Math.max(tick, Math.min(this.#memberTick, tick + ticksMax - 1))
     this.#memberTick = place + 1 / membersPerTick
     return 1 + Math.floor(place) - tick
   }
 
-  get #tick (): number {
+  #tick (): number {
     return Math.floor(this.#clock.monotonicMs() / this.#tickMs)
   }
 }

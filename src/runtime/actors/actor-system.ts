@@ -514,11 +514,12 @@ export class ActorSystem implements CellHost {
     if (!this.#held.isEmpty) this.#releaseHeld()
     this.#endTurn()
     busy ||= frames > 0
-    this.#links.publish(busy && !this.#turns.rested)
+    const { rested } = this.#turns
+    this.#links.publish(busy && !rested)
     this.#turns.end()
-    // Stay awake for another event loop turn if other threads have just sent messages, because more are likely to
-    // follow. Also stay awake if another thread still has to be woken, or an actor waits for a `turn-end` message.
-    const more = frames > 0 || this.#links.needsWakeUp || !this.#turnEnds.isEmpty
+    // A busy thread stays awake for another turn if other threads have just sent messages, because more are likely to
+    // follow. Any thread does if another still has to be woken, or an actor waits for a `turn-end` message.
+    const more = (frames > 0 && !rested) || this.#links.needsWakeUp || !this.#turnEnds.isEmpty
     if (more || (this.#doorbell !== undefined && !this.#doorbell.sleep(this.#hasWork))) this.#begin()
     const held = this.#held.isEmpty ? Infinity : this.now + heldPollMs
     this.#turns.arm(Math.min(this.#timers.next, this.#asks.next, held))

@@ -156,6 +156,7 @@ export async function walkJournals (walk: JournalWalk): Promise<{ problem: strin
     burstRecordsMax: [0, 2, 2, 4][walk.seed % 4]!,
     logsMin: draws.pick([1, 1, 2]),
     groupsBeforeTicket: 1,
+    groupsBeforeLeaving: 1,
     idleTicks: draws.pick([2, 50]),
     retryTicks: 1
   })

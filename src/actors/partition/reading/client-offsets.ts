@@ -37,12 +37,12 @@ export class ClientOffsets {
    * offset, which moves once it is durable.
    */
   get logStart (): Offset {
-    return Math.max(this.#replica.log.logStartOffset, this.#deletedEnd) as Offset
+    return Math.max(this.#replica.log.logStartOffset, this.#deletedEnd()) as Offset
   }
 
   /** The lowest offset that a client may fetch. It can lie below {@link logStart} if no message was in between. */
   get visibleStart (): Offset {
-    return Math.max(this.#agreed(this.#replica.log.visibleStart), this.#deletedEnd) as Offset
+    return Math.max(this.#agreed(this.#replica.log.visibleStart), this.#deletedEnd()) as Offset
   }
 
   get reportedStart (): Offset {
@@ -100,7 +100,7 @@ export class ClientOffsets {
   }
 
   /** How far records have been deleted. Until a new leader knows which deletions are committed, it counts them all. */
-  get #deletedEnd (): number {
+  #deletedEnd (): number {
     const { starts } = this.#state
     return this.#replica.established ? starts.committed : starts.last
   }

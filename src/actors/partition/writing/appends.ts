@@ -230,7 +230,7 @@ export class Appends {
     duplicateCount: number,
     out: Outbox
   ): void {
-    if (acks === 0 || lastOffset < this.#acknowledgedEnd) {
+    if (acks === 0 || lastOffset < this.#acknowledgedEnd()) {
       this.#respond(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount, appendTimeMs)
     } else {
       this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount, appendTimeMs)
@@ -296,12 +296,12 @@ export class Appends {
   acknowledge (out: Outbox): void {
     this.#out = out
     if (this.#waitingForDisk.count > 0) this.#waitingForDisk.take(this.#replica.log.durableEndOffset, this.#committed)
-    if (this.#waiting.count > 0) this.#waiting.take(this.#acknowledgedEnd, this.#committed)
+    if (this.#waiting.count > 0) this.#waiting.take(this.#acknowledgedEnd(), this.#committed)
     this.#out = undefined
   }
 
   /** An append with acks=all may be acknowledged once all its records are below this offset. */
-  get #acknowledgedEnd (): Offset {
+  #acknowledgedEnd (): Offset {
     return this.#replica.acknowledgedEnd(this.#options.limits().minInsyncReplicas)
   }
 
