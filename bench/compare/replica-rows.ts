@@ -14,7 +14,7 @@ export function replicaGroups (smoke: boolean): Group[] {
   const oneBusy = (partitions: number): ReplicaLoad => ({
     sharedTopic: `one-of-${partitions}`,
     partitions: size(partitions),
-    messages: size(300),
+    messages: size(1000),
     valueBytes: 100,
     consumers: 1,
     isSerial: true,
