@@ -2,6 +2,7 @@
  * The SDK's single policy for deadlines and outages.
  *
  * - A call is retried with exponential back-off and jitter until its `timeoutMs` has passed.
+ * - One silent connection may use only a share of that time, so that the call can still succeed on another.
  * - The first attempt always runs to completion, bounded only by its request timeouts (connection.ts). A retry is
  *   abandoned at the call's deadline, and the call then fails with the error that caused the retry.
  * - If a deadline passes while the event loop is blocked, the process first reads its sockets, because the response may
@@ -27,6 +28,13 @@ const lateMsMin = 100
 const graceMsMax = 1000
 /** A request's `timeoutMs` field is this fraction of the client's own wait, so that the broker times out first. */
 const brokerShare = 0.8
+/** Two silent connections fit into a call, because its retry may have to ask for the leader on a second dead one. */
+const silenceShare = 0.4
+/** A server that is silent for longer may be frozen, and others may have taken over its work. */
+export const silenceMsMax = 10_000
+
+/** Returns how long a call with this timeout waits on a silent connection before it tries another. */
+export const silenceMsOf = (timeoutMs: number): number => Math.min(Math.ceil(timeoutMs * silenceShare), silenceMsMax)
 
 /** Whether the same request may succeed later. */
 export const isRetriable = (error: unknown): boolean => error instanceof RingMQError && error.canRetry

@@ -3,6 +3,7 @@ import { type HostPort, parseAddress } from '../../base/address.ts'
 import { copyArgument } from '../../base/copy-argument.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
 import type { ClusterOptions } from './cluster.ts'
+import { silenceMsOf } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { portedOptions, portedToClient } from '../ported-options.ts'
 import { securityOf, type SecurityOptions } from '../security/security-options.ts'
@@ -29,11 +30,6 @@ export interface RingMQOptions extends SecurityOptions {
 
 const defaultPort = 9092
 const defaultTimeoutMs = 30_000
-/**
- * The longest wait for one response. A broker that is silent for longer may be frozen, and other brokers may have taken
- * over its partitions.
- */
-const responseTimeoutMsMax = 10_000
 const timeoutMsMax = 2 ** 31 - 1
 const nameBytesMax = 255
 const optionNames = [
@@ -77,7 +73,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   return {
     brokers: addresses.map(addressOf),
     timeoutMs,
-    responseTimeoutMs: Math.min(timeoutMs, responseTimeoutMsMax),
+    responseTimeoutMs: silenceMsOf(timeoutMs),
     clientId,
     rack,
     tls: securityOf(options).tls,

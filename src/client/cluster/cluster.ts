@@ -92,6 +92,9 @@ export interface ClusterOptions extends SecurityOptions {
   readonly rack?: string | undefined
 }
 
+/** The kinds of requests that have connections of their own, because a quota pauses a whole connection. */
+export type Lane = 'job outcomes' | 'job control'
+
 type TopicConfigs = ResponseToRead<typeof describeConfigs>['results'][number]
 type ListedOffset = ResponseToRead<typeof listOffsets>['topics'][number]['partitions'][number]
 
@@ -120,6 +123,7 @@ export class Cluster {
   readonly #forStalled = new Map<string, Connection>()
   /** The dedicated connections, each of which has a single user. */
   #dedicated: Connection[] = []
+  readonly #lanes = new Map<Lane, Cluster>()
   readonly #topicLookups = new SharedLookups<string, Metadata['topics'][number]>(namesAtOnce, name => name)
   readonly #configLookups = new SharedLookups<string, TopicConfigs>(namesAtOnce, name => name)
   readonly #offsetLookups = new SharedLookups<AssignedPartition, ListedOffset>(offsetsAtOnce, partitionName)
@@ -145,6 +149,8 @@ export class Cluster {
     this.topicAgeMsMax = options.topicAgeMsMax
     this.#list = list
     this.lookups = new Lookups(list, {
+      timeoutMs: this.timeoutMs,
+      responseTimeoutMs: this.responseTimeoutMs,
       connect: address => this.#connect(address),
       isOpen: address => this.#connections.get(formatAddress(address))?.isOpen
     })
@@ -185,6 +191,13 @@ export class Cluster {
     const brokers = this.#list.bootstrap
     const responseTimeoutMs = Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
     return new Cluster({ brokers, timeoutMs, clientId, rack, responseTimeoutMs }, this.#security, this.#list)
+  }
+
+  /** Like {@link apart}, but all callers share the pool, and it closes with this one. */
+  lane (name: Lane): Cluster {
+    if (this.closed.aborted) return this
+    if (!this.#lanes.has(name)) this.#lanes.set(name, this.apart())
+    return this.#lanes.get(name)!
   }
 
   /**
@@ -244,8 +257,10 @@ export class Cluster {
     request: RequestToWrite<A>,
     node?: number
   ): Promise<ResponseToRead<A>> {
-    const { address, namedAs } = node === undefined ? { address: (await this.any()).address } : this.#addressOf(node)
-    const connection = await this.#openDedicated(address, namedAs, this.timeoutMs)
+    const connection = await retrying(this.timeoutMs, async inTime => {
+      if (node !== undefined) return await this.openTo(node, this.timeoutMs)
+      return await this.#openDedicated((await inTime(this.any())).address, undefined, this.timeoutMs)
+    }, error => error instanceof ConnectionError && error.code === 'TIMEOUT')
     try {
       return await connection.request(api, version, request)
     } finally {
@@ -260,7 +275,7 @@ export class Cluster {
     reads?: SocketReads
   ): Promise<Connection> {
     this.closed.throwIfAborted()
-    const connection = this.#dial(address, node, { silenceMs, reads })
+    const connection = this.#dial(address, node, { silenceMs, openingMs: this.responseTimeoutMs, reads })
     this.#dedicated = this.#dedicated.filter(({ isOpen }) => isOpen).concat(connection)
     return await connection.opened()
   }
@@ -291,6 +306,7 @@ export class Cluster {
     if (this.closed.aborted) return Promise.reject(new ClosedError())
     const name = formatAddress(address)
     let connection = pool.get(name)
+    connection?.endIfSuspect(this.#list.timedOutAtMs)
     if (connection === undefined || !connection.isOpen) {
       const { responseTimeoutMs: silenceMs, timeoutMs } = this
       connection = this.#dial(address, node, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs) })
@@ -431,10 +447,11 @@ export class Cluster {
     const [set, remove] = [0, 1]
     const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
     await retrying(this.timeoutMs, async () => {
-      const response = await (await this.any()).request(incrementalAlterConfigs, 1, {
+      const connection = await this.any()
+      const response = await connection.awaitUnrepeatable(connection.request(incrementalAlterConfigs, 1, {
         resources: [{ resourceType: topicResource, resourceName: topic, configs }],
         validateOnly: false
-      })
+      }))
       for (const { errorCode, errorMessage } of response.resources) {
         checkTopic(topic, errorCode, errorMessage, 'AlterConfigs', this.username)
       }
@@ -553,7 +570,7 @@ export class Cluster {
   /** Closes all connections without waiting. Requests in flight fail with a {@link ClosedError}. */
   close (): void {
     this.#closed.abort(new ClosedError())
-    for (const pool of [this.#connections, this.#forStalled, this.#dedicated]) {
+    for (const pool of [this.#connections, this.#forStalled, this.#dedicated, this.#lanes]) {
       for (const connection of [...pool.values()]) connection.close()
     }
   }

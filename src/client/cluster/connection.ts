@@ -23,7 +23,7 @@ import { loginRequired } from '../../sasl/mechanisms.ts'
 import { AccessError } from '../errors/access-error.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
-import { startDeadline } from '../deadlines.ts'
+import { silenceMsMax, startDeadline } from '../deadlines.ts'
 import type { ClientSecurity } from '../security/client-security.ts'
 import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
@@ -46,6 +46,8 @@ export const defaultClientId = 'ringmq'
 export interface TimeLimits {
   /** The longest time that the broker may be silent while connecting or while a response is due; 0 means no limit. */
   readonly silenceMs: number
+  /** Takes the place of `silenceMs` until the connection has logged in, for one that later waits much longer. */
+  readonly openingMs?: number | undefined
   /** The longest wait for the response to one request; by default only `silenceMs` limits it. */
   readonly timeoutMs?: number | undefined
 }
@@ -96,7 +98,8 @@ export class Connection {
   readonly address: HostPort
   readonly clientId: string
   readonly #node: number | undefined
-  readonly #silenceMs: number
+  readonly #openingMs: number
+  readonly #usualSilenceMs: number
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
   readonly #watch: SilenceWatch | undefined
@@ -118,6 +121,8 @@ export class Connection {
   #failure: Error | undefined
   /** The number of one-way requests that have not been handed to the operating system yet. */
   #unwritten = 0
+  /** The number of requests that their callers cannot repeat. */
+  #unrepeatable = 0
   /** When the client last heard from the broker, or began to wait for it. */
   #silentSinceMs = systemClock.monotonicMs()
   #watchedAtMs = 0
@@ -132,12 +137,13 @@ export class Connection {
   /** Starts to connect. The caller need not wait for the connection before sending requests. */
   constructor (
     address: HostPort,
-    { silenceMs, timeoutMs = Infinity, node, clientId, security, reads, watch }: ConnectionOptions
+    { silenceMs, openingMs, timeoutMs = Infinity, node, clientId, security, reads, watch }: ConnectionOptions
   ) {
     this.address = address
     this.#node = node
     this.clientId = clientId ?? defaultClientId
-    this.#silenceMs = silenceMs === 0 ? Infinity : silenceMs
+    this.#usualSilenceMs = silenceMs === 0 ? Infinity : silenceMs
+    this.#openingMs = Math.min(openingMs ?? Infinity, this.#usualSilenceMs)
     this.#timeoutMs = timeoutMs
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#security = security
@@ -185,6 +191,32 @@ export class Connection {
 
   get isOpen (): boolean {
     return this.#failure === undefined
+  }
+
+  /** How long a second connection may take to find out why this one was closed. */
+  get probeMs (): number {
+    return Math.min(this.#openingMs, probeMsMax)
+  }
+
+  /**
+   * Ends the connection if it was idle for much of the silence that ended another at this time. A gateway forgets all
+   * connections of a client at once, and a call has no time to find each of them dead.
+   */
+  endIfSuspect (timedOutAtMs: number): void {
+    const idleMs = timedOutAtMs - Math.max(this.#silentSinceMs, this.#throttledUntilMs)
+    if (idleMs > this.#usualSilenceMs / 2 && !this.#isWaiting && this.#held.length === 0) {
+      this.#fail(new ConnectionError(this.address, 'TIMEOUT', { node: this.#node }))
+    }
+  }
+
+  /** Waits longer for the response to a request that cannot be repeated, because no retry needs the time. */
+  async awaitUnrepeatable<T> (response: Promise<T>): Promise<T> {
+    this.#unrepeatable++
+    try {
+      return await response
+    } finally {
+      this.#unrepeatable--
+    }
   }
 
   /**
@@ -299,6 +331,11 @@ export class Connection {
       reject,
       deadlineMs
     })
+  }
+
+  get #silenceMs (): number {
+    if (this.#state === 'connecting' || this.#state === 'logging-in') return this.#openingMs
+    return Math.max(this.#usualSilenceMs, this.#unrepeatable > 0 ? Math.min(this.#timeoutMs, silenceMsMax) : 0)
   }
 
   get #isWaiting (): boolean {
@@ -458,7 +495,7 @@ export class Connection {
    * sends a lone SaslAuthenticate on a new connection, to which RingMQ answers if a login is needed. It never rejects.
    */
   async #failAfterProbe (failure: ConnectionError): Promise<void> {
-    const probe = this.#probe = this.redial({ silenceMs: Math.min(this.#silenceMs, probeMsMax) })
+    const probe = this.#probe = this.redial({ silenceMs: this.probeMs })
     probe.#isProbe = true
     const reply = await probe.request(saslAuthenticate, 2, { authBytes: new Uint8Array() }).catch(() => undefined)
     this.#fail(

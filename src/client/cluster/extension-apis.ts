@@ -14,8 +14,6 @@ import { BrokerError } from '../errors/broker-error.ts'
 import type { Connection } from './connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 
-const versionsMsMax = 5000
-
 /** A RingMQ feature, and the feature level that introduced its APIs. */
 export interface OwnFeature {
   readonly name: string
@@ -49,7 +47,7 @@ export async function requestExtension<A extends AnyApi> (
 
 /** Reconnects to ask whether the broker supports the feature. An unreachable broker is assumed to support it. */
 async function mayKnow (closed: Connection, { level }: OwnFeature): Promise<boolean> {
-  const connection = closed.redial({ silenceMs: versionsMsMax })
+  const connection = closed.redial({ silenceMs: closed.probeMs })
   try {
     const { supportedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
     return supportedFeatures.some(({ name, maxVersion }) => name === levelFeature && maxVersion >= level)

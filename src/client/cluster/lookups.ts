@@ -13,14 +13,16 @@ import { type BrokerList, isSameAddress, wholeBrokers } from './broker-list.ts'
 import type { Connection } from './connection.ts'
 import { hasHigherEpochs, LeaderEpochs, type Metadata } from './leader-epochs.ts'
 
-/** How long the client waits for one broker before it also asks the next, or does without that broker's view. */
-const overdueMs = 1000
+/** The longest wait for one broker before the client also asks the next, or does without that broker's view. */
+const overdueMsMax = 1000
 /** How long a broker that has responded well is used without another check. */
 const trustMs = 1000
 /** The most brokers that one comparison asks. Later comparisons ask others. */
 const comparedMax = 4
 
 export interface Pool {
+  readonly timeoutMs: number
+  readonly responseTimeoutMs: number
   connect(address: HostPort): Promise<Connection>
   /** Whether the last connection to this address is open; undefined if there has been none. */
   isOpen(address: HostPort): boolean | undefined
@@ -147,7 +149,7 @@ export class Lookups {
   }
 
   /**
-   * Asks one broker after another until one responds.
+   * Asks one broker after another until one responds. If an old connection fails, its broker gets a second turn.
    * @throws ConnectionError  the error of the first broker that failed
    * @throws AccessError  a broker rejected the login, or TLS failed with one broker and no other is reachable
    */
@@ -156,10 +158,12 @@ export class Lookups {
     const { promise, resolve, reject } = Promise.withResolvers<Answer<T>>()
     let inFlight = 0
     let failure: unknown
+    let mayRedial = this.#pool.timeoutMs >= 2 * this.#pool.responseTimeoutMs
     const askNext = (): void => {
       const address = addresses.shift()
       if (address === undefined) return inFlight === 0 ? reject(failure) : undefined
       inFlight++
+      const isOld = this.#pool.isOpen(address) === true
       let isSent = false
       const send: Request<T> = connection => {
         isSent = true
@@ -167,17 +171,24 @@ export class Lookups {
       }
       this.#send(address, send, askNext).then(response => resolve({ address, response }), (error: unknown) => {
         inFlight--
-        if (endsSearch(error, isSent)) return reject(error)
+        if (mayRedial && isOld && isSent && error instanceof ConnectionError) {
+          mayRedial = false
+          addresses.push(address)
+        } else if (endsSearch(error, isSent)) return reject(error)
         if (failure === undefined || error instanceof AccessError) failure = error
         askNext()
       })
     }
     askNext()
-    return await promise.finally(() => (addresses.length = 0))
+    return await promise.finally(() => {
+      addresses.length = 0
+      mayRedial = false
+    })
   }
 
   async #send<T> (address: HostPort, request: Request<T>, onOverdue: () => void): Promise<T> {
     const name = formatAddress(address)
+    const overdueMs = Math.min(overdueMsMax, this.#pool.responseTimeoutMs / 2)
     const cancel = startDeadline(systemClock.monotonicMs() + overdueMs, () => {
       this.#overdue.add(name)
       onOverdue()

@@ -54,9 +54,9 @@ export function produceBatches (
   const { acks, timeoutMs, transactionalId = null, countsDuplicates = false } = options
   const { version = topics[0]!.topicId === zeroUuid ? produceVersions.byName : produceVersions.byId } = options
   const request = { transactionalId, acks, timeoutMs, countsDuplicates, topics }
-  return acks === 0
-    ? connection.tell(produce, version, request) as Promise<undefined>
-    : connection.request(produce, version, request)
+  if (acks === 0) return connection.tell(produce, version, request) as Promise<undefined>
+  const response = connection.request(produce, version, request)
+  return acks === 1 ? connection.awaitUnrepeatable(response) : response
 }
 
 /** Like {@link produceBatches}, for one batch. */

@@ -407,7 +407,7 @@ export class PartitionFetcher {
       )
       const waitMs = wanted.length < broker.sources.size ? pausedWaitMs : maxWaitMs
       const limits = {
-        maxWaitMs: Math.min(waitMs, this.#cluster.timeoutMs / 2),
+        maxWaitMs: Math.min(waitMs, Math.ceil(this.#cluster.responseTimeoutMs / 2)),
         maxBytes: responseBytesMax,
         partitionMaxBytes,
         isolation: this.#options.isolation,
