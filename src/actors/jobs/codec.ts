@@ -78,7 +78,7 @@ const status = struct<JobStatus>({
 const statusPage = { ...reply, hasMore: flag, jobs: list(status) }
 
 export const jobCodecs = [
-  codec<PutJobs>('put-jobs', 30, { ...request, jobs: list(newJob), retry }),
+  codec<PutJobs>('put-jobs', 30, { ...request, jobs: list(newJob), retry, follows: numberUnlessZero }),
   codec<JobsPut>('jobs-put', 31, { ...reply, ids: list(float64), known: list(int32), errorMessage: optional(text) }),
   codec<ClaimJobs>('claim-jobs', 32, {
     ...request,
@@ -86,6 +86,7 @@ export const jobCodecs = [
     token: float64,
     waitMs: float64,
     tubes: list(text),
+    failures: numberUnlessZero,
     caller
   }),
   codec<JobsClaimed>('jobs-claimed', 33, { ...reply, jobs: list(claimedJob) }),

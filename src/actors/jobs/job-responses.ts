@@ -17,10 +17,13 @@ import {
 } from './messages.ts'
 import { OpenRequests } from './open-requests.ts'
 
-/** Returns a key that is the same for a request and all its retries, or undefined if it has no retry token. */
-export function callOf (request: JobRequest): string | undefined {
+/**
+ * Returns a key that is the same for a request and all its retries, or undefined if it has no retry token.
+ * @param sequence  selects another call of the same sender
+ */
+export function callOf (request: JobRequest, sequence?: number): string | undefined {
   const { retry } = request as Retried
-  return retry && `${request.kind} ${retry.sender} ${retry.sequence}`
+  return retry && `${request.kind} ${retry.sender} ${sequence ?? retry.sequence}`
 }
 
 export class JobResponses {

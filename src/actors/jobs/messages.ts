@@ -295,6 +295,8 @@ export type FromClient = Shape<{ caller: typeof caller }>
 /** Makes a retried request take effect only once. Below feature level 14, only `finish-job` may have this field. */
 const retry = optional((value): value is RetryToken => hasRetryFields(value) && isRetryToken(value))
 export type Retried = Shape<{ retry: typeof retry }>
+/** How many earlier requests with a claim's token have failed. Other brokers never send it. */
+const failures = optional(isCount)
 
 const ids = listOf(isCount, listMax)
 const isJobList = listOf(isNewJob, listMax)
@@ -312,7 +314,12 @@ export const jobRequests = {
    * Stores either all of the jobs or none. They may include any number of flows. The sender has checked the feature
    * level, the bounds of the options and the shape of the flows.
    */
-  'put-jobs': request('jobs-put', Operation.Write, 'once', { jobs: areNewJobs, retry }),
+  'put-jobs': request('jobs-put', Operation.Write, 'once', {
+    jobs: areNewJobs,
+    retry,
+    /** The sequence number of a put by the same sender that must have been accepted. Other brokers never send it. */
+    follows: optional(isCount)
+  }),
   /**
    * Reserves ready jobs. The response, {@link JobsClaimed}, is sent as soon as there are jobs, after an
    * {@link EndClaim}, or when `waitMs` has passed.
@@ -323,10 +330,11 @@ export const jobRequests = {
     token: isId,
     /** How long to wait for a job. With 0, the claim does not wait. */
     waitMs: isAmount,
+    failures,
     caller
   }),
   /** Reserves one specific job, unless it is already reserved. In that case the response has no job. */
-  'claim-job': request('jobs-claimed', 'by-leader', 'repeatable', { id: isCount, token: isId, caller }),
+  'claim-job': request('jobs-claimed', 'by-leader', 'repeatable', { id: isCount, token: isId, failures, caller }),
   /**
    * Deletes a job, buries it or makes it ready, depending on the field `to`. Any reservation of the job ends.
    *
@@ -376,6 +384,7 @@ export const jobRequests = {
     token: isCount,
     /** The job's new progress, which the leader keeps in memory. The buffer is reused; copy the bytes to keep them. */
     progress: optional(bytesUpTo(jobBounds.progressBytesMax)),
+    retry,
     caller
   }),
   /**

@@ -25,6 +25,7 @@ import { KeptFiles } from './kept-files.ts'
 import { type ReplayMessage, LogReplay } from './log-replay.ts'
 import type { PendingReplica } from './ports.ts'
 import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
+import { LateCopies } from './late-copies.ts'
 import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
 
 /** An empty store, for partitions that never had a pending message, job or schedule. */
@@ -35,6 +36,8 @@ interface SchedulesLoaded extends Message {
 }
 /** The delay before retrying to import the scheduler's code, which can fail while file descriptors are short. */
 const loadAgainMs = 10_000
+/** Few, because every partition may have schedules. */
+const retriedSchedulesMax = 200
 type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
 
 /** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
@@ -78,6 +81,8 @@ export abstract class Pending implements RowsWatcher {
   #isCompacting = false
   /** The scheduler. Undefined unless this replica leads, and has schedules or requests for them. */
   #schedules: Schedules | undefined
+  /** The retried calls about schedules. They outlast the scheduler, which a call that finds nothing leaves unused. */
+  #lateCopies: LateCopies | undefined
   /** Whether the import of the scheduler's code has been requested. The request is repeated only after a failure. */
   #hasRequestedCode = false
   /** The outbox that the store's callbacks use. */
@@ -309,12 +314,19 @@ export abstract class Pending implements RowsWatcher {
   // ---- schedules
 
   #requestSchedules (request: ScheduleRequest, out: Outbox, now: number): void {
-    const schedules = this.#openSchedules(out)
+    const schedules = this.#isLateCopy(request) ? undefined : this.#openSchedules(out)
     if (schedules === undefined) return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     if (!schedules.request(request, out) || request.kind !== 'set-schedule') return
     // A partition's first schedule or delayed message creates its pending store, which reads the log from here on.
     this.#options.state.pendingFrom ??= this.replica.log.logEndOffset
     this.advance(out, now)
+  }
+
+  #isLateCopy (request: ScheduleRequest): boolean {
+    if (request.kind === 'list-schedules' || !request.retry) return false
+    const { sender, sequence, ageMs } = request.retry
+    this.#lateCopies ??= new LateCopies(retriedSchedulesMax)
+    return this.#lateCopies.isLate(`${sender.slice(0, 48)} ${sequence}`, ageMs)
   }
 
   #advanceSchedules (out: Outbox, now: number): void {

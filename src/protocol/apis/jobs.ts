@@ -45,7 +45,12 @@ export const jobPut = defineApi({
       /** How long the job may stay buried before it is cancelled, or 0 for ever. It needs feature level 14. */
       keepFailedMs: int64().since(1).tagged(2)
     }),
-    retry: retryToken.tagged(0)
+    retry: retryToken.tagged(0),
+    /**
+     * The `sequence` of the sender's previous put, if that has no response yet. Unless the leader has accepted that
+     * put, it rejects this one with OUT_OF_ORDER_SEQUENCE_NUMBER. Older brokers ignore this field.
+     */
+    follows: int64().tagged(1)
   },
   response: {
     ...jobsError,
@@ -83,7 +88,9 @@ export const jobReserve = defineApi({
      * Ends the wait of the previous request with the same token. That request may still return jobs; this one returns
      * none.
      */
-    endsWait: bool().or(false)
+    endsWait: bool().or(false),
+    /** How many requests with this token have failed. The leader rejects a late one with a lower number than it saw. */
+    failures: int32().tagged(0)
   },
   response: {
     ...jobsError,

@@ -51,9 +51,10 @@ const statuses: JobStatuses['jobs'] = [
 const messages: readonly Hot[] = [
   { kind: 'job-statuses', ...responded, jobs: statuses, hasMore: true },
   { kind: 'children-listed', ...responded, jobs: statuses, counts: [3, 0, 1], hasMore: false },
-  { kind: 'put-jobs', ...requested, jobs: [], retry: undefined },
+  { kind: 'put-jobs', follows: 7, ...requested, jobs: [], retry: undefined },
   {
     kind: 'put-jobs',
+    follows: undefined,
     ...requested,
     retry,
     jobs: sizes.map(size => ({
@@ -65,6 +66,7 @@ const messages: readonly Hot[] = [
   },
   {
     kind: 'put-jobs',
+    follows: undefined,
     ...requested,
     retry,
     jobs: [
@@ -92,6 +94,7 @@ const messages: readonly Hot[] = [
   { kind: 'jobs-put', ...answered, ids: [1, Number.MAX_SAFE_INTEGER], known: [1] },
   ...callers.map(caller => ({
     kind: 'claim-jobs' as const,
+    failures: 7,
     ...requested,
     tubes: ['default', 'x'.repeat(200)],
     limit: 1000,

@@ -15,6 +15,7 @@ import { NumberMap } from '../../../base/collections/number-map.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { PendingStore } from '../../../pending/store.ts'
 import type { Outbox, TimerId } from '../../../runtime/actor.ts'
+import { LateCopies } from '../../pending/late-copies.ts'
 import { reportUnread } from '../../pending/row-bodies.ts'
 import { type InheritedReservations, unusedTtr } from './inherited-reservations.ts'
 import { isOwnerOf } from '../job-access.ts'
@@ -84,6 +85,7 @@ export class Claims {
   #fresh = new Set<Tube>()
   /** The requests that have no response yet. */
   readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
+  readonly #lateCopies = new LateCopies()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
   /** A {@link RateDue} timer for each tube in which claims are waiting because of the rate limit. */
   readonly #rateTimers = new Map<string, TimerId>()
@@ -260,6 +262,12 @@ export class Claims {
    * full TTR. A request that has no right to them gets none, and changes nothing. Returns false if the token is new.
    */
   #isRepeated (request: ClaimJobs | ClaimJob, out: Outbox): boolean {
+    const { token, caller, failures = 0 } = request
+    // The connection of a late copy is dead, so the jobs that it reserved would reach no worker.
+    if (this.#lateCopies.isLate(caller === undefined ? token : `${token} ${caller.principal}`, failures)) {
+      this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      return true
+    }
     const open = this.#byToken.get(request.token)
     if (open !== undefined && !isOwnerOf(open.request, request)) {
       this.#respond(request, ErrorCode.NONE, [], out)

@@ -10,6 +10,7 @@ import { jobControlLevel } from '../../../base/versions.ts'
 import type { JobColumns } from '../../../pending/entries.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import { LateCopies } from '../../pending/late-copies.ts'
 import { DueRows } from './due-rows.ts'
 import { jobBytes } from './job-bodies.ts'
 import type { JobParts } from '../job-parts.ts'
@@ -50,6 +51,7 @@ export class Receipts {
   readonly #newestOfSender = new Map<string, { readonly id: number, readonly sequence: number }>()
   /** The newest put that this leader saw per tube and debounce id, and the monotonic time when its call began. */
   readonly #newest = new Map<string, { readonly id: number, readonly sender: string, readonly calledAt: number }>()
+  readonly #lateCopies = new LateCopies()
   #nextId = firstId
   /** The monotonic write time of the newest evicted receipt. Retries of calls that old can no longer be detected. */
   #forgottenAt = -Infinity
@@ -71,6 +73,10 @@ export class Receipts {
   admit (request: JobRequest & Retried, out: Outbox): boolean {
     const { responses, tables, bodies } = this.#options
     const call = callOf(request)
+    if (call !== undefined && this.#lateCopies.isLate(call, request.retry!.ageMs) && !this.#isAccepted(call)) {
+      reject(request, ErrorCode.REQUEST_TIMED_OUT, out, 'a later attempt of the request has arrived first')
+      return false
+    }
     if (call !== undefined && responses.calls.has(call)) {
       reject(request, ErrorCode.REQUEST_TIMED_OUT, out, 'an earlier attempt of the request is not committed yet')
       return false
@@ -80,6 +86,10 @@ export class Receipts {
     responses.calls.add(call)
     const row = tables.rows.jobs!.findByKey(noTube, call)
     if (row === -1) {
+      if (this.#wouldOvertake(request)) {
+        responses.reject(request, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, out)
+        return false
+      }
       const { ageMs } = request.retry!
       if (ageMs === 0 || this.#options.time.now - ageMs > this.#forgottenAt) return true
       const text = 'the request may have taken effect; the job queue has had too many others since to tell'
@@ -93,6 +103,17 @@ export class Receipts {
       responses.succeed(request, decode<object>(jobBytes(body)!), out)
     })
     return false
+  }
+
+  /** Whether a put was sent behind another that this leader has rejected, and that its client will send again. */
+  #wouldOvertake (request: JobRequest): boolean {
+    if (request.kind !== 'put-jobs' || request.follows === undefined) return false
+    return !this.#isAccepted(callOf(request, request.follows)!)
+  }
+
+  #isAccepted (call: string): boolean {
+    const { responses, tables } = this.#options
+    return responses.calls.has(call) || tables.rows.jobs!.findByKey(noTube, call) !== -1
   }
 
   /**

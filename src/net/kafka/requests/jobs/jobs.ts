@@ -57,7 +57,7 @@ import { undeliverableCode } from '../undeliverable.ts'
 
 const tubesMax = 100_000
 
-export const handleJobPut: JobHandler<'jobPut'> = (exchange, { jobs: requested, retry }, context) => {
+export const handleJobPut: JobHandler<'jobPut'> = (exchange, { jobs: requested, retry, follows }, context) => {
   const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
       isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
@@ -76,7 +76,7 @@ export const handleJobPut: JobHandler<'jobPut'> = (exchange, { jobs: requested, 
   return askLeader<JobsPut>(
     exchange,
     context,
-    { kind: 'put-jobs', jobs, retry: retryOf(retry, exchange, context) },
+    { kind: 'put-jobs', jobs, retry: retryOf(retry, exchange, context), follows: follows || undefined },
     reply => reply
   )
 }
@@ -107,18 +107,19 @@ const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) 
   const target = leaderFor(exchange, context)
   if (target === undefined) return true
   const caller = callerOf(exchange, context)
+  const failures = request.failures || undefined
   const claim = new JobClaim(exchange, context, target, { token, caller })
   if (endsWait) {
     claim.stopWaiting()
     exchange.respond({ errorCode: ErrorCode.NONE })
-  } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token, caller }, deadlineMs)
+  } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token, failures, caller }, deadlineMs)
   else {
     // A worker that is over its consume quota waits on an empty list of tubes, so it gets no jobs. If its socket were
     // paused instead, the broker would not notice when it cancels the wait or disconnects.
     const delayMs = exchange.session.throttle?.readDelayMs() ?? 0
     const waitMs = Math.min(Math.max(0, maxWaitMs), delayMs || waitMsMax)
     const watched = delayMs > 0 ? [] : [...new Set(tubes)]
-    claim.ask({ kind: 'claim-jobs', tubes: watched, limit, token, waitMs, caller }, waitMs + deadlineMs)
+    claim.ask({ kind: 'claim-jobs', tubes: watched, limit, token, waitMs, failures, caller }, waitMs + deadlineMs)
   }
   return true
 }
@@ -149,7 +150,14 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
         return {
           target,
           body: to === 'extended'
-            ? { kind: 'extend-job', id, token, progress: value ?? undefined, caller }
+            ? {
+              kind: 'extend-job',
+              id,
+              token,
+              progress: value ?? undefined,
+              retry: retryOf(retry, exchange, context),
+              caller
+            }
             : {
               kind: 'finish-job',
               id,
