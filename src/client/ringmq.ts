@@ -246,7 +246,7 @@ export class RingMQ {
   }
 
   /**
-   * Returns the job queue of the client's brokers, for the tasks of `ringmq/jobs`. It uses the client's connections,
+   * Returns the job queue of the client's brokers, for the tasks of `ringmq/jobs`. It uses the client's settings,
    * needs no `start`, and stops when the client is closed. Every call returns the same queue, unless that was stopped.
    *
    * @example await client.jobs().put('emails', JSON.stringify({ to: 'anna@example.com' }), { delay: '5m' })

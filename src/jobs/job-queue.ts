@@ -2,6 +2,7 @@
 import { copyArgument } from '../base/copy-argument.ts'
 import { libraryVersion, recogniseCopies, sharedByCopies } from '../base/host/copies.ts'
 import { searchBounds } from '../domain/job-search.ts'
+import { unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import {
@@ -22,7 +23,7 @@ import {
   putOptionNames,
   type PutOptions
 } from './queue/arguments.ts'
-import { deleteById, findJob, kickById } from './queue/by-id.ts'
+import { cancelById, deleteById, findJob, kickById } from './queue/by-id.ts'
 import { type EmptyOptions, emptyTopic } from './queue/emptying.ts'
 import {
   checkedContent,
@@ -51,6 +52,7 @@ import type {
   TouchOptions,
   UniqueJob
 } from './queue/queue-options.ts'
+import { changes, reads } from './queue/relations.ts'
 import { searchAll } from './storage/search-step.ts'
 import { currentHandler, untilStopped } from './stopping.ts'
 import type { JobCounts, JobState, Outcome, JobInfo } from './storage/storage.ts'
@@ -245,7 +247,10 @@ export class JobQueue {
     checkedCount('count', count, returnedJobsMax)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
     currentHandler.getStore()?.awaits()
-    const jobs = await this.#core.reserve(names, count, { timeoutMs, signal: options.signal })
+    const { signal } = options
+    const earlier = timeoutMs === 0 ? this.#core.order.endOf(reads.ready(names)) : undefined
+    if (earlier !== undefined) await unlessAborted(signal, () => earlier)
+    const jobs = await this.#core.reserve(names, count, { timeoutMs, signal })
     for (const job of jobs) this.#core.held.take(job)
     return jobs
   }
@@ -258,7 +263,7 @@ export class JobQueue {
    */
   async delete (job: Job | number): Promise<void> {
     if (typeof job !== 'number') return await this.#finish(job, deleted)
-    await this.#core.call(() => deleteById(this.#core, job))
+    await this.#core.call(() => deleteById(this.#core, job), changes.job(job))
   }
 
   /**
@@ -274,15 +279,19 @@ export class JobQueue {
   async cancel (
     job: number | { readonly topic: string, readonly idempotencyKey: string } | UniqueJob
   ): Promise<boolean> {
-    const isUnique = typeof job === 'object' && job !== null
-    if (isUnique) checkOptions(job, ['topic', 'idempotencyKey', 'uniqueId'])
-    const key = isUnique ? idempotencyKeyOf(job) : undefined
-    const id = isUnique ? await this.findId(job.topic, key!) : checkedId(job)
-    const found = id === undefined ? 'unknown' : await this.#core.use('control', storage => storage.cancel(id))
-    if (found === 'cancelled') this.#core.cancelled(id!)
-    if (found !== 'unknown') return found === 'cancelled'
-    const name = isUnique ? `of ${shown(job.topic)} has the idempotency key ${shown(key)}` : `has the id ${job}`
-    throw new RingMQError('NOT_FOUND', `no job ${name}: it was never put, or it has ended and is no longer kept`)
+    const core = this.#core
+    if (typeof job !== 'object' || job === null) {
+      return await core.call(() => cancelById(core, job), changes.job(checkedId(job)))
+    }
+    checkOptions(job, ['topic', 'idempotencyKey', 'uniqueId'])
+    const [key, topic] = [idempotencyKeyOf(job)!, checkedTopic(job.topic)]
+    checkedText('idempotencyKey', key ?? null)
+    const name = `of ${shown(topic)} has the idempotency key ${shown(key)}`
+    return await core.use(
+      'control',
+      async storage => await cancelById(core, await storage.findId(topic, key), name),
+      changes.key(topic, key)
+    )
   }
 
   /**
@@ -320,7 +329,10 @@ export class JobQueue {
     checkBatch(jobs)
     jobs = [...jobs]
     for (const job of jobs) checkJob(job)
-    const areDone = await this.#core.call(() => Promise.all(jobs.map(job => this.#core.store(job, deleted))))
+    const areDone = await this.#core.call(
+      () => Promise.all(jobs.map(job => this.#core.store(job, deleted))),
+      changes.jobs(jobs)
+    )
     return jobs.filter((_, index) => areDone[index] === false)
   }
 
@@ -353,13 +365,17 @@ export class JobQueue {
     checkOptions(options, ['progress'])
     checkJob(job)
     const { progress } = options
-    await this.#core.touch(job, progress === undefined ? undefined : checkedProgress(this.#core.storage, progress))
+    await this.#core.touch(
+      job,
+      progress === undefined ? undefined : checkedProgress(this.#core.storage, progress),
+      changes.progress(job.id)
+    )
     this.#core.held.take(job)
   }
 
   /** Makes one buried or delayed job ready, by its id. @throws RingMQError  NOT_FOUND */
   async kick (id: number): Promise<void> {
-    await this.#core.call(() => kickById(this.#core, id))
+    await this.#core.call(() => kickById(this.#core, id), changes.job(id))
   }
 
   /** Makes up to `count` buried jobs of a topic ready, oldest first. @returns the number of kicked jobs */
@@ -372,7 +388,7 @@ export class JobQueue {
         more = await this.#kickSome(topic, count - kicked)
       }
       return kicked
-    })
+    }, reads.all)
   }
 
   /** Makes one page of up to `count` buried jobs ready, and returns how many became ready. */
@@ -388,7 +404,7 @@ export class JobQueue {
   /** Returns a job without reserving it; undefined if there is none with this id. */
   async peek (id: number): Promise<JobInfo | undefined> {
     currentHandler.getStore()?.awaits(id)
-    return await this.#core.call(storage => findJob(storage, id))
+    return await this.#core.call(storage => findJob(storage, id), reads.job(id))
   }
 
   /**
@@ -399,7 +415,11 @@ export class JobQueue {
   async findId (topic: string, idempotencyKey: string): Promise<number | undefined> {
     checkedTopic(topic)
     checkedText('idempotencyKey', idempotencyKey ?? null)
-    return await this.#core.use('control', storage => storage.findId(topic, idempotencyKey))
+    return await this.#core.use(
+      'control',
+      storage => storage.findId(topic, idempotencyKey),
+      reads.key(topic, idempotencyKey)
+    )
   }
 
   /**
@@ -417,7 +437,7 @@ export class JobQueue {
     checkedText('text', text ?? null, searchBounds.textBytesMax)
     checkedCount('limit', limit, returnedJobsMax)
     if (state !== undefined && !states.includes(state)) throw invalidArgument('state', state, states.join(', '))
-    await this.#core.call(storage => storage.sweep([topic]))
+    await this.#core.call(storage => storage.sweep([topic]), reads.all)
     return await searchAll(
       limit,
       cursor => this.#core.use('control', storage => storage.search(topic, { text, state, cursor }))
@@ -449,7 +469,7 @@ export class JobQueue {
       await this.#core.storage.sweep([topic])
       if (state === 'failed') return await withFeature(this.#core.storage, 'control').failed(topic, count)
       return await this.#core.storage.first(topic, state, count)
-    })
+    }, reads.all)
   }
 
   /**
@@ -462,7 +482,7 @@ export class JobQueue {
     return await this.#core.call(async () => {
       await this.#core.storage.sweep([topic])
       return (await this.#core.storage.counts(topic)).get(topic) ?? noJobs
-    })
+    }, reads.all)
   }
 
   /** Returns the counts of {@link stats} for every topic that has jobs. */
@@ -470,7 +490,7 @@ export class JobQueue {
     return await this.#core.call(async () => {
       await this.#core.storage.sweep([...(await this.#core.storage.counts()).keys()])
       return await this.#core.storage.counts()
-    })
+    }, reads.all)
   }
 
   /**
@@ -481,7 +501,7 @@ export class JobQueue {
   async status (id: number): Promise<JobStatus> {
     checkedId(id)
     currentHandler.getStore()?.awaits(id)
-    return await this.#core.use('results', storage => storage.status(id))
+    return await this.#core.use('results', storage => storage.status(id), reads.job(id))
   }
 
   /**
@@ -509,7 +529,7 @@ export class JobQueue {
    */
   async children (id: number): Promise<ChildStatus[]> {
     checkedId(id)
-    const children = await this.#core.use('flows', storage => storage.children(id))
+    const children = await this.#core.use('flows', storage => storage.children(id), reads.job(id))
     warnOfDroppedResults(id, children)
     return children
   }
@@ -521,18 +541,21 @@ export class JobQueue {
    * @throws RingMQError  NOT_SUPPORTED
    */
   async pause (topic: string): Promise<void> {
-    await this.#core.use('control', storage => storage.setPaused(checkedTopic(topic), true))
+    checkedTopic(topic)
+    await this.#core.use('control', storage => storage.setPaused(topic, true), changes.setting(topic))
   }
 
   /** Ends the pause of a topic, if it has one. */
   async resume (topic: string): Promise<void> {
-    await this.#core.use('control', storage => storage.setPaused(checkedTopic(topic), false))
+    checkedTopic(topic)
+    await this.#core.use('control', storage => storage.setPaused(topic, false), changes.setting(topic))
     this.#core.workers.wake()
   }
 
   /** Returns whether a topic is paused. */
   async isPaused (topic: string): Promise<boolean> {
-    return await this.#core.use('control', storage => storage.isPaused(checkedTopic(topic)))
+    checkedTopic(topic)
+    return await this.#core.use('control', storage => storage.isPaused(topic), reads.setting(topic))
   }
 
   /**
@@ -545,7 +568,7 @@ export class JobQueue {
   async setLimits (topic: string, limits: Limits): Promise<void> {
     checkedTopic(topic)
     const checked = storedLimits(limits)
-    await this.#core.use('limits', storage => storage.setLimits(topic, checked))
+    await this.#core.use('limits', storage => storage.setLimits(topic, checked), changes.setting(topic))
     this.#core.holdsJobsBack = true
     this.#core.workers.wake()
   }
@@ -553,7 +576,7 @@ export class JobQueue {
   /** Returns the limits of a topic, with `per` in milliseconds. @throws RingMQError  NOT_SUPPORTED */
   async limits (topic: string): Promise<Limits> {
     checkedTopic(topic)
-    return limitsOf(await this.#core.use('limits', storage => storage.limits(topic)))
+    return limitsOf(await this.#core.use('limits', storage => storage.limits(topic), reads.setting(topic)))
   }
 
   /**
@@ -571,7 +594,11 @@ export class JobQueue {
     const schedule = newSchedule(name, job, timing)
     const storage = withFeature(this.#core.storage, 'schedules')
     if (schedule.flow !== undefined) withFeature(this.#core.storage, 'scheduleControl')
-    await this.#core.admit([schedule.job, ...schedule.flow?.descendants ?? []], () => storage.setSchedule(schedule))
+    await this.#core.admit(
+      [schedule.job, ...schedule.flow?.descendants ?? []],
+      () => storage.setSchedule(schedule),
+      changes.schedule(name)
+    )
   }
 
   /** Deletes a schedule. The jobs that it has put stay. @returns false if there was none with this name */
@@ -579,19 +606,19 @@ export class JobQueue {
     const topic = chosenTopic(name, options)
     // A storage without this feature would ignore `topic`, and could delete another topic's schedule of that name.
     if (topic !== undefined) withFeature(this.#core.storage, 'scheduleControl')
-    return await this.#core.use('schedules', storage => storage.deleteSchedule(name, topic))
+    return await this.#core.use('schedules', storage => storage.deleteSchedule(name, topic), changes.schedule(name))
   }
 
   /** Returns all schedules with their last and next runs, sorted by name and then by topic. */
   async listSchedules (): Promise<JobScheduleInfo[]> {
-    const schedules = await this.#core.use('schedules', storage => storage.listSchedules())
+    const schedules = await this.#core.use('schedules', storage => storage.listSchedules(), reads.all)
     return schedules.sort((a, b) => (a.name === b.name ? a.topic < b.topic : a.name < b.name) ? -1 : 1)
   }
 
   /** Returns a schedule with the job that it puts, or undefined if there is none with this name. */
   async getSchedule (name: string, options: ScheduleChoice = {}): Promise<StoredSchedule | undefined> {
     const topic = chosenTopic(name, options)
-    return await this.#core.use('scheduleControl', storage => storage.findSchedule(name, topic))
+    return await this.#core.use('scheduleControl', storage => storage.findSchedule(name, topic), reads.schedule(name))
   }
 
   /**
@@ -616,14 +643,22 @@ export class JobQueue {
    */
   async triggerSchedule (name: string, options: ScheduleChoice = {}): Promise<number> {
     const topic = chosenTopic(name, options)
-    const id = await this.#core.use('scheduleControl', storage => storage.triggerSchedule(name, topic))
+    const id = await this.#core.use(
+      'scheduleControl',
+      storage => storage.triggerSchedule(name, topic),
+      changes.schedule(name)
+    )
     if (id === undefined) throw noSchedule(name, topic)
     this.#core.workers.wake()
     return id
   }
 
   async #setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<void> {
-    const exists = await this.#core.use('scheduleControl', storage => storage.setSchedulePaused(name, topic, isPaused))
+    const exists = await this.#core.use(
+      'scheduleControl',
+      storage => storage.setSchedulePaused(name, topic, isPaused),
+      changes.schedule(name)
+    )
     if (!exists) throw noSchedule(name, topic)
     this.#core.workers.wake()
   }
@@ -634,7 +669,7 @@ export class JobQueue {
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {
     checkJob(job)
-    await this.#core.finish(job, outcome)
+    await this.#core.finish(job, outcome, changes.jobs([job]))
   }
 }
 recogniseCopies(JobQueue, 'JobQueue')

@@ -234,9 +234,9 @@ t.test('MariaDB', options, async t => {
     t.teardown(async () => await storage.close())
     await storage.open()
     await Promise.all(Array.from({ length: 5 }, async () => await storage.counts()))
-    const accepted = proxy.accepted
     proxy.goSilent()
-    await t.rejects(storage.put([newJob('a')]), { code: 'UNAVAILABLE', message: /no response within 2000 ms/ })
+    await t.rejects(storage.put([newJob('a')]), { code: 'UNAVAILABLE', message: /no response within \d+ ms/ })
+    const accepted = proxy.accepted
     proxy.recover({ keepLost: true })
     t.strictSame(await storage.put([newJob('a')]), [1])
     t.equal(proxy.accepted, accepted + 1, 'on a new connection')

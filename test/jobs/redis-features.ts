@@ -33,6 +33,13 @@ function shiftClock (t: Test): Pick<SharedSubject, 'advance' | 'putBack' | 'wall
   return { advance, putBack: async ms => await advance(-ms), wallMs: () => Date.now() + shiftMs }
 }
 
+/** Counts the keys of topics, except for the receipts, which expire by themselves. */
+const countingKeys = `local count = 0
+for _, key in ipairs(redis.call('KEYS', 'ringmq:{topic:*')) do
+  if redis.call('PTTL', key) == -1 then count = count + 1 end
+end
+return count`
+
 /** Ticks once a day, first in an hour. */
 const timing = timingOf({ every: '1d', offset: (Date.now() + hourMs) % (24 * hourMs), overlap: 'allow' }, 'jobs')
 const reportOn = (topic: string): NewSchedule => ({ name: 'report', timing, job: newJob(topic) })
@@ -50,7 +57,7 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
       ...shiftClock(t),
       connect: async () => await connect(t),
       isPersistent: true,
-      leftovers: async () => Number((await server.call('KEYS', 'ringmq:{topic:*')).slice(1))
+      leftovers: async () => Number((await server.call('EVAL', countingKeys, '0')).slice(1))
     }
   }
   const limitMemory = async (t: Test, bytes: number): Promise<void> => {

@@ -120,7 +120,7 @@ t.test('Redis dies and comes back: the connection does, too, and nothing is lost
 
 for (const isCluster of [false, true]) {
   t.test(
-    `an answer is lost: the call fails, and is not sent again${isCluster ? ', in a cluster' : ''}`,
+    `a response is lost: the call is repeated, and gets its first result${isCluster ? ', in a cluster' : ''}`,
     options,
     async t => {
       const sockets = new Set<Socket>()
@@ -145,14 +145,11 @@ for (const isCluster of [false, true]) {
       await storage.put([newJob('a'), newJob('a')])
       const [job] = await storage.claim(['a'], 1, 'token')
       isDeaf = true
-      const finishing = t.rejects(storage.finish(job!, 'token', { to: 'deleted' }), {
-        code: 'UNAVAILABLE',
-        canRetry: true
-      })
+      const finishing = storage.finish(job!, 'token', { to: 'deleted' })
       await until(async () => await redis.call('HLEN', 'ringmq:{topic:a}:jobs') === ':1')
       isDeaf = false
       for (const socket of sockets) socket.destroy()
-      await finishing
+      t.equal(await finishing, true)
       await until(
         async () => (await storage.claim(['a'], 1, 'next').catch(() => [])).length === 1,
         'the connection is made again'

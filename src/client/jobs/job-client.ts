@@ -1,28 +1,18 @@
 /**
  * The client of a cluster's job queue. Requests go to the queue's leader, and are retried after a leader change or a
- * lost response. A retry token lets the leader recognize a retry and apply the change only once. The leader must store
- * each token, so a put has one only if it is debounced or all its jobs have idempotency keys. Other puts, and `kick`,
- * are not retried once they may have taken effect.
+ * lost response. A retry token lets the leader recognize a retry and apply the change only once.
+ *
+ * Puts and schedules share the connections of sends, whose quota they use. Renewals and completions have their own, and
+ * so have the other calls, because reading jobs uses another quota. Only puts keep their order without being awaited.
  */
-import { systemClock } from '../../base/clock.ts'
 import { Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import { endlessPauseMs, jobBounds } from '../../domain/job-bounds.ts'
-import { hasControlOptions, hasOptions, type JobOptions } from '../../domain/job-options.ts'
+import type { JobOptions } from '../../domain/job-options.ts'
 import { securityLevel } from '../../base/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
-import {
-  jobCancel,
-  jobChildren,
-  jobFind,
-  jobFinish,
-  jobLimits,
-  jobPut,
-  jobReserve,
-  jobTubes,
-  jobWait
-} from '../../protocol/apis/jobs.ts'
+import { jobCancel, jobChildren, jobFind, jobFinish, jobLimits, jobTubes, jobWait } from '../../protocol/apis/jobs.ts'
 import {
   cancellations,
   childFailurePolicies,
@@ -34,55 +24,17 @@ import {
 } from '../../protocol/jobs.ts'
 import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { Connection } from '../cluster/connection.ts'
-import { startDeadline } from '../deadlines.ts'
 import { JobSchedules } from '../schedules/job-schedules.ts'
+import { type ClaimedJob, JobClaims, type ReserveJobs } from './job-claims.ts'
+import { JobLeader } from './job-leader.ts'
+import { JobPuts, type NewJob, type PutJob } from './job-puts.ts'
 import { JobRequests } from './job-requests.ts'
 import { type JobOutcome, type JobState, type JobStatus, statusOf } from './job-status.ts'
-import { JobWaits } from './job-waits.ts'
 import { JobWatcher } from './job-watcher.ts'
 import { type RetryTokens, retryTokens } from './retry-tokens.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 
-export type { JobState }
-
-export interface NewJob extends JobOptions {
-  /** The name of the tube, up to 200 bytes. */
-  readonly tube: string
-  readonly body: Uint8Array
-  /** A priority from 0 to 2^32 - 1. Smaller values go first. */
-  readonly priority: number
-  readonly delayMs: number
-  /** The time to run: how long a worker may hold the job without extending its reservation. */
-  readonly ttrMs: number
-  /** An idempotency key of up to 255 bytes. No job is added while the tube has one with this key, in any state. */
-  readonly uniqueId?: string | undefined
-  /** The producer's trace context. Brokers that cannot keep it ignore it. */
-  readonly trace?: string | undefined
-}
-
-export interface ClaimedJob {
-  readonly id: number
-  readonly tube: string
-  readonly priority: number
-  readonly ttrMs: number
-  /** How many times the job has been reserved, including this time. */
-  readonly attempts: number
-  /**
-   * The number of reservations that ended because the time to run expired or the worker was lost. It is always 0 below
-   * feature level 8.
-   */
-  readonly crashes: number
-  /** The job's fairness key, which names the tenant that it belongs to, or ''. */
-  readonly key: string
-  /** Whether the broker will store the job's result if the worker sends one. */
-  readonly keepsResult: boolean
-  /** If a schedule created the job, `NAME@TIME` with the schedule's name and the time of the run; otherwise ''. */
-  readonly runKey: string
-  /** The trace context that the job was put with, or ''. */
-  readonly trace: string
-  readonly body: Uint8Array
-}
+export type { ClaimedJob, JobState, NewJob }
 
 export interface SeenJob
   extends Omit<ResponseToRead<typeof jobFind>['jobs'][number], 'state' | 'outcome' | 'onChildFailure'>
@@ -98,20 +50,6 @@ export type TubeLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry'>
 export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'heldBy'> {
   /** Why the tube's ready jobs are not handed out. */
   readonly heldBy: typeof tubeHolds[number]
-}
-
-export interface ReserveJobs {
-  /** The maximum number of jobs to reserve: 1 by default, at most 1,000. */
-  readonly limit?: number
-  /** Identifies the reservation. Each call needs a new random token from 1 to 2^53 - 1. */
-  readonly token: number
-  /** How long to wait for the first job; 0 by default. */
-  readonly waitMs?: number
-  /**
-   * Ends the wait. Jobs that the broker has already reserved for this call are still returned. If the broker does not
-   * respond, the call ends 2 s after the abort.
-   */
-  readonly signal?: AbortSignal | undefined
 }
 
 export interface JobToFinish {
@@ -156,21 +94,26 @@ export interface Finished {
 
 const tubesMax = 100_000
 const securityFeature = { name: 'ACLs', level: securityLevel }
-/** How long an aborted reserve still waits for the leader's response, which may contain jobs. */
-const abortMsMax = 2000
 
 export class JobClient {
   readonly schedules: JobSchedules
   readonly #cluster: Cluster
-  readonly #waits: JobWaits
+  readonly #puts: JobPuts
+  readonly #claims: JobClaims
+  readonly #shared: JobRequests
+  readonly #outcomes: JobRequests
   readonly #requests: JobRequests
   #watcher: JobWatcher | undefined
 
   constructor (cluster: Cluster) {
-    this.#cluster = cluster
-    this.#waits = new JobWaits(cluster)
-    this.#requests = new JobRequests(cluster)
-    this.schedules = new JobSchedules(this.#requests, cluster)
+    this.#cluster = cluster.lane('job outcomes')
+    const leader = new JobLeader(this.#cluster)
+    this.#shared = new JobRequests(cluster, leader)
+    this.#outcomes = new JobRequests(this.#cluster, leader)
+    this.#requests = new JobRequests(cluster.lane('job control'), leader)
+    this.#puts = new JobPuts(this.#shared)
+    this.#claims = new JobClaims(this.#outcomes, jobs => this.finish(jobs))
+    this.schedules = new JobSchedules(this.#shared, cluster)
   }
 
   /**
@@ -178,35 +121,8 @@ export class JobClient {
    * @returns their ids in the same order, with `isNew` false for jobs that already existed. The descendants of such a
    *   job are not stored, and have the id 0
    */
-  async put (jobs: readonly NewJob[]): Promise<Array<{ id: number, isNew: boolean }>> {
-    const toPut = jobs.map(job => ({
-      tube: job.tube,
-      priority: job.priority,
-      delayMs: job.delayMs,
-      ttrMs: job.ttrMs,
-      ownId: job.uniqueId,
-      body: job.body,
-      key: job.key,
-      keepMs: job.keepMs,
-      parent: job.parent,
-      onChildFailure: childFailurePolicies.indexOf(job.onChildFailure),
-      trace: job.trace,
-      debounceId: job.debounceId,
-      keepFailedMs: job.keepFailedMs
-    }))
-    // Retry only if the broker can detect duplicates. A broker that accepts debounced jobs does so by the retry token.
-    // Otherwise each job needs an idempotency key, except for child jobs, which the key of their root job covers.
-    const canRepeat = jobs.some(({ debounceId }) => debounceId !== undefined) ||
-      jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
-    const tokens = canRepeat ? this.#retryTokens() : undefined
-    const { ids, known } = await this.#requests.send(jobPut, isRetry => ({ jobs: toPut, retry: tokens?.(isRetry) }), {
-      right: 'Write',
-      needsLevel: jobs.some(hasOptions),
-      needsControl: jobs.some(hasControlOptions),
-      canRepeat
-    })
-    const before = new Set(known)
-    return ids.map((id, index) => ({ id, isNew: id !== 0 && !before.has(index) }))
+  put (jobs: readonly NewJob[]): Promise<PutJob[]> {
+    return this.#puts.add(jobs)
   }
 
   /**
@@ -214,54 +130,18 @@ export class JobClient {
    * @returns an empty list if no job became ready in time
    * @throws RingMQError  TOO_MANY_WAITING
    */
-  async reserve (
-    tubes: readonly string[],
-    { limit = 1, token, waitMs = 0, signal }: ReserveJobs
-  ): Promise<ClaimedJob[]> {
-    if (waitMs <= 0) return (await this.#requests.send(jobReserve, () => ({ tubes, limit, token }))).jobs
-    const endMs = systemClock.monotonicMs() + waitMs
-    const leftMs = (): number => signal?.aborted === true ? 0 : Math.max(0, endMs - systemClock.monotonicMs())
-    // Each poll is shorter than the response timeout, so that only a frozen broker causes a timeout.
-    const request = (): RequestToWrite<typeof jobReserve> => ({
-      tubes,
-      limit,
-      token,
-      maxWaitMs: Math.ceil(Math.min(leftMs(), this.#cluster.responseTimeoutMs / 2))
-    })
-    return await this.#waits.with(async connect => {
-      let connection: Connection | undefined
-      const { promise: givenUp, resolve: giveUp } = Promise.withResolvers<ClaimedJob[]>()
-      let cancel: (() => void) | undefined
-      const endWait = (): void => {
-        // The cancellation uses the same connection, so it cannot overtake the reserve request.
-        connection?.request(jobReserve, 0, { token, endsWait: true }).catch(() => {})
-        cancel = startDeadline(systemClock.monotonicMs() + abortMsMax, () => {
-          // When the connection closes, the broker releases the jobs that it has not sent yet.
-          connection?.close()
-          giveUp([])
-        })
-      }
-      const options = { connect: async (node: number) => (connection = await connect(node)) }
-      const wait = async (): Promise<ClaimedJob[]> => {
-        for (;;) {
-          const { jobs } = await this.#requests.send(jobReserve, request, options)
-          if (jobs.length > 0 || leftMs() === 0) return jobs
-        }
-      }
-      if (signal?.aborted === true) endWait()
-      signal?.addEventListener('abort', endWait)
-      try {
-        return await Promise.race([givenUp, wait()])
-      } finally {
-        cancel?.()
-        signal?.removeEventListener('abort', endWait)
-      }
-    })
+  reserve (tubes: readonly string[], options: ReserveJobs): Promise<ClaimedJob[]> {
+    return this.#claims.reserve({ tubes }, options)
   }
 
   /** Reserves a specific job. It returns undefined if the job does not exist or is already reserved. */
   async reserveOne (id: number, token: number): Promise<ClaimedJob | undefined> {
-    return (await this.#requests.send(jobReserve, () => ({ id, token }))).jobs[0]
+    return (await this.#claims.reserve({ id }, { token }))[0]
+  }
+
+  /** Tries now to give back the jobs of reserves that got no response. It never rejects. */
+  async giveBackLost (): Promise<void> {
+    await this.#claims.lost.giveBack()
   }
 
   /** Deletes, releases, buries or extends jobs. */
@@ -269,12 +149,12 @@ export class JobClient {
     const done: Finished[] = []
     let open = [...jobs.keys()]
     let attempts = 0
-    // Two actions need no retry token to be repeated safely. Extending a reservation twice is harmless, and the leader
-    // recognizes a repeated completion by its reservation token.
-    const tokens = jobs.map(({ token, to }) =>
-      to === 'extended' || (to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
+    // Two actions need no retry token to be repeated safely. Extending a reservation twice is harmless unless it sets
+    // the progress, and the leader recognizes a repeated completion by its reservation token.
+    const tokens = jobs.map(({ token, to, value }) =>
+      (to === 'extended' ? value === undefined : to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
     )
-    await this.#requests.send(jobFinish, isRetry => {
+    await this.#outcomes.send(jobFinish, isRetry => {
       // The broker sets `isRepeated` if a change had been made before. After a retry, that may be this call's own first
       // attempt, so count the attempts and report the flag only for the first.
       attempts++
@@ -442,7 +322,7 @@ export class JobClient {
 
   /** Resolves when the queue has a leader that responds. It needs no permission on any tube. */
   async reach (): Promise<void> {
-    await this.#requests.send(jobTubes, () => ({ limit: 1 }))
+    await this.#shared.send(jobTubes, () => ({ limit: 1 }))
   }
 
   /** Makes buried jobs ready, and returns how many. If none is buried, an older broker makes delayed jobs ready. */
@@ -487,8 +367,8 @@ export class JobClient {
 
   /** Fails all calls with CLOSED, and closes the long-poll connections. The shared `Cluster` stays open. */
   close (): void {
-    this.#requests.close()
-    this.#waits.close()
+    this.#requests.leader.close()
+    this.#claims.close()
     this.#watcher?.close()
   }
 

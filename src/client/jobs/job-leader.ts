@@ -30,7 +30,8 @@ export class JobLeader {
   /** The latest metadata of the queue's partition that named a leader. */
   #partition: PartitionInfo | undefined
   #node = noLeader
-  #finding: Promise<number> | undefined
+  /** The lookup in flight on each pool of connections. They are apart, because a quota may hold one of them up. */
+  readonly #finding = new Map<Cluster, Promise<number>>()
   readonly #watched = new Set<Watched>()
   /** The replicas that were asked for the current leader and have not responded yet. */
   readonly #inFlight = new Set<number>()
@@ -43,18 +44,24 @@ export class JobLeader {
   }
 
   /** Returns the node id of the leader. @throws BrokerError  LEADER_NOT_AVAILABLE */
-  async find (): Promise<number> {
+  async find (pool: Cluster): Promise<number> {
     if (this.#isClosed) throw new ClosedError()
     if (this.#node !== noLeader) return this.#node
-    return await (this.#finding ??= this.watch(noLeader, this.#lookUp()).finally(() => {
-      this.#finding = undefined
-    }))
+    if (!this.#finding.has(pool)) {
+      this.#finding.set(pool, this.watch(noLeader, this.#lookUp(pool)).finally(() => this.#finding.delete(pool)))
+    }
+    return await this.#finding.get(pool)!
+  }
+
+  /** Whether requests go to this broker, as far as the client knows. */
+  isAt (node: number): boolean {
+    return node === this.#node && !this.#isClosed
   }
 
   /** Forgets the cached leader after a request to it failed, so that the next request looks it up again. */
-  invalidate (node: number): void {
+  invalidate (node: number, pool: Cluster): void {
     if (node === this.#node) this.#node = noLeader
-    this.#cluster.distrustLeaders(jobsTopic.name)
+    pool.distrustLeaders(jobsTopic.name)
   }
 
   /**
@@ -81,16 +88,16 @@ export class JobLeader {
     for (const { fail } of this.#watched) fail(new ClosedError())
   }
 
-  async #lookUp (): Promise<number> {
-    const [topic] = await this.#cluster.existingTopics([jobsTopic.name])
+  async #lookUp (pool: Cluster): Promise<number> {
+    const [topic] = await pool.existingTopics([jobsTopic.name])
     const partition = topic?.partitions[0]
     if (partition !== undefined && partition.leader !== noLeader) return this.#follow(partition)
     // The queue's topic does not exist yet. Any job request to any broker creates it, so send a harmless one.
     if (topic === undefined) {
-      const { errorCode, errorMessage } = await requestExtension(await this.#cluster.any(), jobTubes, {}, jobsFeature)
+      const { errorCode, errorMessage } = await requestExtension(await pool.any(), jobTubes, {}, jobsFeature)
       check(errorCode, errorMessage)
     }
-    this.#cluster.distrustLeaders(jobsTopic.name)
+    pool.distrustLeaders(jobsTopic.name)
     throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker leads the job queue')
   }
 

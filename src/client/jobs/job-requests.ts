@@ -6,10 +6,10 @@ import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
-import { retrying } from '../deadlines.ts'
+import { isRetriable, type Outage, retrying } from '../deadlines.ts'
 import { check } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
-import { JobLeader, jobsFeature } from './job-leader.ts'
+import { type JobLeader, jobsFeature } from './job-leader.ts'
 import { LevelProbes } from './level-probes.ts'
 
 /** The errors that guarantee that the request had no effect. */
@@ -18,19 +18,32 @@ const rejectionCodes: ReadonlySet<string> = new Set([
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_ENOUGH_REPLICAS,
   ErrorCode.THROTTLING_QUOTA_EXCEEDED,
-  ErrorCode.KAFKA_STORAGE_ERROR
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
 ].map(errorName))
-const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have taken effect'
+export const unknownOutcome =
+  'the job queue changed its leader or did not commit in time; the request may have taken effect'
 /** Extracts the denied tube from the end of the broker's error message, because a request can name several tubes. */
 const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 
-interface StepOptions {
+/** Whether the error shows that this attempt had no effect, and that another may succeed. */
+export const isRejection = (error: unknown): boolean => error instanceof RingMQError && rejectionCodes.has(error.code)
+
+export const levelOf = ({ needsLevel, needsControl }: StepOptions): number =>
+  needsControl === true ? jobControlLevel : needsLevel === true ? schedulesLevel : 0
+
+export interface StepOptions {
   /** Whether the request uses results, flows or limits, and so needs the newest API version and an upgraded cluster. */
   readonly needsLevel?: boolean
   /** Whether the request needs the cluster feature level that added job control, such as cancel and search. */
   readonly needsControl?: boolean
-  /** Whether to retry even if the request may have taken effect; true by default. */
+  /** Whether the step needs to know what the broker supports, whatever its level. */
+  readonly needsProbe?: boolean
+  /** Whether to retry even if the request may have taken effect; true by default. It is read for each attempt. */
   readonly canRepeat?: boolean
+  /** How long to retry; the cluster's timeout by default. */
+  readonly timeoutMs?: number
+  readonly outage?: Outage | undefined
   /**
    * Provides the connection for a long poll. Such a request is not abandoned at the call's deadline, because its
    * response may contain jobs.
@@ -51,17 +64,14 @@ interface ResponseError {
 }
 
 export class JobRequests {
-  readonly #cluster: Cluster
-  readonly #leader: JobLeader
-  readonly #probes = new LevelProbes()
+  readonly cluster: Cluster
+  readonly leader: JobLeader
+  readonly probes = new LevelProbes()
 
-  constructor (cluster: Cluster) {
-    this.#cluster = cluster
-    this.#leader = new JobLeader(cluster)
-  }
-
-  close (): void {
-    this.#leader.close()
+  /** @param cluster  the pool of connections for these requests and their lookups */
+  constructor (cluster: Cluster, leader: JobLeader) {
+    this.cluster = cluster
+    this.leader = leader
   }
 
   /** Sends a request to the queue's leader, with retries. It calls `request` to build each attempt. */
@@ -70,27 +80,33 @@ export class JobRequests {
     request: (isRetry: boolean) => RequestToWrite<A>,
     options: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
-    const { right = 'Read', canRepeat = true, needsLevel = false, needsControl = false, take } = options
-    return this.withLeader(
-      async (connection, isRetry) => {
-        const response = await (needsLevel || needsControl
-          ? connection.request(api, api.versions[1], request(isRetry))
-          : requestExtension(connection, api, request(isRetry), jobsFeature))
-        const { errorCode, errorMessage } = response as ResponseToRead<A> & ResponseError
-        if (errorCode !== ErrorCode.NONE) {
-          const isUnknown = !canRepeat && errorCode === ErrorCode.REQUEST_TIMED_OUT
-          const tube = deniedTube.exec(errorMessage ?? '')?.[1]
-          check(
-            errorCode,
-            errorMessage ?? (isUnknown ? unknownOutcome : null),
-            tube === undefined ? {} : { tube: [right, tube], user: this.#cluster.username }
-          )
-        }
-        return response
-      },
-      options,
-      take
-    )
+    const step = (connection: Connection, isRetry: boolean) => this.attempt(connection, api, request(isRetry), options)
+    return this.withLeader(step, options, options.take)
+  }
+
+  /** Sends a request once, and throws the error in its response. */
+  async attempt<A extends AnyApi> (
+    connection: Connection,
+    api: A,
+    request: RequestToWrite<A>,
+    options: RequestOptions<A> = {}
+  ): Promise<ResponseToRead<A>> {
+    const { right = 'Read', canRepeat = true } = options
+    const inFlight = levelOf(options) > 0
+      ? connection.request(api, api.versions[1], request)
+      : requestExtension(connection, api, request, jobsFeature)
+    const response = await (canRepeat ? inFlight : connection.awaitUnrepeatable(inFlight))
+    const { errorCode, errorMessage } = response as ResponseToRead<A> & ResponseError
+    if (errorCode !== ErrorCode.NONE) {
+      const isUnknown = !canRepeat && errorCode === ErrorCode.REQUEST_TIMED_OUT
+      const tube = deniedTube.exec(errorMessage ?? '')?.[1]
+      check(
+        errorCode,
+        errorMessage ?? (isUnknown ? unknownOutcome : null),
+        tube === undefined ? {} : { tube: [right, tube], user: this.cluster.username }
+      )
+    }
+    return response
   }
 
   /**
@@ -98,44 +114,48 @@ export class JobRequests {
    * @param take  processes the result of `step`. It is not called for an abandoned attempt that finishes late.
    */
   async withLeader<T> (
-    step: (connection: Connection, isRetry: boolean) => Promise<T>,
-    { needsLevel = false, needsControl = false, canRepeat = true, connect }: StepOptions,
+    step: (connection: Connection, isRetry: boolean, node: number) => Promise<T>,
+    options: StepOptions,
     take?: (result: T) => void
   ): Promise<T> {
-    const leader = this.#leader
-    const level = needsControl ? jobControlLevel : needsLevel ? schedulesLevel : 0
+    const { cluster, leader, probes } = this
+    const { needsProbe = false, timeoutMs = cluster.timeoutMs, outage, connect } = options
+    const level = levelOf(options)
     let isSent = false
     let attempts = 0
-    let wasFull = false
+    let wasFull = isFullDisk(outage?.failure)
     return await retrying(
-      this.#cluster.timeoutMs,
+      timeoutMs,
       async inTime => {
         isSent = false
         const isRetry = attempts++ > 0
-        const node = await inTime(leader.find())
+        const node = await inTime(leader.find(cluster))
         try {
-          const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
+          const connection = await inTime(leader.watch(node, connect?.(node) ?? cluster.to(node)))
           // Some requests must first ask which features the cluster supports. The others also wait while that query is
           // in flight, so that they do not overtake them.
-          const probe = level > 0 ? this.#probes.start(connection, level) : this.#probes.inFlight(connection)
+          const probe = level > 0 || needsProbe ? probes.start(connection, level) : probes.inFlight(connection)
           if (probe !== undefined) await inTime(leader.watch(node, probe))
-          if (level > 0) this.#probes.check(connection, level)
+          if (level > 0) probes.check(connection, level)
           isSent = true
-          const inFlight = leader.watch(node, step(connection, isRetry))
+          const inFlight = leader.watch(node, step(connection, isRetry, node))
           // Enforce the deadline only if the request is safe to repeat and is not a long poll. A retry after a
           // full-disk error is exempt too: a timeout would rethrow that error, which tells the caller that nothing was
           // stored, although the retry may still succeed.
-          const result = await (canRepeat && connect === undefined && !wasFull ? inTime(inFlight) : inFlight)
+          const isBounded = options.canRepeat !== false && connect === undefined && !wasFull
+          const result = await (isBounded ? inTime(inFlight) : inFlight)
           take?.(result)
           return result
         } catch (error) {
-          leader.invalidate(node)
-          wasFull = error instanceof RingMQError && error.code === errorName(ErrorCode.KAFKA_STORAGE_ERROR)
+          if (isRetriable(error) || !isSent) leader.invalidate(node, cluster)
+          wasFull = isFullDisk(error)
           throw error
         }
       },
-      error =>
-        error instanceof RingMQError && error.canRetry && (canRepeat || !isSent || rejectionCodes.has(error.code))
+      error => isRetriable(error) && (options.canRepeat !== false || !isSent || isRejection(error)),
+      outage
     )
   }
 }
+
+const isFullDisk = (error: unknown): boolean => error instanceof RingMQError && error.code === 'KAFKA_STORAGE_ERROR'

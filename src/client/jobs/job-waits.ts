@@ -45,6 +45,8 @@ export class JobWaits {
         if (pooled?.node === node && pooled.connection.isOpen) return pooled.connection
         pooled?.connection.close()
         const attempt = ++attempts
+        // What has ended this call's connection may have ended the idle ones too, without their noticing.
+        if (attempt > 1) this.#closeIdle()
         const opened = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
         if (!isOver && attempt === attempts) return (pooled = opened).connection
         // The caller gave up on this attempt while it was connecting. Close the connection, so it cannot be used.
@@ -65,6 +67,10 @@ export class JobWaits {
   /** Closes the idle connections now, and the others when they are returned. */
   close (): void {
     this.#idleMax = 0
+    this.#closeIdle()
+  }
+
+  #closeIdle (): void {
     for (const { connection } of this.#idle.splice(0)) connection.close()
   }
 
@@ -73,10 +79,7 @@ export class JobWaits {
   }
 
   #takeIdle (node: number): Pooled | undefined {
-    if (this.#idle.some(pooled => pooled.node !== node)) {
-      for (const { connection } of this.#idle) connection.close()
-      this.#idle = []
-    }
+    if (this.#idle.some(pooled => pooled.node !== node)) this.#closeIdle()
     while (this.#idle.length > 0) {
       const pooled = this.#idle.pop()!
       if (pooled.connection.isOpen) return pooled

@@ -19,7 +19,7 @@ export function retryTokens (timeoutMs: number): RetryTokens {
   return isRetry => ({
     sender,
     sequence,
-    ageMs: isRetry ? Math.floor(systemClock.monotonicMs() - startMs) : 0,
+    ageMs: isRetry ? Math.max(1, Math.floor(systemClock.monotonicMs() - startMs)) : 0,
     timeoutMs: Math.ceil(Math.min(timeoutMs, timeoutMsMax))
   })
 }

@@ -34,6 +34,7 @@ import type {
   JobInfo,
   StoredJob
 } from '../storage/storage.ts'
+import { atomicBytesMax } from '../queue/relations.ts'
 import { TurnBatch } from '../queue/turn-batch.ts'
 
 /** Options of `new BrokerStorage()`, which are the same as those of `new RingMQ()`. */
@@ -48,8 +49,6 @@ interface CallOptions {
   readonly opens?: boolean
 }
 
-/** Limits the total size of the bodies in one request. */
-const putBytesMax = 16 * 2 ** 20
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
 
@@ -72,13 +71,11 @@ export class BrokerStorage implements JobStorage {
   #cluster: Cluster | undefined
   #jobs: JobClient | undefined
   readonly #tokens = new BrokerTokens()
-  readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#client(client => client.finish(jobs)))
-  readonly #statuses = new TurnBatch((ids: number[]) => this.#read(client => client.statuses(ids)))
-  readonly #children = new TurnBatch((ids: number[]) => this.#read(client => client.children(ids)))
+  readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#request(client => client.finish(jobs)))
+  readonly #statuses = new TurnBatch((ids: number[]) => this.#request(client => client.statuses(ids)))
+  readonly #children = new TurnBatch((ids: number[]) => this.#request(client => client.children(ids)))
   /** The calls in flight that `close()` waits for. Long polls for a job or a status are not among them. */
   readonly #calls = new Set<Promise<unknown>>()
-  #isReached = false
-  #reaching: Promise<void> | undefined
   #closing: Promise<void> | undefined
   /** Counts the calls of `close()`, so that `open()` can tell whether the storage was closed while it waited. */
   #closes = 0
@@ -108,8 +105,7 @@ export class BrokerStorage implements JobStorage {
     this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
     // The queue of `client.jobs()` shares the client's connections and opens implicitly. Put off contacting the brokers
     // until the user makes a call, which can then report an outage.
-    this.#isReached = !(source instanceof Cluster)
-    if (!this.#isReached) return
+    if (source instanceof Cluster) return
     try {
       // The first request makes the brokers create the job queue if it does not exist.
       await this.#request(async client => await client.reach(), { opens: true })
@@ -123,10 +119,10 @@ export class BrokerStorage implements JobStorage {
   async close (): Promise<void> {
     this.#closes++
     const [jobs, cluster] = [this.#jobs, this.#cluster]
-    this.#flush()
+    for (const batch of [this.#finishes, this.#statuses, this.#children]) batch.flush()
     this.#jobs = this.#cluster = undefined
     if (jobs !== undefined) {
-      this.#closing = this.#drain().then(() => {
+      this.#closing = this.#drain(jobs).then(() => {
         jobs.close()
         cluster?.close()
       })
@@ -134,9 +130,9 @@ export class BrokerStorage implements JobStorage {
     await this.#closing
   }
 
-  async #drain (): Promise<void> {
+  async #drain (jobs: JobClient): Promise<void> {
     const drained = new AbortController()
-    await Promise.race([Promise.allSettled(this.#calls), sleep(closeMsMax, drained.signal)])
+    await Promise.race([Promise.allSettled([...this.#calls, jobs.giveBackLost()]), sleep(closeMsMax, drained.signal)])
     drained.abort()
   }
 
@@ -151,7 +147,7 @@ export class BrokerStorage implements JobStorage {
       let end = start + 1
       for (
         let bytes = toPut[start]!.body.length;
-        end < toPut.length && (bytes += toPut[end]!.body.length) <= putBytesMax;
+        end < toPut.length && (bytes += toPut[end]!.body.length) <= atomicBytesMax;
       ) end++
       const put = toPut.slice(start, end)
       added.push(...await this.#request(async client => await client.put(put), { full: fullErrors }))
@@ -216,7 +212,7 @@ export class BrokerStorage implements JobStorage {
   async status (id: number, waiting?: AbortSignal): Promise<StoredStatus> {
     const status = waiting === undefined || waiting.aborted
       ? await this.#statuses.add(id)
-      : await this.#client(client => client.wait(id, waiting), { waits: true })
+      : await this.#request(client => client.wait(id, waiting), { waits: true })
     if (status === undefined) return { state: 'pending' }
     if (status.state === 'unknown') await this.#warnIfUnreadable(id)
     return status.isGone ? { state: 'unknown' } : storedStatus(status)
@@ -229,7 +225,7 @@ export class BrokerStorage implements JobStorage {
   async #warnIfUnreadable (id: number): Promise<void> {
     if (this.#jobs?.isSecured !== true || !this.#examinesUnknown) return
     this.#examinesUnknown = false
-    const job = await this.#client(client => client.find(id, false)).catch(() => undefined)
+    const job = await this.#request(client => client.find(id, false)).catch(() => undefined)
     this.#examinesUnknown = job === undefined
     if (job === undefined) return
     warnOnce(
@@ -325,48 +321,17 @@ export class BrokerStorage implements JobStorage {
       // Jobs are sent in batches, and old brokers reject a whole batch if any job in it reports progress. If this job
       // was not the cause, retry it alone.
       if (!isUnsupported(error) || job.value !== undefined) throw error
-      finished = (await this.#client(async client => await client.finish([job])))[0]!
+      finished = (await this.#request(async client => await client.finish([job])))[0]!
     }
     // If an earlier call had already ended the reservation, this call reports failure.
     const isDone = finished.isDone && !finished.isRepeated
-    if (!isDone && this.#jobs !== undefined) await this.#client(async client => await client.checkRight(job, topic))
+    if (!isDone && this.#jobs !== undefined) await this.#request(async client => await client.checkRight(job, topic))
     return isDone
   }
 
-  /** Sends the calls that wait to be batched, so that a later request cannot overtake them. */
-  #flush (): void {
-    this.#statuses.flush()
-    this.#children.flush()
-    this.#finishes.flush()
-  }
-
-  async #request<T> (request: (client: JobClient) => Promise<T>, options?: CallOptions): Promise<T> {
-    this.#flush()
-    return await this.#client(request, options)
-  }
-
-  /** Sends the batched calls of `finish` before the read, so that the read sees their effect. */
-  async #read<T> (request: (client: JobClient) => Promise<T>): Promise<T> {
-    this.#finishes.flush()
-    return await this.#client(request)
-  }
-
-  /** Waits for the first contact with the queue's leader. Calls made until then share one promise to stay in order. */
-  #reach (client: JobClient): Promise<void> {
-    return (this.#reaching ??= client.reach().then(() => {
-      this.#isReached = true
-    }, error => {
-      this.#reaching = undefined
-      throw error
-    }))
-  }
-
-  async #client<T> (request: (client: JobClient) => Promise<T>, options: CallOptions = {}): Promise<T> {
+  async #request<T> (request: (client: JobClient) => Promise<T>, options: CallOptions = {}): Promise<T> {
     if (this.#jobs === undefined) throw new ClosedError()
-    const client = this.#jobs
-    const call = this.#isReached || options.waits === true
-      ? request(client)
-      : this.#reach(client).then(() => request(client))
+    const call = request(this.#jobs)
     if (options.waits !== true) this.#calls.add(call)
     try {
       return await call

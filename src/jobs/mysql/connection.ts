@@ -64,17 +64,21 @@ const settings = [
  * The client closes an idle connection before the server does, so that no call uses a connection that is just closing.
  */
 const idleMsMax = 30_000
+/** A connection that has just responded needs no check, so a busy program pays for none. */
+const trustMs = 100
 
 export class MySQLConnection implements Session {
+  /** How long each further step may take. */
+  timeoutMs: number
   readonly #driver: Driver
-  readonly #timeoutMs: number
+  #usedAtMs = 0
   #problem: Error | undefined
   #failStep: (error: Error) => void = () => {}
   #idleTimer: NodeJS.Timeout | undefined
 
   /** Must be followed by {@link prepare}. */
   constructor (mysql2: MySQL2, { url, ssl, timeoutMs }: ConnectionOptions) {
-    this.#timeoutMs = timeoutMs
+    this.timeoutMs = timeoutMs
     const tls = ssl === undefined ? {} : { ssl }
     this.#driver = mysql2.createConnection({ uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], ...tls })
     this.#driver.on('error', error => this.destroy(error))
@@ -87,6 +91,11 @@ export class MySQLConnection implements Session {
   async prepare (): Promise<void> {
     await this.#step(done => this.#driver.connect(done))
     for (const sql of settings) await this.run(sql)
+  }
+
+  /** Finds out whether a gateway has forgotten the connection, before a statement that cannot be repeated is lost. */
+  async check (): Promise<void> {
+    if (systemClock.monotonicMs() - this.#usedAtMs > trustMs) await this.run('DO 0')
   }
 
   async rows (sql: string, values: readonly Value[] = []): Promise<Row[]> {
@@ -122,8 +131,8 @@ export class MySQLConnection implements Session {
     const { promise, resolve, reject } = Promise.withResolvers()
     this.#failStep = reject
     realTimers.clearTimeout(this.#idleTimer)
-    const cancel = startDeadline(systemClock.monotonicMs() + this.#timeoutMs, () => {
-      const message = `the database: no response within ${this.#timeoutMs} ms`
+    const cancel = startDeadline(systemClock.monotonicMs() + this.timeoutMs, () => {
+      const message = `the database: no response within ${this.timeoutMs} ms`
       this.destroy(new RingMQError('UNAVAILABLE', message, { canRetry: true }))
     })
     try {
@@ -131,6 +140,7 @@ export class MySQLConnection implements Session {
       return await promise
     } finally {
       cancel()
+      this.#usedAtMs = systemClock.monotonicMs()
       if (this.isOpen) this.#idleTimer = realTimers.setTimeout(() => this.end(), idleMsMax).unref()
     }
   }

@@ -3,7 +3,7 @@
  * deadlock or when the connection was lost before the commit. If the response to a commit is lost, the outcome is
  * unknown and the caller gets an error.
  */
-import { type InTime, isRetriable, retrying } from '../../client/deadlines.ts'
+import { type InTime, isRetriable, retrying, silenceMsOf } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
 import {
@@ -40,7 +40,7 @@ const transientErrors: ReadonlySet<number> = new Set([
 /** The errors for a full disk and a full table. InnoDB may report the latter as an auto-increment failure. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114, 1467])
 
-type Work<T> = (session: Session, onCommit: () => void, isRetry: boolean) => Promise<T>
+type Work<T> = (session: MySQLConnection, onCommit: () => void, isRetry: boolean) => Promise<T>
 
 /** A connection pool without a size limit. Each call takes a connection, so the caller limits concurrent calls. */
 export class MySQLDatabase {
@@ -87,6 +87,7 @@ export class MySQLDatabase {
   /** Runs a single statement that changes something. */
   async run (sql: string, values: readonly Value[] = []): Promise<Result> {
     return await this.#request(async (session, onCommit) => {
+      await session.check()
       onCommit()
       return await session.run(sql, values)
     })
@@ -125,6 +126,7 @@ export class MySQLDatabase {
 
   /** @param work  must call `onCommit` before it sends a statement that cannot be rolled back */
   async #request<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
+    const { timeoutMs } = this.#options
     let isUndone = true
     let isRetry = false
     // Do not retry on a full database: that would delay the program's later calls, which might free the space.
@@ -132,10 +134,13 @@ export class MySQLDatabase {
       isUndone && isRetriable(error) && (error as RingMQError).code !== 'QUEUE_FULL'
     return await retrying(retryMs, async inTime => {
       isUndone = true
+      // The first attempt leaves time for another. That one gets the whole timeout, in case the work is just slow.
+      const stepMs = isRetry || retryMs === 0 ? timeoutMs : silenceMsOf(timeoutMs)
       try {
-        return await this.#try(async session =>
+        return await this.#try(stepMs, async session =>
           await work(session, () => {
             isUndone = false
+            session.timeoutMs = timeoutMs
           }, isRetry), inTime)
       } catch (error) {
         isRetry = true
@@ -146,10 +151,11 @@ export class MySQLDatabase {
   }
 
   /** Makes one attempt. After an error the connection is closed, so that the server rolls back any open transaction. */
-  async #try<T> (work: (session: Session) => Promise<T>, inTime: InTime): Promise<T> {
+  async #try<T> (stepMs: number, work: (session: MySQLConnection) => Promise<T>, inTime: InTime): Promise<T> {
     if (this.#mysql2 === undefined) throw closedError()
     const idle = this.#takeIdle()
     const connection = idle ?? new MySQLConnection(this.#mysql2, this.#options)
+    connection.timeoutMs = stepMs
     this.#busy.add(connection)
     try {
       if (idle === undefined) await inTime(connection.prepare())

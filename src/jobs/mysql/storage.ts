@@ -9,6 +9,8 @@
 import { recogniseCopies } from '../../base/host/copies.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, type RingMQError } from '../../client/errors/error.ts'
+import { LostClaims } from '../../client/jobs/lost-claims.ts'
+import { givenBack } from '../stopping.ts'
 import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.ts'
 import { CallRounds } from '../storage/call-rounds.ts'
 import { parsedUrl } from '../storage/connection-problems.ts'
@@ -89,6 +91,7 @@ export class MySQLStorage implements JobStorage {
   readonly #pauses: MySQLPauses
   readonly #stacks: StackBudget
   readonly #successors: SuccessorWatch
+  readonly #lostClaims = new LostClaims()
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MySQLStorageOptions) {
@@ -169,9 +172,7 @@ export class MySQLStorage implements JobStorage {
         const shares = topics.length === 1
           ? [[Buffer.from(topics[0]!), count] as const]
           : await this.#shares(topics, count)
-        const claimed = shares.length === 0
-          ? []
-          : await this.#database.transact(async session => await this.#claim(session, shares, token))
+        const claimed = shares.length === 0 ? [] : await this.#commitClaim(shares, token)
         if (claimed === undefined) await this.#tables.checkControl()
         else if (claimed.length > 0 || shares.length === 0 || topics.length === 1) return claimed
       }
@@ -317,6 +318,20 @@ export class MySQLStorage implements JobStorage {
       count
     ])
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
+  }
+
+  /** Reserves jobs in a transaction. If the response to its commit is lost, they are given back later. */
+  async #commitClaim (
+    shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
+    token: string
+  ): Promise<StoredJob[] | undefined> {
+    let jobs: StoredJob[] | undefined
+    return await this.#database.transact(async session => (jobs = await this.#claim(session, shares, token)))
+      .catch(error => {
+        const keys = jobs?.map(({ id, topic }) => ({ id, topic })) ?? []
+        this.#lostClaims.add(token, () => Promise.all(keys.map(key => this.finish(key, token, givenBack))))
+        throw error
+      })
   }
 
   /**

@@ -3,6 +3,7 @@ import { RingMQError } from '../../client/errors/error.ts'
 import { checkedId } from './arguments.ts'
 import type { Job } from '../job.ts'
 import { QueueCore } from './queue-core.ts'
+import { withFeature } from './support.ts'
 import { currentHandler } from '../stopping.ts'
 import type { JobStorage, Outcome, JobInfo } from '../storage/storage.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
@@ -48,6 +49,21 @@ async function complete (core: QueueCore, id: number, held: Job | undefined): Pr
   if (held !== undefined && await core.store(held, deleted)) return
   const job = await findJob(core.storage, id)
   if (!await move(core, job, { to: 'deleted', isLate: true })) throw wrongState(id, job, unreserved)
+}
+
+/**
+ * Returns false if the job has already finished.
+ * @param name  completes "no job …" in the error
+ */
+export async function cancelById (
+  core: QueueCore,
+  id: number | undefined,
+  name = `has the id ${id}`
+): Promise<boolean> {
+  const found = id === undefined ? 'unknown' : await withFeature(core.storage, 'control').cancel(id)
+  if (found === 'cancelled') core.cancelled(id!)
+  if (found !== 'unknown') return found === 'cancelled'
+  throw new RingMQError('NOT_FOUND', `no job ${name}: it was never put, or it has ended and is no longer kept`)
 }
 
 export async function kickById (core: QueueCore, id: number): Promise<void> {

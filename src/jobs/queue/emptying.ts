@@ -7,6 +7,7 @@ import { invalidArgument } from '../../client/errors/error.ts'
 import { type JobKey, sweepJobsMax } from '../storage/storage.ts'
 import { checkedTopic, checkOptions } from './arguments.ts'
 import type { QueueCore } from './queue-core.ts'
+import { reads } from './relations.ts'
 import { withFeature } from './support.ts'
 
 /** Options of `queue.empty`. */
@@ -44,7 +45,7 @@ export async function emptyTopic (core: QueueCore, topic: string, options: Empty
       left -= listedMax
       if (listing.size < listedMax || left <= 0) return removed
     }
-  })
+  }, reads.all)
 }
 
 async function list (core: QueueCore, topic: string, state: EmptyOptions['state']): Promise<Listing> {

@@ -12,6 +12,8 @@ import { Lifecycle } from '../../client/lifecycle.ts'
 import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, putInSpan } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
+import { CallOrder, type Relations } from './call-order.ts'
+import { putting } from './relations.ts'
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from '../job.ts'
 import { ReleaseCounts } from '../tasks/release-counts.ts'
@@ -33,6 +35,7 @@ export class QueueCore {
   readonly storage: JobStorage
   readonly held = new HeldJobs()
   readonly releases = new ReleaseCounts()
+  readonly order = new CallOrder()
   readonly workers: WaitingWorkers
   readonly waiters: StatusWaiters
   /** Polls whether running jobs were cancelled. It is separate from the polls for `waitFor`, which may be slow. */
@@ -100,27 +103,41 @@ export class QueueCore {
     await this.held.idle()
   }
 
-  /** Sends a request to the storage, and tracks it so that closing the queue waits for the response. */
-  async call<T> (request: (storage: JobStorage) => Promise<T>, bytes = 0): Promise<T> {
+  /**
+   * Sends a request to the storage, and tracks it so that closing the queue waits for the response.
+   * @param relations  the earlier calls to wait for. `request` must then make no call with relations of its own.
+   */
+  async call<T> (request: (storage: JobStorage) => Promise<T>, relations?: Relations, bytes = 0): Promise<T> {
     this.checkAccepting()
-    const send = (): Promise<T> => request(this.storage)
-    return await this.#calls.run(this.mustStart ? () => this.start().then(send) : send, bytes)
+    const send = (): Promise<T> => {
+      if (this.#isClosed) throw this.cut.reason
+      return this.mustStart ? this.start().then(() => request(this.storage)) : request(this.storage)
+    }
+    return await this.#calls.run(relations === undefined ? send : () => this.order.run(relations, send), bytes)
   }
 
   /** Makes a request that needs an optional feature. @throws RingMQError  NOT_SUPPORTED */
-  use<Name extends keyof Features, T> (feature: Name, request: (storage: Features[Name]) => Promise<T>): Promise<T> {
-    return this.call(storage => request(withFeature(storage, feature)))
+  use<Name extends keyof Features, T> (
+    feature: Name,
+    request: (storage: Features[Name]) => Promise<T>,
+    relations?: Relations
+  ): Promise<T> {
+    return this.call(storage => request(withFeature(storage, feature)), relations)
   }
 
   /** Checks that the storage supports the jobs' options, calls `request` to store the jobs, and wakes the workers. */
-  async admit<T> (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, request: () => Promise<T>): Promise<T> {
+  async admit<T> (
+    jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>,
+    request: () => Promise<T>,
+    relations?: Relations
+  ): Promise<T> {
     let bytes = 0
     for (const job of jobs) {
       checkSupport(this.storage, job)
       bytes += job.body.length
       if (job.debounceId !== undefined) this.holdsJobsBack = true
     }
-    const response = await this.call(request, bytes)
+    const response = await this.call(request, relations ?? putting(jobs, bytes), bytes)
     this.workers.wake()
     return response
   }
@@ -182,22 +199,22 @@ export class QueueCore {
   }
 
   /** @throws RingMQError  NOT_RESERVED */
-  async touch (job: Job, progress: Buffer | undefined): Promise<void> {
-    if (!await this.#renew(job, progress)) throw this.#lost(job)
+  async touch (job: Job, progress: Buffer | undefined, relations?: Relations): Promise<void> {
+    if (!await this.#renew(job, progress, relations)) throw this.#lost(job)
   }
 
-  async #renew (job: Job, progress?: Buffer): Promise<boolean> {
+  async #renew (job: Job, progress?: Buffer, relations?: Relations): Promise<boolean> {
     const before = this.held.of(job)
     const lease = new JobLease()
-    if (!await this.call(storage => storage.extend(job, job.token, progress))) return false
+    if (!await this.call(storage => storage.extend(job, job.token, progress), relations)) return false
     // Renew the local deadline, unless the job was finished while this call waited for the storage.
     if (this.held.of(job) === before) this.held.hold(job, lease.confirm())
     return true
   }
 
   /** @throws RingMQError  NOT_RESERVED */
-  async finish (job: Job, outcome: Outcome): Promise<void> {
-    if (!await this.call(() => this.store(job, outcome))) throw this.#lost(job)
+  async finish (job: Job, outcome: Outcome, relations?: Relations): Promise<void> {
+    if (!await this.call(() => this.store(job, outcome), relations)) throw this.#lost(job)
   }
 
   /** Ends a reservation, within a {@link call}. Returns false if it had already ended. */

@@ -1,18 +1,19 @@
 /**
- * The connection to Redis or to a Redis Cluster. A request is sent at most once, and never after its caller was told
- * that it failed: a late claim would reserve jobs that no worker gets.
+ * The connection to Redis or to a Redis Cluster. The requests in flight on a lost connection are sent again in order,
+ * so each must be safe to repeat (receipts.ts). None is sent after its caller was told that it failed: a late claim
+ * would reserve jobs that no worker gets.
  *
  * ioredis cannot promise that across its own reconnects, so each connection gets a new ioredis client. Requests are
  * queued here, in order, until it has connected. A connection is given up when it closes, stays silent, or leads to a
  * server that has become a replica.
  */
 import { systemClock } from '../../base/clock.ts'
-import { beforeDeadline, retryDelayMs, startDeadline } from '../../client/deadlines.ts'
+import { beforeDeadline, retryDelayMs, silenceMsOf, startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep } from '../../client/timers.ts'
 import { isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
 import { keyNames } from './lua.ts'
-import { scripts } from './scripts.ts'
+import { repeatableScripts } from './receipts.ts'
 
 /** The ioredis methods that RingMQ calls. Declared here so that users of other storages need not install ioredis. */
 export interface Commands {
@@ -56,14 +57,20 @@ export interface RedisConnectionOptions {
 }
 
 interface Request {
+  /** How often the request has been sent. */
+  sends: number
   readonly send: (client: Client) => void
   readonly reject: (error: RingMQError) => void
 }
 
 /** Shorter than the time after which load balancers and NATs silently drop an idle connection. */
 const keepAliveMs = 30_000
+/** A request may itself be what ends its connections, and it must not keep the others from their responses. */
+const sendsMax = 4
 
 export class RedisConnection {
+  /** Sends a command on each new connection, ahead of the requests that wait. */
+  onReconnect: ((client: Commands) => void) | undefined
   readonly #options: RedisConnectionOptions
   readonly #ioredis: IORedis
   readonly #closing = new AbortController()
@@ -73,6 +80,9 @@ export class RedisConnection {
   #isReconnecting = false
   readonly #unsent = new Set<Request>()
   readonly #inFlight = new Set<Request>()
+  /** When the server last responded, or the client began to wait for it. */
+  #silentSinceMs = 0
+  #cancelWatch: (() => void) | undefined
   /** The last error event of ioredis. It explains failed requests, which say only that the connection is closed. */
   #problem: Error | undefined
   /** The cluster nodes seen when last connecting. Reconnecting tries them too, in case the node in the URL is gone. */
@@ -102,6 +112,10 @@ export class RedisConnection {
     return this.#options.isCluster
   }
 
+  get timeoutMs (): number {
+    return this.#options.timeoutMs
+  }
+
   close (): void {
     this.#closing.abort()
     this.#drop(closedError())
@@ -117,25 +131,32 @@ export class RedisConnection {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     let sentMs = Infinity
     const request: Request = {
+      sends: 0,
       send: client => {
         sentMs = systemClock.monotonicMs()
+        if (this.#inFlight.size === 0) this.#silentSinceMs = sentMs
         this.#inFlight.add(request)
-        command(client).then(resolve, error => {
-          reject(failure(error, this.#problem))
-          // After a failover, only a new connection leads to the new primary.
-          if (client === this.#client && /^(READONLY|MASTERDOWN) /.test(error.message)) this.#drop(failure(error))
+        if (this.#cancelWatch === undefined) this.#watch()
+        request.sends++
+        command(client).then(response => {
+          this.#silentSinceMs = systemClock.monotonicMs()
+          resolve(response)
+        }, error => {
+          if (client === this.#client) this.#onError(request, error)
         })
       },
       reject: error => {
         this.#unsent.delete(request)
+        this.#inFlight.delete(request)
         reject(error)
       }
     }
     const cancel = startDeadline(systemClock.monotonicMs() + timeoutMs, () => {
       const error = failure(new Error(`no response within ${timeoutMs} ms`), this.#problem)
+      const wasInFlight = this.#inFlight.has(request)
       request.reject(error)
       // Keep the connection if the request spent most of its time waiting to be sent: the server may not be at fault.
-      if (systemClock.monotonicMs() - sentMs > timeoutMs / 2) this.#drop(error)
+      if (wasInFlight && systemClock.monotonicMs() - sentMs > timeoutMs / 2) this.#drop(error)
     })
     try {
       if (this.#isReady) request.send(this.#client!)
@@ -143,8 +164,34 @@ export class RedisConnection {
       return await promise
     } finally {
       cancel()
+      this.#unsent.delete(request)
       this.#inFlight.delete(request)
     }
+  }
+
+  #onError (request: Request, cause: Error): void {
+    const error = failure(cause, this.#problem)
+    if (cause.name !== 'ReplyError' && /^connection is closed/i.test(cause.message)) return this.#drop(error)
+    this.#silentSinceMs = systemClock.monotonicMs()
+    // A full server rejects a script before it can find the receipt of an earlier attempt.
+    const isDoubtful = error.code === 'QUEUE_FULL' && request.sends > 1
+    request.reject(isDoubtful ? new RingMQError('UNAVAILABLE', error.message, { canRetry: true, cause }) : error)
+    // After a failover, only a new connection leads to the new primary.
+    if (/^(READONLY|MASTERDOWN) /.test(cause.message)) this.#drop(error)
+  }
+
+  /** Gives up a silent connection in time for a retry. The retry gets the rest, in case the request is just slow. */
+  #watch (): void {
+    const sinceMs = this.#silentSinceMs
+    const silenceMs = silenceMsOf(this.#options.timeoutMs)
+    this.#cancelWatch = startDeadline(sinceMs + silenceMs, () => {
+      this.#cancelWatch = undefined
+      const [oldest] = this.#inFlight
+      if (oldest === undefined) return
+      if (oldest.sends > 1) this.#silentSinceMs = systemClock.monotonicMs()
+      if (this.#silentSinceMs > sinceMs) this.#watch()
+      else this.#drop(failure(new Error(`no response within ${silenceMs} ms`)))
+    })
   }
 
   #sendLater (request: Request): void {
@@ -156,9 +203,9 @@ export class RedisConnection {
     this.#isReconnecting = true
     for (let failures = 1; this.#unsent.size > 0; failures++) {
       try {
-        // Every other connect gets half the timeout, so that if it hangs, waiting requests have time for another
+        // Every other connect gets part of the timeout, so that if it hangs, waiting requests have time for another
         // attempt.
-        await this.#connect(failures % 2 === 1 ? this.#options.timeoutMs / 2 : this.#options.timeoutMs)
+        await this.#connect(failures % 2 === 1 ? silenceMsOf(this.#options.timeoutMs) : this.#options.timeoutMs)
       } catch (error) {
         if (!(error as RingMQError).canRetry) {
           for (const request of this.#unsent) request.reject(error as RingMQError)
@@ -188,7 +235,7 @@ export class RedisConnection {
         fail(this.#ended())
         if (client === this.#client) this.#drop(this.#ended())
       })
-      for (const [name, lua] of Object.entries(scripts)) {
+      for (const [name, lua] of Object.entries(repeatableScripts)) {
         client.defineCommand(name, { lua, numberOfKeys: keyNames.length })
       }
       const silence = new Error(`no response within ${msMax} ms of connecting`)
@@ -197,6 +244,7 @@ export class RedisConnection {
       this.#nodes = client.nodes?.().map(({ options: { host, port } }) => ({ host, port })) ?? []
       this.#problem = undefined
       this.#isReady = true
+      this.onReconnect?.(client)
       for (const request of this.#unsent) request.send(client)
       this.#unsent.clear()
     } catch (error) {
@@ -242,13 +290,19 @@ export class RedisConnection {
     return failure(new Error('the connection is closed'), this.#problem)
   }
 
-  /** Gives up the connection. The requests in flight may have had their effect. */
+  /** Gives up the connection. The requests in flight, which may have had their effect, wait for the next. */
   #drop (error: RingMQError): void {
     const client = this.#client
     this.#client = undefined
     this.#isReady = false
     client?.disconnect()
-    for (const request of this.#inFlight) request.reject(error)
+    this.#cancelWatch?.()
+    this.#cancelWatch = undefined
+    for (const request of this.#inFlight) {
+      if (error.canRetry && request.sends < sendsMax) this.#sendLater(request)
+      else request.reject(error)
+    }
+    this.#inFlight.clear()
   }
 }
 
@@ -274,7 +328,7 @@ function failure (error: unknown, problem?: Error): RingMQError {
 }
 
 const transientReply =
-  /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|MISCONF|TRYAGAIN|BUSY|ERR max number of clients)\b/
+  /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|MISCONF|TRYAGAIN|BUSY|IDTAKEN|ERR max number of clients)\b/
 
 async function loadPackage (): Promise<IORedis> {
   try {

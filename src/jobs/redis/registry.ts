@@ -31,6 +31,8 @@ local now = redis.call('TIME')[1] * 1000
 const leasing = `${header}
 for i = 2, #ARGV do redis.call('ZADD', KEYS[1], now + ${leaseMs}, ARGV[i]) end
 return KEYS[2] and redis.call('INCRBY', KEYS[2], ARGV[1])`
+const raising = `#!lua flags=allow-oom
+if tonumber(redis.call('GET', KEYS[1]) or 0) < tonumber(ARGV[1]) then redis.call('SET', KEYS[1], ARGV[1]) end`
 const listing = `#!lua flags=allow-oom
 for _, topic in ipairs(ARGV) do redis.call('SADD', KEYS[1], topic) end`
 const findingExpired = `${header} return redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now)`
@@ -44,12 +46,15 @@ export class RedisRegistry {
   readonly #ids: string
   readonly #renewed = new Set<string>()
   #renewedSinceMs = 0
+  #lastId = 0
 
   constructor (connection: RedisConnection, prefix: string) {
     this.#connection = connection
     this.#leases = `${prefix}:leases`
     this.#set = `${prefix}:topics`
     this.#ids = `${prefix}:ids`
+    // A server that has lost its last writes must not hand out the ids of the puts that are about to be repeated.
+    connection.onReconnect = client => client.eval(raising, 1, [this.#ids], [this.#lastId]).catch(() => {})
   }
 
   /** Returns ids for new jobs of these topics, and registers the topics in the same round trip. */
@@ -57,6 +62,7 @@ export class RedisRegistry {
     const [last] = this.#connection.isCluster
       ? await Promise.all([this.#connection.run(client => client.incrby(this.#ids, count)), this.#lease(topics)])
       : [await this.#run(leasing, [this.#leases, this.#ids], [count, ...topics]) as number]
+    this.#lastId = Math.max(this.#lastId, last)
     const ids: number[] = []
     for (let id = last - count + 1; id <= last; id++) ids.push(id)
     return ids

@@ -61,7 +61,7 @@ export class RedisResults {
 
   /** Writes the schema version. Call it before storing a flow, a schedule, or a job with `keep` or a debounce id. */
   async upgrade (): Promise<void> {
-    if (!this.#isUpgraded) await this.#topics.request(async client => await client.setnx(this.#versionKey, version))
+    if (!this.#isUpgraded) await this.#topics.request(client => client.setnx(this.#versionKey, version))
     this.#isUpgraded = true
     this.maybeVisit()
   }

@@ -48,6 +48,23 @@ local function see (ids, bytesLeft)
 end
 `
 
+/** Repeats the response of the script `claim`, from the ids in its receipt. The jobs get their full TTR again. */
+export const claimingAgain = script(
+  '',
+  holding,
+  `
+local found = {}
+for _, id in ipairs(saved) do
+  local job = load(keys, id)
+  if job and isHeld(id, job, ARGV[2]) then
+    move(keys, id, job, 'reserved', job.ttr, job.token)
+    found[#found + 1] = { ${storedWords} }
+  end
+end
+return found
+`
+)
+
 const unlessPaused = "if redis.call('EXISTS', base .. 'paused') == 1 then return {} end"
 
 export const scripts = {

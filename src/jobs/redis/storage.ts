@@ -5,6 +5,8 @@
 import { recogniseCopies } from '../../base/host/copies.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import { LostClaims } from '../../client/jobs/lost-claims.ts'
+import { givenBack } from '../stopping.ts'
 import { checkedTimeout, checkOptions } from '../queue/arguments.ts'
 import { tooManyPauses } from '../storage/bounds.ts'
 import { parsedUrl } from '../storage/connection-problems.ts'
@@ -77,6 +79,7 @@ export class RedisStorage implements JobStorage {
   readonly #prefix: string
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
   readonly #statuses = new TurnBatch((jobs: PolledJob[]) => this.#results.statuses(jobs))
+  readonly #lostClaims = new LostClaims()
   #connection: RedisConnection | undefined
   /** The latest `put` call's request for job ids. Reserving waits for this request, to avoid overtaking that call. */
   #drawing: Promise<unknown> | undefined
@@ -346,7 +349,12 @@ export class RedisStorage implements JobStorage {
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
     this.#topics.registry.renew(topic)
-    return (await this.#topics.run('claim', topic, [count, token]) as unknown[][]).map(words => storedJob(topic, words))
+    const jobsOf = (found: unknown): StoredJob[] => (found as unknown[][]).map(words => storedJob(topic, words))
+    const onLost = (recall: () => Promise<unknown>): void =>
+      this.#lostClaims.add(recall, async () => {
+        await Promise.all(jobsOf(await recall()).map(job => this.finish(job, token, givenBack)))
+      })
+    return jobsOf(await this.#topics.runAt('claim', this.#topics.baseOf(topic), [count, token], onLost))
   }
 
   /** Finds the next `count` ready jobs across the topics, and returns how many of them belong to each topic. */

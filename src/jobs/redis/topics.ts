@@ -1,11 +1,14 @@
 /** The topics of a Redis storage: their keys, the scripts that run on them, and what they share. */
+import { isRetriable } from '../../client/deadlines.ts'
 import type { Commands, RedisConnection } from './connection.ts'
 import { keyNames } from './lua.ts'
 import { RedisRegistry } from './registry.ts'
+import { Attempt, type Call, hasReceipt, Receipts } from './receipts.ts'
 import type { scripts } from './scripts.ts'
 
 export type Argument = string | number | Buffer
 export type ScriptName = keyof typeof scripts
+type Recall = () => Promise<unknown>
 /** ioredis defines a method for each script, and a `…Buffer` variant that returns raw bytes. */
 type Scripts = Record<string, (keys: readonly string[], words: readonly Argument[]) => Promise<unknown>>
 
@@ -16,11 +19,13 @@ export class RedisTopics {
   readonly prefix: string
   readonly registry: RedisRegistry
   readonly #connection: RedisConnection
+  readonly #receipts: Receipts
   /** The keys of the last script, which the next one usually needs too. */
   #last = { base: '', keys: [] as readonly string[] }
 
   constructor (connection: RedisConnection, prefix: string) {
     this.#connection = connection
+    this.#receipts = new Receipts(connection.timeoutMs)
     this.prefix = prefix
     this.registry = new RedisRegistry(connection, prefix)
   }
@@ -43,10 +48,41 @@ export class RedisTopics {
     return this.runAt(name, this.baseOf(topic), words)
   }
 
-  runAt (name: ScriptName, base: string, words: readonly Argument[]): Promise<unknown> {
+  /** @param onLost  is called if a change fails after it was sent, with a function that fetches its response */
+  runAt (
+    name: ScriptName,
+    base: string,
+    words: readonly Argument[],
+    onLost?: (recall: Recall) => void
+  ): Promise<unknown> {
+    if (!hasReceipt(name)) return this.#connection.run(client => this.#send(client, name, base, words))
+    const call = this.#receipts.begin()
+    const end = (): void => this.#receipts.end(call)
+    const response = this.#runOnce(call, name, base, words)
+    response.then(end, error => {
+      if (onLost === undefined || !call.isSent || !isRetriable(error)) return end()
+      let found: unknown
+      onLost(async () => {
+        if (found !== undefined) return found
+        found = await this.#runOnce(call, name, base, words, Attempt.recall)
+        end()
+        return found
+      })
+    })
+    return response
+  }
+
+  #runOnce (call: Call, name: ScriptName, base: string, words: readonly Argument[], as?: Attempt): Promise<unknown> {
+    return this.#connection.run(client => {
+      const attempt = as ?? (call.isSent ? Attempt.again : Attempt.first)
+      call.isSent = true
+      return this.#send(client, name, base, [...words, `${call.text} ${attempt}`])
+    })
+  }
+
+  #send (client: Commands, name: ScriptName, base: string, words: readonly Argument[]): Promise<unknown> {
     if (base !== this.#last.base) this.#last = { base, keys: keyNames.map(name => base + name) }
-    const { keys } = this.#last
-    return this.#connection.run(client => (client as unknown as Scripts)[`${name}Buffer`]!(keys, words))
+    return (client as unknown as Scripts)[`${name}Buffer`]!(this.#last.keys, words)
   }
 
   /** Splits items into one group per script call: by topic in a Redis Cluster, and otherwise all in one group. */

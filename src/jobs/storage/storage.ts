@@ -15,7 +15,7 @@
  * - A successful call is as durable as the storage itself. A failed call may still have taken effect.
  * - Two claims never get the same reservation, whichever connections or processes they come from.
  * - A reservation ends at its deadline, even before a sweep has run. From then on, its token changes nothing.
- * - Calls that one program makes without waiting in between take effect in their order.
+ * - Puts that one program makes without waiting in between take effect in their order. The queue orders other calls.
  *
  * A full storage rejects what adds jobs, schedules or pauses, and continues with everything else. A database that has
  * no space left for its own pages may reject any call with `QUEUE_FULL`. A rejected call has changed nothing.

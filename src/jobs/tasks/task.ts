@@ -7,6 +7,8 @@ import { warnOnce } from '../../client/warnings.ts'
 import { checkBatch, checkedDuration, checkOptions, putOptionNames, type PutOptions } from '../queue/arguments.ts'
 import { resultFormats } from './child-results.ts'
 import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
+import { cancelById, findJob } from '../queue/by-id.ts'
+import { changes } from '../queue/relations.ts'
 import { coreOf, type JobQueue } from '../job-queue.ts'
 import { type JobStatus, parsed, parsedStatus, type TaskStatus, type WaitForOptions } from '../job-status.ts'
 import { type DefaultJobOptions, withDefaults } from './job-defaults.ts'
@@ -124,10 +126,13 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    */
   async cancel (job: number | { readonly idempotencyKey: string } | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
     if (typeof job === 'object') return await this.#queue.cancel({ ...job, topic: this.#topic })
-    // Check the topic: the id may be that of any topic's job, and often comes unchecked from a web request.
-    const { topic = this.#topic } = await this.#queue.peek(job) ?? {}
-    if (topic !== this.#topic) throw new RingMQError('NOT_FOUND', `job ${job} is no job of ${shown(this.#topic)}`)
-    return await this.#queue.cancel(job)
+    const core = coreOf(this.#queue)
+    return await core.call(async storage => {
+      // Check the topic: the id may be that of any topic's job, and often comes unchecked from a web request.
+      const { topic = this.#topic } = await findJob(storage, job) ?? {}
+      if (topic !== this.#topic) throw new RingMQError('NOT_FOUND', `job ${job} is no job of ${shown(this.#topic)}`)
+      return await cancelById(core, job)
+    }, changes.job(job))
   }
 
   /** Returns the state of a job, with the handler's result or progress deserialized. */

@@ -149,7 +149,7 @@ t.test('a client leaves at the moment at which its job comes: the job does not w
   }
 })
 
-t.test('after an answer was lost, a put is sent again only with ids of its own, and a finish always', async t => {
+t.test('after a lost response, an older cluster gets a put again only with keys, and a finish always', async t => {
   const requested: string[] = []
   const address = await serveJobs(t, api => {
     requested.push(api)

@@ -7,6 +7,7 @@ import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import type { Connection } from '../../../src/client/cluster/connection.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
+import { JobLeader } from '../../../src/client/jobs/job-leader.ts'
 import { JobRequests } from '../../../src/client/jobs/job-requests.ts'
 import { until } from '../../until.ts'
 import { serveApis, serveJobs } from '../kit.ts'
@@ -27,6 +28,7 @@ t.test('requests leave a silent leader when a replica names another one', async 
       }
       return { brokers, topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
     }
+    if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
     if (node === 2) return { errorCode: 0, jobs: [job] }
     outstanding++
     return new Promise(() => {})
@@ -58,9 +60,10 @@ t.test('a connection to the old leader that opens late does not keep an abort fr
   for (const nodeId of [1, 2]) brokers.push({ nodeId, ...await serveApis(t, respond) })
   const cluster = new Cluster({ brokers: brokers.slice(0, 1), timeoutMs: 600_000 })
   t.teardown(() => cluster.close())
-  const openTo = cluster.openTo.bind(cluster)
+  const lane = cluster.lane('job outcomes')
+  const openTo = lane.openTo.bind(lane)
   let late: Connection | undefined
-  cluster.openTo = async node => {
+  lane.openTo = async node => {
     if (node === 2) return await openTo(node)
     leaderId = 2
     await until(() => isWaiting)
@@ -74,9 +77,10 @@ t.test('a connection to the old leader that opens late does not keep an abort fr
   await until(() => isEnded)
 })
 
-t.test('a put whose leader was deposed is repeated only with an own id, and otherwise says so', async t => {
+t.test('an older cluster gets a put again only if it has a key; otherwise the error says so', async t => {
   let puts = 0
   const address: { host: string, port: number } = await serveApis(t, api => {
+    if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
     if (api !== 'metadata') return ++puts < 3 ? { errorCode: ErrorCode.REQUEST_TIMED_OUT } : { errorCode: 0, ids: [7] }
     const partition = { errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }
     return { brokers: [{ nodeId: 1, ...address }], topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
@@ -95,7 +99,7 @@ t.test('a retry that outlasts the deadline does not fail with the full disk of t
   const timeoutMs = 1500
   const cluster = new Cluster(clusterAt({ brokers: `${host}:${port}`, timeoutMs }))
   t.teardown(() => cluster.close())
-  const outcome = await new JobRequests(cluster).withLeader(async (_, isRetry) => {
+  const outcome = await new JobRequests(cluster, new JobLeader(cluster)).withLeader(async (_, isRetry) => {
     if (!isRetry) throw new BrokerError(ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is full')
     return await sleep(timeoutMs, 'stored')
   }, {})

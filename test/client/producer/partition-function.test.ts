@@ -36,7 +36,11 @@ t.test('a function that fails is named, and fails only its own call', async t =>
   const refused = { code: 'INVALID_ARGUMENT', message: /^the partitioner (returned .+|has failed) for topic numbers/ }
   for (const [offset, fail] of failures.entries()) {
     const producer = client.producer({ partitioner: ({ value }) => value === 'good' ? 0 : fail() })
-    const calls: Array<Promise<unknown>> = [producer.send(bad), producer.send({ ...bad, delay: 0 }), producer.sendBatch([good, bad])]
+    const calls: Array<Promise<unknown>> = [
+      producer.send(bad),
+      producer.send({ ...bad, delay: 0 }),
+      producer.sendBatch([good, bad])
+    ]
     const [sent] = await Promise.all([producer.send(good), ...calls.map(call => t.rejects(call, refused))])
     t.equal(sent.offset, offset)
   }

@@ -1,0 +1,331 @@
+/**
+ * Sends puts in the order of their calls, with any number in flight. The plain puts of one event loop turn share a
+ * request, and so its retry token, for which the leader has to store a receipt.
+ *
+ * ```
+ *  calls -> [ unsent ] -> [ sent ] -> settled
+ *               ^            |
+ *               +- a failure +    sending stops until none is in flight; then the oldest put finds the leader alone
+ * ```
+ * docs/internals/job-control.md lists the sequences of events.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
+import { jobControlLevel } from '../../base/versions.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { hasControlOptions, hasOptions, type JobOptions } from '../../domain/job-options.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
+import { jobPut } from '../../protocol/apis/jobs.ts'
+import { childFailurePolicies } from '../../protocol/jobs.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { fillingShare, hasTimeToRetry, isRetriable } from '../deadlines.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+import { publishRetry } from '../tracing/diagnostics.ts'
+import { isRejection, type JobRequests, levelOf, unknownOutcome } from './job-requests.ts'
+import { type RetryTokens, retryTokens } from './retry-tokens.ts'
+
+export interface NewJob extends JobOptions {
+  /** The name of the tube, up to 200 bytes. */
+  readonly tube: string
+  readonly body: Uint8Array
+  /** A priority from 0 to 2^32 - 1. Smaller values go first. */
+  readonly priority: number
+  readonly delayMs: number
+  /** The time to run: how long a worker may hold the job without extending its reservation. */
+  readonly ttrMs: number
+  /** An idempotency key of up to 255 bytes. No job is added while the tube has one with this key, in any state. */
+  readonly uniqueId?: string | undefined
+  /** The producer's trace context. Brokers that cannot keep it ignore it. */
+  readonly trace?: string | undefined
+}
+
+export interface PutJob {
+  readonly id: number
+  readonly isNew: boolean
+}
+
+type Response = ResponseToRead<typeof jobPut>
+
+interface Call {
+  readonly jobs: readonly NewJob[]
+  readonly resolve: (jobs: PutJob[]) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** The calls that share a request. */
+interface Put {
+  readonly calls: Call[]
+  readonly tokens: RetryTokens
+  readonly deadlineMs: number
+  readonly right: 'Write'
+  readonly needsLevel: boolean
+  readonly needsControl: boolean
+  /** An upper bound of the jobs' size, or Infinity if the put may not be merged with others. */
+  bytes: number
+  /** Whether the broker that got the latest attempt would recognize another. */
+  canRepeat: boolean
+  /** The number of attempts that may have stored the jobs. */
+  doubts: number
+  /** Whether the put has been sent, or has waited for a connection, so that its token must state its age. */
+  isAged: boolean
+  /** Whether the leader has refused the request, so that each call must try alone. */
+  mustSplit: boolean
+}
+
+interface Route {
+  readonly node: number
+  readonly connection: Connection
+}
+
+const sharedBytesMax = 2 ** 20
+/** The most bytes that a request and a job need besides the job's body and texts. */
+const [requestOverhead, jobOverhead] = [400, 128]
+const jobBytesMin = 28
+/** The final errors that guarantee that nothing was stored, and that one of a request's jobs may have caused alone. */
+const refusals: ReadonlySet<string> = new Set([
+  'POLICY_VIOLATION',
+  'TOPIC_AUTHORIZATION_FAILED',
+  'INVALID_REQUEST',
+  'MESSAGE_TOO_LARGE'
+])
+
+export class JobPuts {
+  readonly #requests: JobRequests
+  #unsent: Put[] = []
+  /** The puts that are in flight or wait to be sent again, oldest first. */
+  readonly #sent = new Set<Put>()
+  #inFlight = 0
+  /** The connection on which the leader has responded to a put, until a put fails. */
+  #route: Route | undefined
+  /** The latest failure that a retry may overcome, until the leader responds. */
+  #failure: unknown
+  /** The last put that was sent, which the next must not overtake. */
+  #previous: Put | undefined
+  /** Whether the leader has just refused a put for good. Those behind it then go unchained, or each would stop all. */
+  #isRefusing = false
+  #isFlushDue = false
+
+  constructor (requests: JobRequests) {
+    this.#requests = requests
+  }
+
+  add (jobs: readonly NewJob[]): Promise<PutJob[]> {
+    return new Promise((resolve, reject) => {
+      const bytes = jobs.reduce((sum, job) => sum + sharedBytes(job), 0)
+      const deadlineMs = systemClock.monotonicMs() + this.#requests.cluster.timeoutMs
+      this.#unsent.push(this.#newPut({ jobs, resolve, reject }, bytes, deadlineMs))
+      // A put waits for the end of the turn only if it can hope for company.
+      if (bytes > sharedBytesMax || (this.#inFlight === 0 && !this.#isFlushDue)) this.#flush()
+      else if (!this.#isFlushDue) {
+        this.#isFlushDue = true
+        realTimers.setImmediate(() => {
+          this.#isFlushDue = false
+          this.#flush()
+        })
+      }
+    })
+  }
+
+  #newPut (call: Call, bytes: number, deadlineMs: number): Put {
+    return {
+      calls: [call],
+      tokens: retryTokens(this.#requests.cluster.timeoutMs),
+      deadlineMs,
+      right: 'Write',
+      needsLevel: call.jobs.some(hasOptions),
+      needsControl: call.jobs.some(hasControlOptions),
+      bytes,
+      canRepeat: true,
+      doubts: 0,
+      isAged: false,
+      mustSplit: false
+    }
+  }
+
+  #flush (): void {
+    const { cluster, leader, probes } = this.#requests
+    const route = this.#route
+    if (route?.connection.isOpen === true && leader.isAt(route.node)) {
+      const { level, requestBytesMax } = probes.of(route.connection)!
+      const end = this.#unsent.findIndex(put => levelOf(put) > level)
+      const ready = this.#unsent.splice(0, end === -1 ? Infinity : end)
+      const bytesMax = Math.min(requestBytesMax - requestOverhead, sharedBytesMax)
+      for (const put of merged(ready, bytesMax, cluster.timeoutMs * fillingShare)) this.#pipeline(put, route)
+      this.#isRefusing = false
+      if (end === -1) return
+    }
+    this.#route = undefined
+    if (this.#inFlight > 0) return
+    const waiting = [...this.#sent, ...this.#unsent]
+      .flatMap(put => put.mustSplit ? put.calls.map(call => this.#newPut(call, Infinity, put.deadlineMs)) : put)
+    this.#sent.clear()
+    this.#unsent = []
+    for (const put of waiting) {
+      if (this.#failure === undefined || hasTimeToRetry(put.deadlineMs)) this.#unsent.push(put)
+      else reject(put, this.#failure)
+    }
+    if (this.#unsent.length > 0) this.#findLeader(this.#unsent.shift()!)
+    else this.#failure = undefined
+  }
+
+  /** Sends a put behind those in flight. It never rejects. */
+  async #pipeline (put: Put, { node, connection }: Route): Promise<void> {
+    const { leader, cluster } = this.#requests
+    const previous = this.#isRefusing || !this.#sent.has(this.#previous!) ? undefined : this.#previous
+    this.#sent.add(this.#previous = put)
+    this.#inFlight++
+    try {
+      resolve(put, await leader.watch(node, this.#attempt(put, connection, previous?.tokens(false).sequence)))
+      this.#sent.delete(put)
+    } catch (error) {
+      if (isRetriable(error)) {
+        this.#failure = error
+        leader.invalidate(node, cluster)
+      }
+      if (isRejection(error) || (isRetriable(error) && put.canRepeat)) publishRetry(error)
+      else this.#refuse(put, error)
+      this.#route = undefined
+    }
+    if (--this.#inFlight > 0) return
+    this.#previous = undefined
+    if (this.#route === undefined) this.#flush()
+  }
+
+  /** Sends the oldest put alone, with retries until its deadline. It never rejects. */
+  async #findLeader (put: Put): Promise<void> {
+    const { deadlineMs, needsLevel, needsControl } = put
+    let route: Route | undefined
+    this.#sent.add(put)
+    this.#inFlight++
+    try {
+      const response = await this.#requests.withLeader((connection, isRetry, node) => {
+        route = { node, connection }
+        if (isRetry || this.#failure !== undefined) { for (const each of [put, ...this.#unsent]) markWaited(each) }
+        return this.#attempt(put, connection)
+      }, {
+        needsLevel,
+        needsControl,
+        needsProbe: true,
+        get canRepeat () {
+          return put.canRepeat
+        },
+        timeoutMs: deadlineMs - systemClock.monotonicMs(),
+        outage: this.#failure === undefined ? undefined : { failure: this.#failure, deadlineMs }
+      })
+      resolve(put, response)
+      this.#sent.delete(put)
+      this.#failure = undefined
+    } catch (error) {
+      this.#failure = isRetriable(error) ? error : undefined
+      this.#refuse(put, error)
+      // A closed client, a rejected login or a low feature level would fail the others in the same way.
+      if (!isRetriable(error) && route === undefined) {
+        for (const other of this.#unsent.splice(0)) {
+          if (levelOf(other) < levelOf(put)) this.#unsent.push(other)
+          else reject(other, error)
+        }
+      }
+    }
+    if (this.#failure === undefined && this.#sent.size === 0) this.#route = route
+    this.#inFlight--
+    this.#flush()
+  }
+
+  /** @param follows  the sequence number of the put in flight before this one */
+  async #attempt (put: Put, connection: Connection, follows?: number): Promise<Response> {
+    const { level, requestBytesMax } = this.#requests.probes.of(connection)!
+    const jobs = put.calls.flatMap(({ jobs }) => jobs)
+    checkSize(jobs, requestBytesMax)
+    // Older clusters drop the token. There each job needs an idempotency key, or a root job that has one.
+    put.canRepeat = level >= jobControlLevel ||
+      jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
+    if (put.doubts > 0 && !put.canRepeat) throw doubtError()
+    const request = { jobs: jobs.map(wireJob), retry: put.tokens(put.isAged), follows }
+    put.bytes = Infinity
+    put.isAged = true
+    put.doubts++
+    try {
+      return await this.#requests.attempt(connection, jobPut, request, put)
+    } catch (error) {
+      if (isRejection(error) || (error instanceof BrokerError && refusals.has(error.code))) put.doubts--
+      throw error
+    }
+  }
+
+  /** Fails a put for good, unless some of its calls may succeed alone. */
+  #refuse (put: Put, error: unknown): void {
+    this.#isRefusing ||= !isRetriable(error)
+    put.mustSplit = put.calls.length > 1 && put.doubts === 0 && !isRetriable(error)
+    if (put.mustSplit) return
+    this.#sent.delete(put)
+    reject(put, error)
+  }
+}
+
+/** Merges neighbours. They then share the deadline of the first, so they must have begun within `spanMs`. */
+function merged (puts: readonly Put[], bytesMax: number, spanMs: number): Put[] {
+  let last: Put | undefined
+  return puts.filter(put => {
+    if (
+      last !== undefined && last.bytes + put.bytes <= bytesMax && levelOf(last) === levelOf(put) &&
+      put.deadlineMs - last.deadlineMs < spanMs
+    ) {
+      last.calls.push(...put.calls)
+      last.bytes += put.bytes
+    } else last = put
+    return last === put
+  })
+}
+
+/** Returns Infinity for a job that is tied to others, by a key, a debounce id or a flow. */
+function sharedBytes (
+  { tube, body, key = '', trace = '', uniqueId, debounceId, onChildFailure, parent }: NewJob
+): number {
+  if ((uniqueId ?? debounceId ?? onChildFailure ?? parent) !== undefined) return Infinity
+  return jobOverhead + body.length + 3 * (tube.length + key.length + trace.length)
+}
+
+/** The broker would close the connection at each attempt, and all later puts would wait for this one to time out. */
+function checkSize (jobs: readonly NewJob[], requestBytesMax: number): void {
+  const bytes = jobs.reduce((sum, { tube, body }) => sum + jobBytesMin + tube.length + body.length, 0)
+  if (requestBytesMax === 0 || bytes <= requestBytesMax) return
+  throw new BrokerError(
+    ErrorCode.MESSAGE_TOO_LARGE,
+    `the jobs need ${bytes} bytes, but the broker's max_request_bytes is ${requestBytesMax}`
+  )
+}
+
+/** The leader orders the debounced puts of different programs by their ages. Other first attempts need none. */
+function markWaited (put: Put): void {
+  put.isAged ||= put.needsControl
+}
+
+const wireJob = (job: NewJob) => ({
+  tube: job.tube,
+  priority: job.priority,
+  delayMs: job.delayMs,
+  ttrMs: job.ttrMs,
+  ownId: job.uniqueId,
+  body: job.body,
+  key: job.key,
+  keepMs: job.keepMs,
+  parent: job.parent,
+  onChildFailure: childFailurePolicies.indexOf(job.onChildFailure),
+  trace: job.trace,
+  debounceId: job.debounceId,
+  keepFailedMs: job.keepFailedMs
+})
+
+function resolve ({ calls }: Put, { ids, known }: Response): void {
+  const before = new Set(known)
+  const all = ids.map((id, index) => ({ id, isNew: id !== 0 && !before.has(index) }))
+  let end = 0
+  for (const call of calls) call.resolve(all.slice(end, end += call.jobs.length))
+}
+
+function reject ({ calls, doubts }: Put, error: unknown): void {
+  // A rejection would tell the caller that nothing was stored.
+  for (const call of calls) call.reject(doubts > 0 && isRejection(error) ? doubtError() : error)
+}
+
+const doubtError = (): BrokerError => new BrokerError(ErrorCode.REQUEST_TIMED_OUT, unknownOutcome)

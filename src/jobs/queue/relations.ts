@@ -1,0 +1,64 @@
+/**
+ * Which of a queue's calls wait for which earlier ones (call-order.ts). Puts do not wait for each other, because every
+ * storage keeps them in order. No call about a job's id waits for a put, and no call waits for a read.
+ */
+import type { JobKey, NewJob } from '../storage/storage.ts'
+import type { Label, Relations } from './call-order.ts'
+
+const anyChange = 'change'
+/** A put that the storage does not have yet as a whole. Later puts must not overtake it. */
+const heldPut = 'held put'
+/** A call that may free a key or debounce id, in a tube that is not known. */
+const anyEnding = 'ending'
+const ending = (topic: string): Label => `ending ${topic}`
+const setting = (topic: string): Label => `setting ${topic}`
+const keyCall = (verb: 'put' | 'cancel', topic: string, key: string): Label => `${verb} ${topic} ${key}`
+
+/** A storage may store a larger put in several steps. */
+export const atomicBytesMax = 16 * 2 ** 20
+
+const changing = (labels: readonly Label[], more: readonly Label[] = []): Relations => ({
+  after: labels,
+  labels: [anyChange, ...labels, ...more]
+})
+
+export const changes = {
+  /** A job whose reservation goes on. */
+  progress: (id: number) => changing([id]),
+  job: (id: number) => changing([id], [anyEnding]),
+  jobs: (jobs: readonly JobKey[]) => changing(jobs.map(({ id }) => id), jobs.map(({ topic }) => ending(topic))),
+  key: (topic: string, key: string): Relations => ({
+    ...reads.key(topic, key),
+    labels: [anyChange, keyCall('cancel', topic, key)]
+  }),
+  setting: (topic: string) => changing([setting(topic)]),
+  schedule: (name: string) => changing([`schedule ${name}`])
+}
+
+export const reads = {
+  job: (id: number): Relations => ({ after: [id] }),
+  key: (topic: string, key: string): Relations => ({
+    after: [keyCall('put', topic, key), keyCall('cancel', topic, key), ending(topic), anyEnding]
+  }),
+  setting: (topic: string): Relations => ({ after: [setting(topic)] }),
+  schedule: (name: string): Relations => ({ after: [`schedule ${name}`] }),
+  /** The next jobs, for a `reserve` that does not wait for any. */
+  ready: (topics: readonly string[]): Relations => ({ after: [heldPut, ...topics.map(setting)] }),
+  all: { after: [anyChange] } as Relations
+}
+
+const whileWaiting = [heldPut]
+
+export function putting (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, bytes: number): Relations {
+  const after: Label[] = [heldPut]
+  const labels: Label[] = bytes > atomicBytesMax ? [anyChange, heldPut] : [anyChange]
+  let lastTopic: string | undefined
+  for (const { topic, uniqueId, debounceId } of jobs) {
+    if (topic !== lastTopic) after.push(setting(lastTopic = topic))
+    if ((uniqueId ?? debounceId) !== undefined) after.push(ending(topic), anyEnding)
+    if (uniqueId === undefined) continue
+    after.push(keyCall('cancel', topic, uniqueId))
+    labels.push(keyCall('put', topic, uniqueId))
+  }
+  return { after, labels, whileWaiting }
+}

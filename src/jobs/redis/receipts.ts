@@ -1,0 +1,105 @@
+/**
+ * Makes a script take effect once, however often it is sent. Each call has a rising sequence number, and a *slot* that
+ * no other unanswered call of its program has. The script stores its response in that slot, as a *receipt*. Slots are
+ * used again, so a program has only as many receipts in a topic as it has had calls in flight.
+ *
+ * ```
+ *   PREFIX:{topic:NAME}:receipts:SENDER    hash from a slot to the sequence number and response of its latest call
+ * ```
+ *
+ * | events | what happens |
+ * |---|---|
+ * | a response is lost, and the job ends and frees its idempotency key | the retry gets the stored response |
+ * | the first copy arrives after its retry and later calls | its slot has at least its number, so it does not run |
+ * | the response to a claim is lost | the retry gets those of the jobs that are still reserved |
+ * | a claim times out | it keeps its slot until a *recall* has found its jobs, which are then given back |
+ * | the server loses its last writes | the receipts are lost with the changes, and the retries run |
+ * | it has then given a repeated put's id to another job of the topic | the put fails, and overwrites nothing |
+ */
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
+import { claimingAgain, scripts } from './scripts.ts'
+
+/** A recall changes nothing that the earlier attempts have not, and keeps those from running later. */
+export const Attempt = { first: 'first', again: 'again', recall: 'recall' } as const
+export type Attempt = keyof typeof Attempt
+
+export interface Call {
+  readonly slot: number
+  /** The script's last argument, without the {@link Attempt}. */
+  readonly text: string
+  isSent: boolean
+}
+
+/** How long a delayed request may still arrive after its caller has timed out. */
+const lateMsMax = 60_000
+const keepMsMax = 24 * 3_600_000
+
+export class Receipts {
+  readonly #prefix: string
+  readonly #freeSlots: number[] = []
+  #slots = 0
+  #sequence = 0
+
+  constructor (timeoutMs: number) {
+    this.#prefix = `${uuidHex(cryptoRandom)} ${Math.ceil(Math.min(timeoutMs + lateMsMax, keepMsMax))}`
+  }
+
+  begin (): Call {
+    const slot = this.#freeSlots.pop() ?? this.#slots++
+    return { slot, text: `${this.#prefix} ${slot} ${++this.#sequence}`, isSent: false }
+  }
+
+  end ({ slot }: Call): void {
+    this.#freeSlots.push(slot)
+  }
+}
+
+/** These scripts only do what is due, so they are harmless at any time. */
+const chores = ['sweep', 'tidy', 'settleSuccessors']
+const changing: ReadonlySet<string> = new Set(
+  Object.entries(scripts).filter(([name, lua]) => !chores.includes(name) && !lua.startsWith('#!lua flags=no-writes'))
+    .map(([name]) => name)
+)
+
+export const hasReceipt = (name: string): boolean => changing.has(name)
+
+/** A claim's receipt has only the ids, and lasts as long as the jobs may need it. An idle poll writes none. */
+const savingClaim = `
+if #response == 0 and attempt == '${Attempt.first}' then return response end
+saved = {}
+for i, job in ipairs(response) do saved[i], keep = job[1], math.max(keep, math.min(job[3], ${keepMsMax})) end`
+
+/** @param first  the index of the first job among the arguments */
+const checkingIds = (first: number): string => `
+for i = ${first}, attempt == '${Attempt.first}' and 0 or #ARGV, 8 do
+  if redis.call('HEXISTS', ARGV[i + 1] .. 'jobs', ARGV[i]) == 1 then
+    return redis.error_reply('IDTAKEN the server has lost writes, and has given the id of this job to another')
+  end
+end`
+const checks: Readonly<Record<string, string>> = { put: checkingIds(1), putFlow: checkingIds(3) }
+
+const bodyOf = (lua: string): string => lua.slice(lua.indexOf('\n'))
+
+const withReceipt = (name: string, lua: string): string => `${lua.slice(0, lua.indexOf('\n'))}
+local sender, keep, slot, sequence, attempt = table.remove(ARGV):match('(%w+) (%d+) (%d+) (%d+) (%a+)')
+local receipts = KEYS[1]:sub(1, -6) .. 'receipts:' .. sender
+local receipt = redis.call('HGET', receipts, slot)
+if receipt then
+  local latest, saved = cmsgpack.unpack(receipt)
+  if latest > tonumber(sequence) then return nil end
+  if latest == tonumber(sequence) then ${name === 'claim' ? bodyOf(claimingAgain) : 'return saved'} end
+end
+${checks[name] ?? ''}
+local response = attempt == '${Attempt.recall}' and {} or (function () ${bodyOf(lua)}
+end)()
+local saved = response
+${name === 'claim' ? savingClaim : ''}
+redis.call('HSET', receipts, slot, cmsgpack.pack(tonumber(sequence), saved))
+if not receipt then redis.call('PEXPIRE', receipts, keep, 'NX') end
+redis.call('PEXPIRE', receipts, keep, 'GT')
+return response`
+
+/** All scripts, each in a form that is safe to repeat. */
+export const repeatableScripts = Object.fromEntries(
+  Object.entries(scripts).map(([name, lua]) => [name, hasReceipt(name) ? withReceipt(name, lua) : lua])
+)

@@ -1,0 +1,112 @@
+/** Redis and MySQL behind a network that is late, forgets connections or loses responses. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { JobQueue, type JobStorage, MySQLStorage, RedisStorage } from '../../../src/jobs/index.ts'
+import { OutageProxy } from '../../client/outage-kit.ts'
+import { until } from '../../until.ts'
+import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
+import { RedisServer, withoutRedis } from '../redis-server.ts'
+
+t.setTimeout(600_000)
+t.jobs = 8
+
+async function open (t: Test, storage: JobStorage): Promise<JobQueue> {
+  const queue = await new JobQueue({ storage }).start()
+  t.teardown(async () => await queue.close({ timeout: 0 }))
+  return queue
+}
+
+async function startRedis (t: Test, timeout = 120_000) {
+  const server = await RedisServer.start(t)
+  const proxy = await OutageProxy.open(t, server.port)
+  const storage = new RedisStorage({ url: `redis://${proxy.address}`, timeout })
+  const direct = await open(t, new RedisStorage({ url: server.url }))
+  return { server, proxy, storage, direct, queue: await open(t, storage) }
+}
+
+const redis = { skip: withoutRedis ?? false }
+const putEach = (queue: JobQueue): Promise<number[]> =>
+  Promise.all([
+    queue.put('a', 'plain'),
+    queue.put('a', 'keyed', { idempotencyKey: 'key' }),
+    queue.put('a', 'old', { debounceId: 'page' }),
+    queue.put('a', 'new', { debounceId: 'page' }),
+    queue.putFlow({ topic: 'b', body: '', children: [{ topic: 'a', body: 'child' }] })
+  ])
+const stored = ['plain', 'keyed', 'new', 'child']
+const bodiesOf = async (queue: JobQueue): Promise<string[]> =>
+  (await queue.peekBatch('a', 'ready', 99)).map(({ body }) => String(body))
+
+t.test('Redis: puts in flight outlast a restart', redis, async t => {
+  const { server, proxy, queue } = await startRedis(t)
+  proxy.goSilent()
+  const putting = putEach(queue)
+  await server.kill()
+  proxy.goAway()
+  await server.run()
+  proxy.recover()
+  await putting
+  t.same(await bodiesOf(queue), stored)
+})
+
+t.test('Redis: repeated puts do not bring back jobs that have ended meanwhile', redis, async t => {
+  const { proxy, queue, direct } = await startRedis(t)
+  proxy.delay('responses', 1000)
+  const putting = putEach(queue)
+  await until(async () => (await bodiesOf(direct)).includes('child'))
+  proxy.goAway()
+  await direct.deleteBatch(await direct.reserveBatch('a', 9))
+  proxy.recover()
+  t.same(await putting, [1, 2, 3, 4, 6])
+  t.same(await bodiesOf(queue), [])
+})
+
+t.test('Redis: a lost claim gets its job, and a late copy takes none', redis, async t => {
+  const { proxy, storage, direct } = await startRedis(t)
+  await direct.put('a', '')
+  proxy.dropResponses()
+  const claiming = storage.claim(['a'], 1, 'lost')
+  await until(async () => (await direct.stats('a')).reserved === 1)
+  proxy.goAway()
+  proxy.recover()
+  t.match(await claiming, [{ id: 1, attempts: 1 }])
+  proxy.delay('requests', 2000)
+  const late = storage.claim(['a'], 1, 'late')
+  await sleep(200)
+  proxy.goAway()
+  proxy.recover()
+  t.same(await late, [])
+  await direct.put('a', 'free')
+  await sleep(2000)
+  t.same(await bodiesOf(direct), ['free'])
+})
+
+t.test('Redis: a claim that times out is given back, and a forgotten connection fails no put', redis, async t => {
+  const { proxy, storage, queue, direct } = await startRedis(t, 4000)
+  proxy.forget('drop')
+  await queue.put('a', '', { ttr: '1h' })
+  proxy.dropResponses()
+  await t.rejects(storage.claim(['a'], 1, 'token'), { code: 'UNAVAILABLE' })
+  t.match(await direct.stats('a'), { reserved: 1 })
+  proxy.recover()
+  t.match(await direct.reserve('a'), { attempts: 1, crashes: 0 })
+})
+
+t.test('MySQL: a lost claim is given back, and a forgotten connection fails no put', {
+  skip: withoutMySQL ?? false
+}, async t => {
+  const server = await MySQLServer.start(t)
+  const direct = await open(t, new MySQLStorage({ url: server.url }))
+  const detour = await Detour.open(t, server)
+  const proxy = await OutageProxy.open(t, Number(new URL(detour.url).port))
+  const storage = new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, timeout: '5s' })
+  const queue = await open(t, storage)
+  for (const how of ['drop', 'reset'] as const) {
+    proxy.forget(how)
+    await sleep(200)
+    await queue.put('a', how, { ttr: '1h' })
+  }
+  await Promise.all([detour.loseResponseTo('COMMIT'), t.rejects(storage.claim(['a'], 2, 'token'))])
+  await until(async () => (await direct.stats('a')).ready === 2)
+  t.match(await direct.peekBatch('a', 'ready', 9), [{ attempts: 0 }, { attempts: 0 }])
+})
