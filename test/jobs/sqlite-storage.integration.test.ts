@@ -1,6 +1,7 @@
 import { DatabaseSync } from 'node:sqlite'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { timingOf } from '../../src/client/schedule-timing.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { conformance } from './conformance.ts'
 import { allFeatures, featureConformance } from './features/conformance.ts'
@@ -51,6 +52,27 @@ t.test('another program holds the file: calls wait for it, and do not block', as
   t.equal((other.prepare('SELECT count(*) AS count FROM jobs').get() as { count: number }).count, 0)
   other.exec('COMMIT')
   t.strictSame(await putting, [1])
+})
+
+t.test("starts, idle polls and reads need no write lock, and a put names the application's transaction", async t => {
+  const folder = t.testdir()
+  for (const hasFeatures of [false, true]) {
+    const options = { path: join(folder, `${hasFeatures}.db`), clock: new VirtualClock(), timeout: 20 }
+    const [producer, worker] = [new SQLiteStorage(options), new SQLiteStorage(options)]
+    await producer.open()
+    await producer.put([newJob('a', { delayMs: hourMs })])
+    if (hasFeatures) {
+      await producer.setLimits('a', { concurrency: 1 })
+      await producer.setSchedule({ name: 'rare', timing: timingOf({ every: '3650d' }, 'jobs'), job: newJob('a') })
+    }
+    const own = new DatabaseSync(options.path)
+    own.exec('BEGIN IMMEDIATE')
+    await worker.open()
+    t.strictSame([await take(worker, 'a'), await worker.status(1)], [[], { state: 'pending' }])
+    await t.rejects(worker.put([newJob('a')]), { code: 'UNAVAILABLE', message: /commit your own transaction/ })
+    own.exec('COMMIT')
+    t.strictSame(await worker.put([newJob('a')]), [2])
+  }
 })
 
 t.test('a full file refuses jobs until others are deleted, and everything else goes on', async t => {

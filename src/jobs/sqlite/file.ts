@@ -1,6 +1,7 @@
 /**
  * The connection to a SQLite file of jobs. All calls of an event loop turn run in one transaction, so that they share
- * one sync.
+ * one sync. The file may be the application's own database, so a transaction takes the write lock only once it writes.
+ * SQLite also takes that lock for an UPDATE that matches no row, so polls must look before they change anything.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
@@ -130,6 +131,12 @@ export class SQLiteFile {
     return Number(this.statement(sql).run(...values.map(bindable)).changes)
   }
 
+  /** Runs an UPDATE only if a row matches, so that it takes no write lock otherwise. Each `?` stands for `value`. */
+  updateIfAny (table: string, assignment: string, condition: string, value: SQLValue): void {
+    if (this.get(`SELECT 1 FROM ${table} WHERE ${condition}`, value) === undefined) return
+    this.run(`UPDATE ${table} SET ${assignment} WHERE ${condition}`, value, value)
+  }
+
   /** Rereads the schema version, which another process may have raised, or a rollback may have lowered. */
   #followSchema (known: Schema): void {
     const { version } = this.get<{ version: number }>('SELECT version FROM ringmq_schema')!
@@ -150,6 +157,29 @@ export class SQLiteFile {
   }
 
   async #commit (): Promise<void> {
+    if (!this.#tryAtOnce()) await this.#runLocked()
+    this.#isPlanned = this.#calls.length > 0
+    if (this.#isPlanned) programImmediate(async () => await this.#commit())
+  }
+
+  /** Runs the waiting calls without asking for the write lock first. Returns false if they must be run again. */
+  #tryAtOnce (): boolean {
+    if (this.#database === undefined) return false
+    const calls = this.#calls.splice(0)
+    try {
+      this.#database.exec('BEGIN DEFERRED')
+      this.#runAndCommit(calls)
+    } catch (error) {
+      if (codeOf(error) === sqliteBusy || isRejection(error)) {
+        this.#calls = calls.concat(this.#calls)
+        return false
+      }
+      for (const { reject } of calls) reject(failure(error, this.path))
+    }
+    return true
+  }
+
+  async #runLocked (): Promise<void> {
     const problem: unknown = await this.#whenFree('BEGIN IMMEDIATE').then(() => undefined, error => error)
     const calls = this.#calls
     this.#calls = []
@@ -159,20 +189,13 @@ export class SQLiteFile {
     } catch (error) {
       for (const { reject } of calls) reject(failure(error, this.path))
     }
-    this.#isPlanned = this.#calls.length > 0
-    if (this.#isPlanned) programImmediate(async () => await this.#commit())
   }
 
   /** Runs the calls in one transaction. If SQLite rejects it, retries the calls in halves to find the one at fault. */
   async #runTogether (calls: readonly Call[]): Promise<void> {
     try {
-      if (this.#schema !== undefined) this.#followSchema(this.#schema)
-      const settlers = calls.map(settlerOf)
-      this.#database!.exec('COMMIT')
-      for (const settle of settlers) settle()
+      this.#runAndCommit(calls)
     } catch (error) {
-      this.#rollBack()
-      this.latestMs = Infinity
       // Retry only if SQLite certainly stored nothing. A commit whose fsync failed may still take effect.
       if (!isRejection(error)) throw error
       if (calls.length === 1) return calls[0]!.reject(failure(error, this.path))
@@ -180,6 +203,21 @@ export class SQLiteFile {
         await this.#whenFree('BEGIN IMMEDIATE')
         await this.#runTogether(half)
       }
+    }
+  }
+
+  /** Runs the calls in the open transaction, and settles them after its commit. A failure rolls all of them back. */
+  #runAndCommit (calls: readonly Call[]): void {
+    const { latestMs } = this
+    try {
+      if (this.#schema !== undefined) this.#followSchema(this.#schema)
+      const settlers = calls.map(settlerOf)
+      this.#database!.exec('COMMIT')
+      for (const settle of settlers) settle()
+    } catch (error) {
+      this.#rollBack()
+      this.latestMs = Math.max(latestMs, this.latestMs)
+      throw error
     }
   }
 
@@ -238,7 +276,10 @@ function failure (error: unknown, path: string): RingMQError {
     : codeOf(error) === sqliteFull
     ? ['QUEUE_FULL', true] as const
     : ['STORAGE_FAILED', false] as const
-  return new RingMQError(code, `${path}: ${isError(error) ? error.message : String(error)}`, {
+  const advice = code === 'UNAVAILABLE'
+    ? '; the queue has its own connection, so commit your own transaction on this file before you call the queue'
+    : ''
+  return new RingMQError(code, `${path}: ${isError(error) ? error.message : String(error)}${advice}`, {
     canRetry,
     cause: error
   })

@@ -93,9 +93,9 @@ export class SQLiteJobs {
     const file = this.#file
     if (now < file.latestMs) {
       for (const rows of file.hasFeatures ? [hasDeadline, 'is_expiring = 1'] : [hasDeadline]) {
-        file.run(`UPDATE {jobs} SET rank = ? + wait_ms WHERE ${rows} AND rank > ? + wait_ms`, now, now)
+        file.updateIfAny('{jobs}', 'rank = ? + wait_ms', `${rows} AND rank > ? + wait_ms`, now)
       }
-      if (file.hasFeatures) file.run('UPDATE ringmq_limits SET at_ms = ? WHERE at_ms > ?', now, now)
+      if (file.hasFeatures) file.updateIfAny('ringmq_limits', 'at_ms = ?', 'at_ms > ?', now)
     }
     file.latestMs = now
   }
@@ -189,6 +189,7 @@ export class SQLiteJobs {
    * @returns their number
    */
   sweep (): number {
+    if (this.nextDeadlineMs() > 0) return 0
     const sql = `
       UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved'),
         last_error = iif(state = 'reserved', ?, last_error), stack = iif(state = 'reserved', NULL, stack)

@@ -31,7 +31,7 @@ const featuresJobs = 'ringmq_jobs_2'
 const plainNames = ['jobs', 'bodies', 'jobs_in_order', 'jobs_by_deadline', 'jobs_by_unique_id']
 
 /**
- * Creates the tables or brings them up to date. The caller holds a write transaction.
+ * Creates the tables or brings them up to date. The caller has begun a transaction.
  *
  * @throws RingMQError  STORAGE_FAILED: a newer version has written them
  */
