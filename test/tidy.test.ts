@@ -177,6 +177,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/backup/objects.ts',
     'src/backup/stores/s3-store.ts',
     'src/base/prng.ts',
+    'src/base/timing/run-trace.ts',
     'src/net/tls/',
     'src/net/peers/link-security.ts',
     'src/broker/security/tls-identity.ts',

@@ -17,7 +17,7 @@ export interface ScheduleTiming {
   readonly every?: Duration | undefined
   /** Shifts the runs of `every`: `'10m'` with `'1h'` runs at ten past each hour. */
   readonly offset?: Duration | undefined
-  /** How late a run may be and still be made up after an outage; `'1m'` by default. At most 1,000 runs are made up. */
+  /** How late a run may be and still be made up after an outage; `'1m'` by default. It may span at most 1,000 runs. */
   readonly window?: Duration | undefined
   /** Whether missed runs older than `window` merge into one run (`'once'`, the default) or are dropped (`'skip'`). */
   readonly missed?: 'once' | 'skip' | undefined
@@ -26,10 +26,11 @@ export interface ScheduleTiming {
 /** When a schedule of jobs runs. */
 export interface JobScheduleTiming extends ScheduleTiming {
   /**
-   * With `'skip'`, the default, a run is dropped while the job of the last run is ready, delayed or reserved. With
-   * `'allow'`, every run puts a job.
+   * With `'skip'`, the default, a run is dropped while a job of the last run is ready, delayed or reserved. With
+   * `'wait'`, it starts when that run has ended, unless it has left the `window` by then. With `'allow'`, every run puts
+   * its job at once.
    */
-  readonly overlap?: 'allow' | 'skip' | undefined
+  readonly overlap?: 'allow' | 'skip' | 'wait' | undefined
 }
 
 const names = ['cron', 'timeZone', 'every', 'offset', 'window', 'missed']
@@ -49,7 +50,7 @@ export function timingOf (options: JobScheduleTiming, kind: 'messages' | 'jobs')
   if (typeof cron !== 'string') throw invalidArgument('cron', cron, "a text such as '0 9 * * *'")
   if (typeof timeZone !== 'string') throw invalidArgument('timeZone', timeZone, "a name such as 'Europe/Berlin'")
   if (!missedPolicies.includes(missed)) throw invalidArgument('missed', missed, "'once' or 'skip'")
-  if (!overlapPolicies.includes(overlap)) throw invalidArgument('overlap', overlap, "'allow' or 'skip'")
+  if (!overlapPolicies.includes(overlap)) throw invalidArgument('overlap', overlap, "'allow', 'skip' or 'wait'")
   return {
     cron: normalCron(cron),
     timeZone: timeZone.trim(),

@@ -253,9 +253,9 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     ScheduleTicksMissed: {
       ...own,
       severity: 'warning',
-      condition: 'A schedule has dropped runs in the last 15 minutes because they were too late',
-      remedy:
-        'The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps late runs.',
+      condition: 'A schedule has dropped runs in the last 15 minutes because they were too late, or despite its window',
+      remedy: 'The log names the schedules. "ringmq schedule trigger" runs one now. A longer window keeps late runs, ' +
+        'and the overlap policy "wait" keeps those that fall due during an unfinished run.',
       forMs: 0,
       promql: 'ringmq_schedule_missed_ticks > 0',
       check: above('missedTicks', 0),

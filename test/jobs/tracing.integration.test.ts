@@ -38,3 +38,13 @@ t.test('large baggage is left out, and a job with an unreadable context starts i
   const parents = (await spans.named('process b', 2)).map(span => span.parentSpanContext?.spanId)
   t.strictSame(parents, [send!.spanContext().spanId, undefined])
 })
+
+t.test('each run of a scheduled flow has one trace of its own', async t => {
+  await using queue = await new JobQueue().start()
+  const task = new Task<number>(queue, { topic: 'c', handler: () => {} })
+  await task.setSchedule('close', 0, { every: '3650d' }, { children: [task.child(1), task.child(2)] })
+  for (let run = 0; run < 2; run++) await queue.triggerSchedule('close')
+  task.start()
+  const traces = Map.groupBy(await spans.named('process c', 6), span => span.spanContext().traceId)
+  t.strictSame([...traces.values()].map(({ length }) => length), [3, 3])
+})

@@ -1,5 +1,6 @@
 /** Helpers for the records stored in `__jobs`: they tell jobs from other records, and interpret optional fields. */
 import { hasControlOptions, hasOptions } from '../../domain/job-options.ts'
+import { runTrace } from '../../base/timing/run-trace.ts'
 import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
 import type { JobOutcome, NewJob } from './messages.ts'
@@ -31,6 +32,17 @@ export const isResultDropped = ({ optional }: Rows, row: number): boolean =>
 /** Whether the job's result may be stored, so that its worker should send one. */
 export const keepsResult = ({ optional }: Rows, row: number): boolean =>
   optional.number(row, 'keepMs') !== 0 || optional.number(row, 'parent') !== 0
+
+/** If a schedule has put the job, returns its run's key, and the trace that the jobs of a flow share. */
+export function runOf (rows: Rows, row: number): { runKey: string, trace?: string } | undefined {
+  if (row === -1) return undefined
+  const parent = rows.optional.number(row, 'parent')
+  if (parent !== 0) return runOf(rows, rows.find(parent))
+  if (rows.optional.number(row, 'isRun') === 0) return undefined
+  const runKey = rows.jobs!.idempotencyKey(row)
+  const isFlow = rows.optional.number(row, 'onChildFailure') !== 0
+  return isFlow ? { runKey, trace: runTrace(`${rows.id(row)} ${runKey}`) } : { runKey }
+}
 
 /**
  * Returns the optional fields to store with a new job, or undefined if it has no options and is in no flow.

@@ -313,7 +313,7 @@ export const metrics = {
   ),
   scheduleMissedTicks: gauge(
     'schedule_missed_ticks',
-    'Runs that were recently dropped because they were too late; it returns to 0 after 15 minutes without any'
+    'Runs that were recently dropped as too late, or despite a window; it returns to 0 after 15 minutes without any'
   ),
   scheduleOverdueSeconds: gauge(
     'schedule_overdue_seconds',

@@ -10,9 +10,12 @@
  *  ticks  ---x-----x-----x---|-x-----x-----x-----x---------x----->
  *            `-- run in turn   `-- fell due during those runs, and are dropped with the last one
  * ```
+ *
+ * With `overlap: 'wait'`, every tick counts as the end of an outage. It thus joins the backlog instead of being dropped,
+ * and the ticks that have left the window by then are missed, even if the unfinished run never ends.
  */
 import { countedTicksMax, isAhead, isDue, type Position, skewMsMax, type Timetable } from './timetable.ts'
-import { hasSameTicks } from './timing.ts'
+import { defaultWindowMs, hasSameTicks, type Timing } from './timing.ts'
 
 /** The state of a schedule that changes as it runs. In the numeric fields, 0 means none. */
 export interface Progression {
@@ -48,7 +51,7 @@ export const outageMsMin = 3000
 /** The facts, other than a schedule's own state, that decide whether it runs. */
 export interface Situation {
   readonly nowMs: number
-  /** Whether the previous run is unfinished. False if its job is buried or failed, so that the schedule can go on. */
+  /** Whether any job of the previous run can still run. A buried job cannot, and nor can those that wait for it. */
   readonly isRunning: boolean
   /** When the last outage ended. An outage is a restart, failure or full storage that kept schedules from running. */
   readonly ableFromMs: number
@@ -58,7 +61,7 @@ export interface Situation {
 export function planStep (table: Timetable, before: Progression, situation: Situation): Plan | undefined {
   const [{ position, freshMs }, { nowMs, isRunning }] = [before, situation]
   if (before.isPaused || !isDue(position, nowMs)) return undefined
-  const takesTurns = table.timing.overlap === 'skip' && !isAhead(position, nowMs)
+  const takesTurns = table.timing.overlap !== 'allow' && !isAhead(position, nowMs)
   const overlaps = takesTurns && isRunning
   const tickAfterNow = (): number => table.after(nowMs, position.utcOffsetMs).dueMs
   const hasBacklog = takesTurns && position.dueMs <= before.backlogMs
@@ -96,7 +99,8 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
  * runs are overdue. One late run proves nothing, because a test may have moved the clock forward to trigger it.
  */
 const fellInOutage = (table: Timetable, tick: Position, { nowMs, ableFromMs }: Situation): boolean =>
-  tick.dueMs <= ableFromMs || (tick.dueMs + outageMsMin <= nowMs && table.next(tick).dueMs <= nowMs)
+  tick.dueMs <= (table.timing.overlap === 'wait' ? nowMs : ableFromMs) ||
+  (tick.dueMs + outageMsMin <= nowMs && table.next(tick).dueMs <= nowMs)
 
 /**
  * Plans a manually triggered run. A run's idempotency key is derived from its time, so this run gets a time that
@@ -174,6 +178,30 @@ export function clockProblem (position: Position, nowMs: number): string | undef
   return `the clock was set back from ${new Date(position.sinceMs).toISOString()}, so the schedule ${effect}`
 }
 
-export const missedProblem = (count: number): string =>
-  `${count < countedTicksMax - 1 ? '' : 'at least '}${count} of its ticks did not run, ` +
-  'because they were later than its window'
+/** Dropped runs that the user must hear of, through an alert or a warning. */
+export interface Loss {
+  readonly ticks: number
+  readonly problem: string
+}
+
+/** Returns the runs that a step loses. Overlapping runs are no loss, unless the schedule asks to keep late runs. */
+export function lossOfStep (timing: Timing, before: Progression, { missedTicks, next }: Plan): Loss | undefined {
+  const ticks = keepsLateRuns(timing) ? next.droppedTicks - before.droppedTicks : missedTicks
+  const reasons = [
+    ...missedTicks > 0 ? ['they were later than its window'] : [],
+    ...ticks > missedTicks ? ["an earlier run was unfinished; the overlap policy 'wait' keeps such runs"] : []
+  ]
+  return lossOf(ticks, reasons.join(', or '))
+}
+
+/** Returns the overdue runs that a pause or a new timing loses. */
+export const lossOfChange = (timing: Timing, droppedTicks: number): Loss | undefined =>
+  lossOf(keepsLateRuns(timing) ? droppedTicks : 0, 'they were overdue when it was paused or its timing was changed')
+
+/** Clients fill in the default window before a schedule is stored, so only another length shows a user's choice. */
+const keepsLateRuns = ({ windowMs, overlap }: Timing): boolean => windowMs !== defaultWindowMs || overlap === 'wait'
+
+function lossOf (ticks: number, reason: string): Loss | undefined {
+  const count = ticks < countedTicksMax - 1 ? ticks : `at least ${ticks}`
+  return ticks === 0 ? undefined : { ticks, problem: `${count} of its ticks did not run, because ${reason}` }
+}

@@ -3,7 +3,7 @@ import { cronProblem, nextCronTick } from './cron.ts'
 import { systemZones, utc, zoneProblem, type ZoneTable } from './zones.ts'
 
 export const missedPolicies = ['once', 'skip'] as const
-export const overlapPolicies = ['allow', 'skip'] as const
+export const overlapPolicies = ['allow', 'skip', 'wait'] as const
 
 /** Either `cron` and `timeZone` are set, or `everyMs` and `offsetMs`. The other two are empty or 0. */
 export interface Timing {
@@ -17,7 +17,7 @@ export interface Timing {
   readonly windowMs: number
   /** What happens to runs that are too late for `windowMs`: `once` merges them into one, and `skip` drops them. */
   readonly missed: typeof missedPolicies[number]
-  /** With `skip`, a scheduled run is dropped if the job from the previous run has not finished yet. */
+  /** While the previous run is unfinished, `skip` drops a run, `wait` holds it back, and `allow` starts it. */
   readonly overlap: typeof overlapPolicies[number]
 }
 
@@ -87,7 +87,7 @@ export function scheduleNameProblem (name: string): string | undefined {
 export function timingProblem (timing: Timing, zones: ZoneTable = systemZones): string | undefined {
   const { cron, everyMs, windowMs, missed, overlap } = timing
   if (!missedPolicies.includes(missed)) return 'missed must be once or skip'
-  if (!overlapPolicies.includes(overlap)) return 'overlap must be allow or skip'
+  if (!overlapPolicies.includes(overlap)) return 'overlap must be allow, skip or wait'
   if (!isInterval(windowMs)) return `the window must be from 1s to 3650d, not ${windowMs} ms`
   if (cron !== '' && everyMs !== 0) return 'a schedule has either cron or every, not both'
   const problem = cron === '' ? intervalProblem(timing) : calendarProblem(timing, zones)

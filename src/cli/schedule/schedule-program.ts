@@ -35,7 +35,7 @@ export function addScheduleCommands (program: Command): void {
     .option('--key <text>', 'key of the message, or fairness key of the job')
     .option('--partition <index>', 'for a topic: partition of the schedule and its messages (default: 0)')
     .option('--header <name=value>', 'for a topic: a header; repeat it for more', collect)
-    .option('--overlap <policy>', 'for a tube: skip a run while the last job is unfinished, or allow (default: skip)')
+    .option('--overlap <policy>', 'for a tube: while the last run is unfinished, skip, wait or allow (default: skip)')
     .option('--priority <n>', 'for a tube: the job with the smallest number goes first (default: 1024)')
     .option('--ttr <duration>', 'for a tube: how long a worker may hold the job (default: 60s)')
     .option('--keep <duration>', 'for a tube: keep each job with its result for this long, up to 7d')

@@ -13,6 +13,11 @@ export type FullSchedule = ScheduleWithMessage | JobSchedule & { readonly job: S
 
 /** A run is shown as overdue only if it is this late, which allows for network delay and small clock differences. */
 const overdueMs = 1000
+const overlapLines = {
+  allow: [],
+  skip: ['  a tick is dropped while the last job is waiting or running'],
+  wait: ['  a tick waits until the last run has ended, and is then late as after an outage']
+}
 
 export function scheduleAsLines (schedule: AnySchedule, nowMs: number): string[] {
   const { name, timing: { windowMs, missed, overlap }, lastRun, droppedTicks, owner, suspension } = schedule
@@ -24,7 +29,7 @@ export function scheduleAsLines (schedule: AnySchedule, nowMs: number): string[]
     ...suspension === undefined ? [] : [`  suspended, because ${suspension}`],
     ...lastRun === null ? [] : [`  last run: ${lastRunText(schedule)}; dropped ticks: ${droppedTicks}`],
     `  after an outage, ticks run that are less than ${exactDuration(windowMs)} late; ${older}`,
-    ...overlap === 'skip' ? ['  a tick is dropped while the last job is waiting or running'] : []
+    ...overlapLines[overlap]
   ]
 }
 

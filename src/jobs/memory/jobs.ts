@@ -149,6 +149,12 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.#extrasOf(row).isRun = true
   }
 
+  /** Returns the idempotency key of the job or of its flow's root, if a schedule has put it. */
+  runKeyOf (row: Row | undefined): string | undefined {
+    if (row?.extras === undefined) return undefined
+    return row.extras.isRun ? row.uniqueId : this.runKeyOf(this.#rows.get(row.extras.parent))
+  }
+
   /** Starts or extends a reservation. */
   reserve (row: Row, token: string): void {
     row.topic.remove(row)

@@ -3,7 +3,6 @@ import type { Clock } from '../../base/clock.ts'
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
 import { skewMsMax } from '../../base/timing/timetable.ts'
-import type { JobNode } from '../storage/flow-rules.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
@@ -104,8 +103,8 @@ export class MemorySchedules implements ScheduleStore {
     if (byTopic.size === 0) this.#byName.delete(name)
   }
 
-  job (id: number): JobNode | undefined {
-    return this.#jobs.node(id)
+  get nodes (): MemoryJobs {
+    return this.#jobs
   }
 
   put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {

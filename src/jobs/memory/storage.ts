@@ -304,7 +304,7 @@ export class MemoryStorage implements JobStorage {
     row.attempts++
     this.#jobs.reserve(row, token)
     const { trace = '' } = row.extras ?? {}
-    return trace === '' ? stored(row) : { ...stored(row), trace }
+    return trace === '' ? stored(row, this.#jobs) : { ...stored(row, this.#jobs), trace }
   }
 
   #settle (row: Row, outcome: Outcome): boolean {
@@ -335,7 +335,7 @@ export class MemoryStorage implements JobStorage {
     const isTimed = state === 'delayed' || state === 'reserved'
     const { lastError = '', stack = '', parent = 0 } = row.extras ?? {}
     return {
-      ...stored(row),
+      ...stored(row, this.#jobs),
       ...seenState(state),
       remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0,
       ...lastError !== '' && { lastError },
@@ -346,7 +346,8 @@ export class MemoryStorage implements JobStorage {
 }
 recogniseCopies(MemoryStorage, 'MemoryStorage')
 
-function stored ({ id, topic, body, priority, ttrMs, attempts, crashes, uniqueId, extras }: Row): StoredJob {
+function stored (row: Row, jobs: MemoryJobs): StoredJob {
+  const { id, topic, body, priority, ttrMs, attempts, crashes, extras } = row
   const job = { id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes }
-  return extras === undefined ? job : withOptions(job, extras, extras.isRun ? uniqueId : undefined)
+  return extras === undefined ? job : withOptions(job, extras, jobs.runKeyOf(row))
 }

@@ -176,15 +176,21 @@ export class MySQLSchedules {
     return steps
   }
 
-  /** Returns a function that says whether the last run of one of these schedules is pending. */
+  /** Returns a function that says whether a job of the last run of one of these schedules can still run. */
   async #running (session: Session, schedules: readonly Schedule[]): Promise<(schedule: Schedule) => boolean> {
     const { jobs, flows } = this.#tables
+    const runs = [0, ...schedules.map(({ lastRun }) => lastRun)]
+    const canRun = "job.state IN ('delayed', 'ready', 'reserved')"
     const rows = await session.rows(
-      `SELECT id, topic FROM ${jobs} AS job WHERE id IN (?) AND state <> 'buried'
-      AND NOT EXISTS (SELECT 1 FROM ${flows} AS flow WHERE flow.state = 'buried' AND flow.root_id = job.id)`,
-      [[0, ...schedules.map(({ lastRun }) => lastRun)]]
+      `SELECT id, topic FROM ${jobs} AS job WHERE id IN (?) AND ${canRun}
+      UNION ALL SELECT id, NULL FROM ${flows} AS root WHERE id IN (?) AND (
+        SELECT 1 FROM ${flows} AS flow FORCE INDEX (by_state) STRAIGHT_JOIN ${jobs} AS job ON job.id = flow.id
+        WHERE flow.state = 'open' AND flow.root_id = root.id AND ${canRun} LIMIT 1
+      )`,
+      [runs, runs]
     )
-    return ({ lastRun, topic }) => rows.some(row => Number(row['id']) === lastRun && String(row['topic']) === topic)
+    return ({ lastRun, topic }) =>
+      rows.some(row => Number(row['id']) === lastRun && String(row['topic'] ?? topic) === topic)
   }
 
   /** Puts the job or flow of one run and returns its id, or undefined if a job already has its idempotency key. */

@@ -1,7 +1,7 @@
 /** Reads jobs in MySQL without reserving them. */
 import { searchBounds } from '../../domain/job-search.ts'
 import { tickOfRunKey } from '../../base/timing/timing.ts'
-import { idsOf, type Row, type Value } from './connection.ts'
+import { idsOf, type Row, type Session, type Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { stackOf } from './stacks.ts'
 import { type MySQLTables, now } from './tables.ts'
@@ -57,6 +57,18 @@ export class MySQLViews {
     return { jobs: (await this.byIds(ids)).filter(matching(search)), ...hasMore && { cursor: String(ids.at(-1)) } }
   }
 
+  /** Adds `run_key`, the idempotency key of the root, to the rows of the children of scheduled flows. */
+  async withRunKeys (session: Pick<Session, 'rows'>, rows: readonly Row[]): Promise<readonly Row[]> {
+    if (!rows.some(isChild)) return rows
+    const roots = await session.rows(
+      `SELECT flow.id, unique_id FROM ${this.#tables.flows} AS flow
+      STRAIGHT_JOIN ${this.#tables.jobs} AS root ON root.id = root_id WHERE flow.id IN (?) AND is_run`,
+      [idsOf(rows.filter(isChild))]
+    )
+    const keys = new Map(roots.map(row => [row['id'], row['unique_id']]))
+    return rows.map(row => ({ ...row, run_key: keys.get(row['id']) ?? null }))
+  }
+
   /** Cuts the list of ids where the jobs' bodies reach the byte limit for one page of a search. */
   async #withinStep (ids: readonly number[]): Promise<readonly number[]> {
     let bytes = 0
@@ -77,7 +89,8 @@ export class MySQLViews {
     const rows = await read('NULL')
     // Child jobs also need their parent's id from the table of flows. Their flow may have ended since the first query,
     // so read the jobs again together with those ids.
-    return (rows.some(isChild) ? await read(`(SELECT parent_id FROM ${flows} WHERE id = job.id)`) : rows).map(seenJob)
+    const found = rows.some(isChild) ? await read(`(SELECT parent_id FROM ${flows} WHERE id = job.id)`) : rows
+    return (await this.withRunKeys(this.#database, found)).map(seenJob)
   }
 }
 
@@ -85,6 +98,7 @@ const isChild = ({ kind }: Row): boolean => kind === 'child' || kind === 'orphan
 
 export function storedJob (row: Row): StoredJob {
   const [body, rest] = [row['body'] as Buffer, row['body_rest'] as Buffer | null]
+  const runKey = row[Number(row['is_run']) === 1 ? 'unique_id' : 'run_key']
   return {
     id: Number(row['id']),
     topic: String(row['topic']),
@@ -94,7 +108,7 @@ export function storedJob (row: Row): StoredJob {
     attempts: Number(row['attempts']),
     crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts'])),
     ...(isChild(row) || Number(row['keep_ms']) > 0) && { keepsResult: true },
-    ...Number(row['is_run']) === 1 && { schedule: tickOfRunKey(String(row['unique_id'])) },
+    ...Buffer.isBuffer(runKey) && { schedule: tickOfRunKey(String(runKey)) },
     ...Buffer.isBuffer(row['trace']) && { trace: String(row['trace']) }
   }
 }

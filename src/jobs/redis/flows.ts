@@ -21,7 +21,8 @@ import { sweepJobsMax } from '../storage/storage.ts'
 /** The memory that a finished job takes without its result. It counts towards the size limit for kept results. */
 export const finishedJobBytes = 400
 
-const referring = `
+/** The Lua functions that follow the references between the jobs of a flow. */
+export const referring = `
 -- Whether the job was removed, or is finished and has expired.
 local function isGone (at, id, job)
   return not job or (job.state == 'finished' and tonumber(redis.call('ZSCORE', at.finished, id)) <= now)
@@ -183,6 +184,7 @@ local function putFlow (first, isRun)
     job.keep = job.keep or 0
     if parent then
       job.parent, job.runsAnyway = ARGV[parent] .. ARGV[parent + 1], ARGV[first] == 'run' or nil
+      job.runKey = isRun and ARGV[first + 1] or nil
       children[parent] = children[parent] or {}
       table.insert(children[parent], id .. ARGV[i + 1])
     else

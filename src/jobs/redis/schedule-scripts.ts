@@ -14,7 +14,7 @@
 import { schedulesMax } from '../../base/timing/timing.ts'
 import { dueRanges, shiftMs } from '../schedules/rows.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
-import { puttingFlow } from './flows.ts'
+import { puttingFlow, referring } from './flows.ts'
 import { putting, script } from './lua.ts'
 
 /** The Lua functions that return the ids of the schedules that are due, and the time of the next run or nil. */
@@ -86,20 +86,32 @@ export const scheduleScripts = {
   /**
    * Reads a topic's schedules. ARGV[1] selects `all`, those that are `due` (skipping ARGV[2] of them), or the `one`
    * whose id is ARGV[2]; `body` is like `one` but also reads the job's body. Returns the current time and, for each
-   * schedule, [its record, 1 if its last job is still pending, the body].
+   * schedule, [its record, 1 if a job of its last run can still run, the body].
    */
   readSchedules: script(
     'no-writes',
     findingDue,
+    referring,
     `
+-- The same rule as canRun in flow-rules.ts.
+local function canRun (at, id, job)
+  if not job then return false end
+  if job.outcome then return (job.open or 0) > 0 end
+  if (job.buried or 0) == 0 then return job.state ~= 'buried' end
+  if job.open > job.buried then return true end
+  for _, reference in ipairs(childrenOf(at, id)) do
+    if canRun(follow(reference)) then return true end
+  end
+  return false
+end
+
 local ids = ARGV[1] == 'all' and redis.call('HKEYS', base .. 'schedules') or
   ARGV[1] == 'due' and dueSchedules(${sweepStepsMax}, tonumber(ARGV[2])) or { ARGV[2] }
 local found = {}
 for _, id in ipairs(ids) do
   local text = redis.call('HGET', base .. 'schedules', id)
   if text then
-    local run = ARGV[1] ~= 'all' and load(keys, string.format('%016.0f', cjson.decode(text).lastRun))
-    local isRunning = run and not run.outcome and run.state ~= 'buried' and (run.buried or 0) == 0
+    local isRunning = ARGV[1] ~= 'all' and canRun(follow(string.format('%016.0f', cjson.decode(text).lastRun) .. base))
     local body = ARGV[1] == 'body' and redis.call('HGET', base .. 'templates', id) or ''
     found[#found + 1] = { text, isRunning and 1 or 0, body }
   end

@@ -24,7 +24,7 @@ end
 
 /** The Lua expressions for a job's fields, in the order that `storedJob` parses. A missing string is sent as 0. */
 const storedWords = `id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id),
-  (job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or 0, job.trace or 0`
+  (job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or job.runKey or 0, job.trace or 0`
 
 const seeing = `
 -- Returns what seenJob reads for the unfinished jobs among these, and the ids beyond the limit on their bodies.

@@ -2,7 +2,7 @@
 import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
 import { afterRun, planTrigger } from '../../base/timing/progression.ts'
 import { schedulesMax } from '../../base/timing/timing.ts'
-import { isFinished, type JobNode } from '../storage/flow-rules.ts'
+import { canRun, type JobNode, type JobNodes } from '../storage/flow-rules.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
 import type { NewFlowJob, NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 import { freeId } from './rows.ts'
@@ -25,6 +25,7 @@ export interface ScheduleStore {
   /** The time of the wall clock. */
   readonly nowMs: number
   readonly count: number
+  readonly nodes: JobNodes<JobNode>
   /** The earliest next run of the schedules that are not paused, or Infinity. It is read only while none is due. */
   readonly nextTickMs: number
   all(): Schedule[]
@@ -42,7 +43,6 @@ export interface ScheduleStore {
   set(schedule: Schedule, template: Template): void
   update(schedule: Schedule): void
   delete(schedule: Schedule): void
-  job(id: number): JobNode | undefined
   /**
    * Puts the jobs of one run. Returns the root job's id, or undefined if a job already has its idempotency key.
    * @throws RingMQError  QUEUE_FULL, before any change
@@ -154,7 +154,8 @@ export class LocalSchedules {
   }
 
   #isRunning ({ lastRun, topic }: Schedule): boolean {
-    const job = this.#store.job(lastRun)
-    return job?.topic === topic && !isFinished(job.state) && job.state !== 'buried' && job.buriedDescendants === 0
+    const { nodes } = this.#store
+    const job = nodes.node(lastRun)
+    return job?.topic === topic && canRun(nodes, job)
   }
 }

@@ -1,6 +1,6 @@
 /** The schedule type and the logic to set, find and pause one, for the memory, SQLite, MySQL and Redis storages. */
 import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../domain/scheduled-jobs.ts'
-import { afterPause, afterSet, type Progression, upcoming } from '../../base/timing/progression.ts'
+import { afterPause, afterSet, lossOfChange, type Progression, upcoming } from '../../base/timing/progression.ts'
 import { Timetable } from '../../base/timing/timetable.ts'
 import { ambiguityText, namesakeText, schedulesMax } from '../../base/timing/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -49,13 +49,23 @@ export function jobsOf ({ topic, isPacked }: Schedule, template: Template): Sche
 export function newSchedule (id: string, given: NewSchedule, nowMs: number, before: Schedule | undefined): Schedule {
   const table = new Timetable(given.timing)
   const progression = afterSet(table, nowMs, before && { table: before.table, before })
+  if (before !== undefined) warnOfLoss(before, progression)
   return { ...progression, id, name: given.name, topic: given.job.topic, table, isPacked: needsPacking(given) }
 }
 
-export const withPause = (schedule: Schedule, nowMs: number, isPaused: boolean): Schedule => ({
-  ...schedule,
-  ...afterPause(schedule.table, schedule, nowMs, isPaused)
-})
+export function withPause (schedule: Schedule, nowMs: number, isPaused: boolean): Schedule {
+  const progression = afterPause(schedule.table, schedule, nowMs, isPaused)
+  warnOfLoss(schedule, progression)
+  return { ...schedule, ...progression }
+}
+
+function warnOfLoss (before: Schedule, after: Progression): void {
+  const loss = lossOfChange(before.table.timing, after.droppedTicks - before.droppedTicks)
+  if (loss !== undefined) warnOnce(warningOf(before, loss.problem), `overdue runs ${before.topic}`)
+}
+
+export const warningOf = ({ name, topic }: Schedule, problem: string): string =>
+  `the schedule ${JSON.stringify(name)} of ${JSON.stringify(topic)}: ${problem}`
 
 /**
  * Filters schedules that share a name by `topic`, which may be omitted if all are in one topic. There are two results

@@ -1,11 +1,13 @@
 /** Shared logic for running due schedules without a broker: paging, pauses, warnings, and building a run's jobs. */
 import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
-import { clockProblem, missedProblem, outageMsMin, type Plan, planStep } from '../../base/timing/progression.ts'
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
+import { clockProblem, lossOfStep, outageMsMin, type Plan, planStep } from '../../base/timing/progression.ts'
+import { runTrace } from '../../base/timing/run-trace.ts'
 import { runKey } from '../../base/timing/timing.ts'
 import type { RingMQError } from '../../client/errors/error.ts'
-import { warnOnce } from '../../client/warnings.ts'
+import { warn, warnOnce } from '../../client/warnings.ts'
 import type { NewFlowJob } from '../storage/storage-features.ts'
-import { jobsOf, type Schedule, type Template } from './schedule.ts'
+import { jobsOf, type Schedule, type Template, warningOf } from './schedule.ts'
 
 /** The most schedules that one sweep advances. Evaluating each cron expression takes a fraction of a millisecond. */
 export const sweepStepsMax = 32
@@ -66,24 +68,27 @@ export class Ticking {
     if (problem !== undefined) this.#warn(schedule, 'clock', problem, nowMs)
     const ableFromMs = this.#ableFromMs = Math.min(this.#ableFromMs, nowMs - outageMsMin)
     const plan = planStep(table, schedule, { nowMs, isRunning, ableFromMs })
-    if (plan?.missedTicks) this.#warn(schedule, `missed ${schedule.topic}`, missedProblem(plan.missedTicks), nowMs)
+    const loss = plan && lossOfStep(table.timing, schedule, plan)
+    if (loss !== undefined) this.#warn(schedule, `missed ${schedule.topic}`, loss.problem, nowMs)
     return plan
   }
 
   /** Warns once per `key` in `warningPauseMs`, because one outage can affect thousands of schedules. */
-  #warn ({ name, topic }: Schedule, key: string, problem: string, nowMs: number): void {
+  #warn (schedule: Schedule, key: string, problem: string, nowMs: number): void {
     if (Math.abs(nowMs - this.#warnedFromMs) > warningPauseMs) {
       this.#warned.clear()
       this.#warnedFromMs = nowMs
     }
     if (this.#warned.has(key) || this.#warned.size === warningsMax) return
     this.#warned.add(key)
-    process.emitWarning(`the schedule ${JSON.stringify(name)} of ${JSON.stringify(topic)}: ${problem}`, 'RingMQWarning')
+    warn(warningOf(schedule, problem))
   }
 }
 
 /** Returns the jobs of one run. The root's idempotency key is made of the schedule's name and the run's time. */
 export function runOf (schedule: Schedule, template: Template, tickMs: number): ScheduledJobs<NewFlowJob> {
-  const { jobs, onChildFailure } = jobsOf(schedule, template)
+  const { jobs: untraced, onChildFailure } = jobsOf(schedule, template)
+  const tracing = onChildFailure && { trace: runTrace(uuidHex(cryptoRandom)) }
+  const jobs = untraced.map(job => ({ ...job, ...tracing }))
   return { jobs: jobs.with(-1, { ...jobs.at(-1)!, uniqueId: runKey(schedule.name, tickMs) }), onChildFailure }
 }

@@ -264,9 +264,15 @@ export class SQLiteJobs {
   #stored (row: Row): StoredJob {
     const { id, topic, priority, ttr_ms: ttrMs, attempts, crashes, key, keep_ms: keepMs, parent } = row
     const job = { id, topic, body: this.body(id), priority, ttrMs, attempts, crashes: Math.min(crashes, attempts) }
-    const runKey = row.is_run === 1 ? row.unique_id! : undefined
+    const runKey = this.#runKeyOf(row)
     if ((key ?? keepMs ?? parent ?? runKey) === undefined) return job
     return withOptions(job, { key: key ?? '', keepMs: keepMs ?? 0, parent: parent ?? 0 }, runKey)
+  }
+
+  /** Returns the idempotency key of the job or of its flow's root, if a schedule has put it. */
+  #runKeyOf (row: Pick<Row, 'parent' | 'is_run' | 'unique_id'> | undefined): string | undefined {
+    if (row?.parent == null) return row?.is_run === 1 ? row.unique_id ?? undefined : undefined
+    return this.#runKeyOf(this.#file.get('SELECT parent, is_run, unique_id FROM {jobs} WHERE id = ?', row.parent))
   }
 
   #seen (row: SeenRow): JobInfo {

@@ -3,7 +3,6 @@
  */
 import { bufferOf } from '../../base/buffers.ts'
 import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
-import type { JobNode } from '../storage/flow-rules.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
 import { aliasRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, shiftMs } from '../schedules/rows.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'
@@ -105,8 +104,8 @@ export class SQLiteSchedules implements ScheduleStore {
     this.#file.run('DELETE FROM ringmq_schedules WHERE name = ?', id)
   }
 
-  job (id: number): JobNode | undefined {
-    return this.#nodes.node(id)
+  get nodes (): SQLiteNodes {
+    return this.#nodes
   }
 
   put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {

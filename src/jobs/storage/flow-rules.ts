@@ -195,6 +195,15 @@ export function statusOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node 
   }
 }
 
+/** Whether the job or one of its descendants can still run without a kick. */
+export function canRun<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): boolean {
+  if (job === undefined) return false
+  if (isFinished(job.state)) return job.unfinishedChildren > 0
+  if (job.buriedDescendants === 0) return job.state !== 'buried'
+  // A buried job holds up only one child, so the counts often spare the walk through a large flow.
+  return job.unfinishedChildren > job.buriedDescendants || jobs.childIds(job).some(id => canRun(jobs, jobs.node(id)))
+}
+
 export function childrenOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): StoredChild[] {
   if (job === undefined || job.policy === '' || isFinished(job.state)) return []
   return jobs.childIds(job).map(id => {
@@ -239,7 +248,7 @@ export const finishedJobBytes = 500
 
 /**
  * Adds the options that the job's worker needs.
- * @param runKey  the job's idempotency key, if a schedule has put the job
+ * @param runKey  the idempotency key of the job or of its flow's root, if a schedule has put the job
  */
 export const withOptions = (
   job: StoredJob,

@@ -193,9 +193,10 @@ export interface JobScheduleInfo {
  * - A sweep of the job's topic ticks the schedule, by the storage's clock. Advancing the next tick and putting the job
  *   are one atomic change, so each tick runs once, however many processes sweep.
  * - The job of a tick has the `uniqueId` `NAME@TICK`. If that is taken, the tick only advances the schedule.
- *   The job is returned with `schedule`, unlike one that a program has put with such a `uniqueId`.
- * - With `overlap: 'skip'`, a tick that falls due while the last run is `pending` is dropped. The ticks of an outage
- *   wait for that run and for each other instead, and their lateness is judged when the outage ends.
+ *   The job and its descendants are returned with `schedule`, unlike one that a program has put with such a `uniqueId`.
+ * - With `overlap: 'skip'`, a tick that falls due while a job of the last run can still run is dropped. The ticks of an
+ *   outage wait for that run and for each other instead, and their lateness is judged when the outage ends.
+ * - With `overlap: 'wait'`, all ticks wait in that way, and their lateness is judged again at each new tick.
  * - A name belongs to its topic. The same name in another topic is another schedule.
  * - While the storage is full, ticks wait, and count as missed once they are later than the window.
  */

@@ -188,6 +188,15 @@ t.test('a cluster with older brokers refuses what those could not replay', async
   await jobs.done()
 })
 
+t.test('runs cannot wait while an older broker may become the leader', async t => {
+  const jobs = await setUpJobs({ featureLevel: 14 })
+  t.match(await jobs.call(set('sweep', { every: '1h', overlap: 'wait' }, 'a')), {
+    errorCode: ErrorCode.UNSUPPORTED_VERSION,
+    errorMessage: /feature level 15/
+  })
+  await jobs.done()
+})
+
 t.test('ticks wait while the queue is full, and then count as missed', async t => {
   const jobs = await setUpJobs({ settings: { 'ringmq.pending.max': '2' } })
   await jobs.call(set('sweep', { every: '1s', window: '1s', overlap: 'allow' }, 'default'))

@@ -5,6 +5,7 @@ import {
   afterRun,
   afterSet,
   clockProblem,
+  lossOfStep,
   planStep,
   planTrigger,
   type Progression
@@ -21,6 +22,7 @@ class Subject {
   table: Timetable
   state: Progression
   readonly ran: number[] = []
+  lostTicks = 0
 
   constructor (timing: JobScheduleTiming) {
     this.table = tableOf(timing)
@@ -32,6 +34,7 @@ class Subject {
     const plan = planStep(this.table, this.state, { nowMs: at(minutes), isRunning, ableFromMs: startMs })
     if (plan === undefined) return
     const { tickMs } = plan
+    this.lostTicks += lossOfStep(this.table.timing, this.state, plan)?.ticks ?? 0
     this.state = afterRun(plan, tickMs && this.ran.push((tickMs - startMs) / 60_000))
     this.sweep(minutes, isRunning || tickMs !== undefined)
   }
@@ -63,6 +66,23 @@ t.test('the ticks of an outage wait for a run that has outlasted it, and the lat
     t.same([subject.ran, subject.state.droppedTicks], [[1], 60 - ran.length])
     for (const minutes of [61.1, 61.2, 61.3]) subject.sweep(minutes)
     t.same([subject.ran, subject.state.droppedTicks], [ran, 61 - ran.length])
+  }
+})
+
+t.test('while workers are down, runs wait within their window, and those that are dropped despite one count', async t => {
+  const cases: Array<[JobScheduleTiming, ran: number[], lostTicks: number]> = [
+    [{}, [1], 0],
+    [{ window: '1h' }, [1], 7],
+    [{ window: '1h', overlap: 'wait' }, [1, 2, 3, 4, 5, 6, 7, 8], 0],
+    [{ window: '3m', overlap: 'wait' }, [1, 5, 6, 7, 8], 3],
+    [{ window: '3m', overlap: 'wait', missed: 'skip' }, [1, 6, 7, 8], 4]
+  ]
+  for (const [timing, ran, lostTicks] of cases) {
+    const subject = new Subject({ cron: '* * * * *', ...timing })
+    for (let minute = 1; minute <= 8; minute++) subject.sweep(minute, minute > 1)
+    t.same([subject.ran, subject.lostTicks], [[1], lostTicks])
+    for (let run = 0; run < 9; run++) subject.sweep(8.5)
+    t.same([subject.ran, subject.lostTicks], [ran, lostTicks])
   }
 })
 

@@ -260,6 +260,50 @@ export function schedules (check: Check): void {
     t.match(await storage.children(lastRun!.jobId), [{ result: Buffer.from('done') }])
   })
 
+  check('all jobs of a run know it, and it lasts while any of them can run', async (t, storage, subject) => {
+    const descendants = [2, 2, 4, 4].map(parent => ({ ...newJob('a', { ttrMs: 100 * hourMs }), parent }))
+    const flow = { descendants, onChildFailure: 'fail' } as const
+    await storage.setSchedule({ ...scheduleOf('report', await hourly(subject)), flow })
+    const [{ lastRun }] = await passHours(storage, subject, 1) as [JobScheduleInfo]
+    const [broken, grandchild, child] = await takeSoon(storage, 'a', 3)
+    for (const job of [broken, grandchild, child, await storage.find(broken!.id)]) {
+      t.strictSame(job!.schedule, { name: 'report', tickMs: lastRun!.tickMs })
+    }
+    t.match(child!.trace, /^{"traceparent":"00-[\da-f]{32}-[\da-f]{16}-01"}$/)
+    t.equal(grandchild!.trace, child!.trace)
+
+    await end(storage, broken, { to: 'buried' })
+    for (const job of [child, grandchild]) {
+      t.match(await passHours(storage, subject, 1), [{ lastRun }])
+      await end(storage, job, deleted)
+    }
+    const [second] = await passHours(storage, subject, 1) as [JobScheduleInfo]
+    const next = await takeSoon(storage, 'a', 3)
+    t.not(next[0]!.trace, child!.trace)
+
+    await storage.finish({ id: second.lastRun!.jobId, topic: 'a' }, undefined, deleted)
+    t.match(await passHours(storage, subject, 1), [{ droppedTicks: 3 }], 'the children of a deleted root still run')
+    for (const job of next) await end(storage, job, deleted)
+    t.match(await passHours(storage, subject, 1), [{ droppedTicks: 3 }])
+  })
+
+  check('runs that wait take place in order, however long the earlier ones take', async (t, storage, subject) => {
+    const timing = await hourly(subject, { window: '1d', overlap: 'wait' })
+    await storage.setSchedule(scheduleOf('report', timing))
+    const { nextTickMs } = (await storage.findSchedule('report'))!
+    for (const [run, hours] of [3, 2, 0, 0, 0].entries()) {
+      for (let hour = 0; hour < hours; hour++) {
+        await subject.advance(hourMs)
+        await storage.sweep(['a'])
+        await storage.setSchedule(scheduleOf('report', timing))
+      }
+      const [job] = await takeSoon(storage, 'a')
+      t.strictSame([job!.schedule!.tickMs, await take(storage, 'a')], [nextTickMs + run * hourMs, []])
+      await end(storage, job, deleted)
+    }
+    t.match(await storage.listSchedules(), [{ timing, droppedTicks: 0, nextTickMs: nextTickMs + 5 * hourMs }])
+  })
+
   check('a buried run expires, whichever program has put it', async (t, storage, subject) => {
     const other = await subject.connect()
     await other.setSchedule!(scheduleOf('report', timingOf({ every: '3650d' }, 'jobs'), { keepFailedMs: hourMs }))

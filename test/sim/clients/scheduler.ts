@@ -97,7 +97,7 @@ export class Scheduler {
       ...ticks,
       windowMs: client.pick(1000, 1000, 2000, 10_000),
       missed: client.pick('once', 'skip'),
-      overlap: this.#isOfJobs ? client.pick('allow', 'skip') : 'allow'
+      overlap: this.#isOfJobs ? client.pick('allow', 'skip', 'wait') : 'allow'
     }
   }
 }

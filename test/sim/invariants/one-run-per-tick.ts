@@ -176,7 +176,7 @@ export class OneRunPerTick implements Invariant {
     const isLongMissed = judgedMs - (missed === 'skip' ? tickMs : after.due) > windowMs + slackMs
     if (isLongMissed && this.#promises.soundFromMs() < step.appendedMs) return `against the policy ${missed}`
     if (job === -1) return undefined
-    const overlaps = overlap === 'skip' && history.lastJob?.inactiveMs === Infinity
+    const overlaps = overlap !== 'allow' && history.lastJob?.inactiveMs === Infinity
     this.#jobs.set(job, history.lastJob = { isActive: true, inactiveMs: Infinity })
     return overlaps ? 'while its last run is unfinished' : undefined
   }

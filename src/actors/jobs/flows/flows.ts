@@ -73,6 +73,13 @@ export class Flows {
       this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.run
   }
 
+  /** Whether the job or one of its descendants can still run without a kick. The job need not be in a flow. */
+  canRun (row: number): boolean {
+    const [unfinished, failing, state] = [this.#unfinished.get(row), this.#failing.get(row), this.#rows.state(row)]
+    if (unfinished === 0) return state === RowState.job || state === RowState.reserved
+    return unfinished > failing || this.#trees.children(row, failing).some(child => this.canRun(child))
+  }
+
   unfinishedChildren (row: number): number {
     return this.#unfinished.get(row)
   }

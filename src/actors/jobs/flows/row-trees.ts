@@ -31,10 +31,11 @@ export class RowTrees {
     return this.#firsts.get(row)
   }
 
-  children (row: number): number[] {
+  /** Returns the job's first `countMax` children. */
+  children (row: number, countMax = Infinity): number[] {
     const children: number[] = []
     const first = this.#firsts.get(row)
-    for (let child = first; child !== -1;) {
+    for (let child = first; child !== -1 && children.length < countMax;) {
       children.push(child)
       child = this.#nexts.get(child)
       if (child === first) break

@@ -22,7 +22,7 @@ import { isOwnerOf } from '../job-access.ts'
 import { jobBytes } from './job-bodies.ts'
 import { allTubesMax } from '../job-limits.ts'
 import type { JobParts } from '../job-parts.ts'
-import { keepsResult } from '../job-rows.ts'
+import { keepsResult, runOf } from '../job-rows.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
 import type { Claim, Tube } from './tubes.ts'
@@ -517,7 +517,7 @@ export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob,
   if (!rows.optional.has(row)) return job
   const key = rows.optional.text(row, 'key')
   const trace = rows.optional.text(row, 'trace')
-  const run = rows.optional.number(row, 'isRun') === 1 && { runKey: jobs.idempotencyKey(row) }
+  const run = runOf(rows, row)
   if (trace !== '') Object.assign(job, { trace })
   return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true }, run)
 }

@@ -69,15 +69,13 @@ export class JobRuns implements Runs {
   }
 
   /**
-   * Whether the schedule's last job is unfinished. If the schedule has since moved to another tube, that job is
+   * Whether a job of the schedule's last run can still run. If the schedule has since moved to another tube, that run is
    * ignored, because the old tube may have no workers left.
    */
   isRunning (row: number): boolean {
     const [rows, flows] = [this.#options.tables.rows, this.#options.tables.flows]
     const run = rows.find(rows.optional.number(row, 'lastRun'))
-    const state = rows.state(run)
-    return (state === RowState.reserved || (state === RowState.job && flows.heldAs(run) !== 'failed')) &&
-      rows.jobs!.tube(run) === rows.jobs!.tube(row)
+    return run !== -1 && flows.canRun(run) && rows.jobs!.tube(run) === rows.jobs!.tube(row)
   }
 
   fits (row: number, payload: Uint8Array): boolean {

@@ -18,7 +18,7 @@ import type { Rejection, Runs } from './runs.ts'
 export interface ScheduleEvents {
   /** Reports, after the commit, how many scheduled runs were started and how many were skipped. */
   ticked(runs: number, droppedTicks: number): void
-  /** Reports how many of the skipped runs were skipped because they were too late. */
+  /** Reports how many of the skipped runs were too late, or belonged to a schedule that keeps late runs. */
   missed(ticks: number): void
   warn(schedule: { readonly name: string, readonly tube: string }, problem: string): void
 }
@@ -57,10 +57,14 @@ export interface ScheduleParts {
 export const cronTickWork = 4096
 
 /** Returns an error if the cluster's feature level is too low. The error's text begins "<features> need". */
-export function levelRejection ({ featureLevel }: ScheduleParts, features: string): Rejection | undefined {
-  if (featureLevel() >= jobControlLevel) return undefined
+export function levelRejection (
+  { featureLevel }: ScheduleParts,
+  features: string,
+  level = jobControlLevel
+): Rejection | undefined {
+  if (featureLevel() >= level) return undefined
   return [
     ErrorCode.UNSUPPORTED_VERSION,
-    `${features} need feature level ${jobControlLevel}, and the cluster is at ${featureLevel()}: upgrade all brokers`
+    `${features} need feature level ${level}, and the cluster is at ${featureLevel()}: upgrade all brokers`
   ]
 }

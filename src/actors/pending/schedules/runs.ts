@@ -43,7 +43,7 @@ export interface Runs {
   payloadOf(template: RunTemplate): Uint8Array
   /** Decodes a schedule's stored payload into the job or message that it sends. The reverse of {@link payloadOf}. */
   templateOf(row: number, payload: Uint8Array): RunTemplate
-  /** Whether the job from the schedule's last run is still unfinished. */
+  /** Whether a job of the schedule's last run can still run. */
   isRunning(row: number): boolean
   /** Whether the queue's limits have room for one run of this schedule, which may create a whole tree of jobs. */
   fits(row: number, payload: Uint8Array): boolean

@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { PendingStatus } from '../../../domain/pending-status.ts'
-import { afterPause, afterRun, afterSet, dropUntil, planTrigger } from '../../../base/timing/progression.ts'
+import { afterPause, afterRun, afterSet, dropUntil, lossOfChange, planTrigger } from '../../../base/timing/progression.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'
 import { hasSameTicks, ruleOf, schedulesMax } from '../../../base/timing/timing.ts'
 import type { JobColumns } from '../../../pending/entries.ts'
@@ -39,7 +39,7 @@ export class ScheduleChanges {
   }
 
   set (call: Call<SetSchedule>, existing: Schedule | undefined, payload: Uint8Array): Rejection | undefined {
-    const { entries, zones, events } = this.#parts
+    const { entries, zones } = this.#parts
     const { request: { name, timing, template, sender }, dateMs } = call
     const { tube, priority, ttrMs, jobKey: key, keepMs } = template
     const rejection = this.#setProblem(call.request, existing)
@@ -79,7 +79,7 @@ export class ScheduleChanges {
     }
     // Despite the name, `relocated` moves nothing here. It creates or overwrites the stored schedule with this id.
     entries.relocated(schedule.id, columns, writeBody(entries, payload, dateMs))
-    return this.#commit(call, schedule, 0, () => events.ticked(0, after.droppedTicks - droppedBefore))
+    return this.#commit(call, schedule, 0, () => this.#dropped(schedule, after.droppedTicks - droppedBefore, dateMs))
   }
 
   delete (call: Call, schedule: Schedule): undefined {
@@ -93,7 +93,7 @@ export class ScheduleChanges {
     const after = afterPause(schedule.timetable!, this.#table.progressionOf(schedule), call.dateMs, isPaused)
     this.hold(schedule)
     const droppedTicks = this.#table.change(schedule, after)
-    return this.#commit(call, schedule, 0, () => this.#parts.events.ticked(0, droppedTicks))
+    return this.#commit(call, schedule, 0, () => this.#dropped(schedule, droppedTicks, call.dateMs))
   }
 
   /** Runs a schedule now, at a client's request. The caller has already locked the schedule to read its payload. */
@@ -125,6 +125,12 @@ export class ScheduleChanges {
     schedule.hasTicked = false
     this.#table.hold(schedule)
     this.#parts.busy.add(this.#table.rowOf(schedule))
+  }
+
+  #dropped (schedule: Schedule, ticks: number, dateMs: number): void {
+    this.#parts.events.ticked(0, ticks)
+    const loss = schedule.timetable && lossOfChange(schedule.timetable.timing, ticks)
+    if (loss !== undefined) this.#table.reportLoss(schedule, loss, dateMs)
   }
 
   #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {

@@ -14,6 +14,7 @@ import { normalCron } from '../../../base/timing/cron.ts'
 import { afterSet } from '../../../base/timing/progression.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'
 import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../base/timing/timing.ts'
+import { waitingRunsLevel } from '../../../base/versions.ts'
 import { bodyHeadBytes } from '../../../pending/body.ts'
 import { ReadIndexQueue } from '../../../replica/read-index-queue.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -145,6 +146,7 @@ export class ScheduleRequests {
     const problem = scheduleNameProblem(name) ?? timingProblem(timing, zones)
     if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
     return runs.check(request) ?? this.#flowDenial(request, template) ??
+      (timing.overlap === 'wait' ? levelRejection(this.#parts, 'runs that wait', waitingRunsLevel) : undefined) ??
       (needsPacking(template) ? levelRejection(this.#parts, 'schedules with flows or keepFailed') : undefined)
   }
 

@@ -6,7 +6,7 @@
  * schedules, so rereading each one when it is unlocked keeps the index current.
  */
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
-import { clockProblem, type Progression, upcoming } from '../../../base/timing/progression.ts'
+import { clockProblem, type Loss, type Progression, upcoming } from '../../../base/timing/progression.ts'
 import { isAhead, type Position, Timetable } from '../../../base/timing/timetable.ts'
 import { timingOfRule } from '../../../base/timing/timing.ts'
 import { jobControlLevel } from '../../../base/versions.ts'
@@ -190,6 +190,12 @@ export class ScheduleTable {
     if (Math.abs(dateMs - (warnedMs[trouble] ?? Infinity)) < warningPauseMs) return
     warnedMs[trouble] = dateMs
     this.#parts.events.warn(schedule, problem)
+  }
+
+  /** Raises the alert for lost runs, and logs the schedule's name. */
+  reportLoss (schedule: Schedule, { ticks, problem }: Loss, dateMs: number): void {
+    this.#parts.events.missed(ticks)
+    this.warn(schedule, 'missed', problem, dateMs)
   }
 
   /** Warns of schedules whose stored times are ahead of this broker's clock. Those far ahead become due now. */

@@ -8,7 +8,7 @@
  * A due schedule is locked in both the index and the store once it is picked, so it advances only once per commit.
  */
 import type { Message } from '../../../base/effect.ts'
-import { afterRun, missedProblem, type Plan, planStep } from '../../../base/timing/progression.ts'
+import { afterRun, lossOfStep, type Plan, planStep } from '../../../base/timing/progression.ts'
 import { bodyHeadBytes } from '../../../pending/body.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { readBodies, reportUnread, type RowBodies } from '../row-bodies.ts'
@@ -198,7 +198,8 @@ export class Ticks {
   /** Adds a schedule's run and new state to the batch. Returns a function to call once the batch is applied. */
   #write ({ schedule, row, plan }: Picked, payload: Uint8Array, dateMs: number): () => void {
     const { runs, entries, events } = this.#parts
-    const [table, { tickMs, missedTicks }] = [this.#table, plan]
+    const [table, { tickMs }] = [this.#table, plan]
+    const loss = lossOfStep(schedule.timetable!.timing, table.progressionOf(schedule), plan)
     const run = tickMs === undefined
       ? undefined
       : runs.start({ row, name: schedule.name, tickMs, payload }, entries, dateMs)
@@ -207,10 +208,8 @@ export class Ticks {
       table.release(schedule)
       run?.applied?.()
       events.ticked(run === undefined ? 0 : 1, droppedTicks)
-      if (missedTicks > 0) {
-        events.missed(missedTicks)
-        table.warn(schedule, 'missed', missedProblem(missedTicks), dateMs)
-      } else if (tickMs !== undefined && run === undefined) {
+      if (loss !== undefined) table.reportLoss(schedule, loss, dateMs)
+      else if (tickMs !== undefined && run === undefined) {
         table.warn(schedule, 'key', 'a tick was dropped, because another job has its idempotency key', dateMs)
       } else if (droppedTicks > 0) table.warn(schedule, 'overlap', 'a tick fell due while a run was unfinished', dateMs)
     }

@@ -21,7 +21,10 @@ import { ofTopic } from './topics.ts'
 
 const name = boundedBytes(200)
 const missed = doc(v.picklist(['once', 'skip']), 'Whether runs before the window merge into one, or are dropped.')
-const overlap = doc(v.picklist(['allow', 'skip']), 'With `skip`, a run is dropped while the last job is unfinished.')
+const overlap = doc(
+  v.picklist(['allow', 'skip', 'wait']),
+  'While the last run is unfinished, `skip` drops a run, and `wait` keeps it within the window.'
+)
 
 const timing = {
   cron: v.optional(doc(text(1, 500), 'Five fields, six with seconds first, or a nickname such as `@daily`.')),

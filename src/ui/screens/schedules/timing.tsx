@@ -7,7 +7,7 @@ import type { QueryFor } from '../../state/api.ts'
 import { duration, typedDuration } from '../../text/format.ts'
 
 export const missedTexts = { once: 'Run once', skip: 'Are dropped' }
-export const overlapTexts = { skip: 'Drop the run', allow: 'Put another job' }
+export const overlapTexts = { skip: 'Drop the run', wait: 'Wait for it', allow: 'Put another job' }
 
 export function timingText ({ cron, timeZone, everyMs, offsetMs }: Schedule): string {
   if (cron !== null) return `${cron} in ${timeZone}`
