@@ -112,6 +112,9 @@ export const healthLevel = 15
 /** From this feature level on, schedules can have `overlap: 'wait'`. An older leader would take that for `allow`. */
 export const waitingRunsLevel = 15
 
+/** From this feature level on, a buried job records that it was debounced. Earlier versions cannot replay that. */
+export const debouncedBurialsLevel = 15
+
 /**
  * From this feature level on, the metadata stores the plan of a rebalance, and the metadata group may give up surplus
  * voters. A cluster whose founders all support it has three replicas by default.

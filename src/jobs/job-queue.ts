@@ -23,7 +23,7 @@ import {
   putOptionNames,
   type PutOptions
 } from './queue/arguments.ts'
-import { cancelById, deleteById, findJob, kickById } from './queue/by-id.ts'
+import { cancelById, deleteById, findJob, kickById, warnOfDebounced } from './queue/by-id.ts'
 import { type EmptyOptions, emptyTopic } from './queue/emptying.ts'
 import {
   checkedContent,
@@ -398,6 +398,7 @@ export class JobQueue {
       jobs.map(job => this.#core.storage.finish(job, undefined, { to: 'ready', delayMs: 0 }))
     )
     this.#core.workers.wake()
+    warnOfDebounced(jobs.filter((_, index) => kicked[index]))
     return kicked.filter(isKicked => isKicked).length
   }
 

@@ -44,6 +44,8 @@ const numberTags = {
   pack: 26,
   /** How long a job may stay buried. */
   keepFailedMs: 32,
+  /** 1 for a job that has lost its debounce id at its burial. This field needs feature level 15. */
+  wasDebounced: 44,
   /** 1 if a tube's rate limit is enforced over a sliding window. */
   isStrict: 33,
   /** How much of its time to run a reserved job has used; see actors/jobs/queue/inherited-reservations.ts. */

@@ -30,6 +30,8 @@ interface AllParts extends QueueHost {
   readonly deadlineOf: (row: number) => number
   /** Returns the cluster's feature level as this broker knows it. */
   readonly featureLevel: () => number
+  /** Logs that buried jobs which had a debounce id were kicked. beanstalkd's responses have no room to say so. */
+  readonly onDebouncedKick: (tube: string, count: number) => void
   readonly responses: JobResponses
   readonly entries: JobEntries
   readonly bodies: JobBodies

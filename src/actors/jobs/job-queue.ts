@@ -83,6 +83,7 @@ export interface JobSettings {
   readonly jobLimits?: JobLimits
   /** Checks the ACLs on tubes. Undefined if security is off. */
   readonly tubeRights?: TubeRights | undefined
+  readonly onDebouncedKick?: ((tube: string, count: number) => void) | undefined
 }
 
 export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits'> {
@@ -129,6 +130,7 @@ export class JobQueue {
 
   constructor (options: JobQueueOptions, busy: BusyRows, { isDiskFull, isDiskLow, guardedDateMs }: QueueHost) {
     const { replica, reads, state, limits, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
+    const { onDebouncedKick = () => {} } = options
     this.#replica = replica
     this.#busy = busy
     const tables = this.#tables
@@ -223,6 +225,7 @@ export class JobQueue {
       replica,
       busy,
       access,
+      onDebouncedKick,
       tables,
       time,
       deadlineOf,
@@ -236,7 +239,7 @@ export class JobQueue {
       receipts,
       processDue: out => this.#processDue(out)
     })
-    const kicks = new Kicks({ replica, busy, tables, responses, changes, placement })
+    const kicks = new Kicks({ replica, busy, tables, responses, changes, placement, onDebouncedKick })
     this.#handlers = {
       ...this.#commands.handlers,
       ...flowCancels.handlers,

@@ -29,6 +29,10 @@ export function outcomeOf ({ optional }: Rows, row: number): JobOutcome | undefi
 export const isResultDropped = ({ optional }: Rows, row: number): boolean =>
   optional.number(row, 'outcome') === StoredOutcome.resultDropped
 
+/** Whether the job is buried and had a debounce id, so that a kick may run it after a newer job with that id. */
+export const wasDebounced = (rows: Rows, row: number): boolean =>
+  rows.state(row) === RowState.buried && rows.optional.number(row, 'wasDebounced') === 1
+
 /** Whether the job's result may be stored, so that its worker should send one. */
 export const keepsResult = ({ optional }: Rows, row: number): boolean =>
   optional.number(row, 'keepMs') !== 0 || optional.number(row, 'parent') !== 0

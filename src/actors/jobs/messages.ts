@@ -165,6 +165,7 @@ const isSeenJob = shapeOf({
   debounceId: optional(isText),
   /** The idempotency key. It is sent only on request. */
   ownId: optional(isText),
+  wasDebounced: optional(isBoolean),
   keepFailedMs: optional(isCount),
   /** The progress that the worker reported, sent only on request. The buffer is reused; copy the bytes to keep them. */
   progress: optional(isBytes),
@@ -551,7 +552,7 @@ export const jobReplies = {
       isRepeated: isBoolean
     }
   ),
-  'jobs-kicked': reply({ count: 0 }, { count: isCount }),
+  'jobs-kicked': reply({ count: 0 }, { count: isCount, debounced: optional(isCount) }),
   'job-found': reply(
     { jobs: [] },
     {

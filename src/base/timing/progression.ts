@@ -87,7 +87,8 @@ export function planStep (table: Timetable, before: Progression, situation: Situ
   const droppedTicks = before.droppedTicks + step.droppedTicks + Number(overlaps && step.tickMs !== undefined)
   let next = { ...before, position: step.next, droppedTicks }
   if (step.next.dueMs > backlogMs) {
-    next = dropUntil(table, next, backlogMs === 0 ? 0 : Math.min(freshMs - 1, nowMs))
+    const skipsFresh = backlogMs !== 0 && table.timing.overlap === 'skip'
+    next = dropUntil(table, next, skipsFresh ? Math.min(freshMs - 1, nowMs) : 0)
     const isBehind = takesTurns && !isRunning && next.position.dueMs <= nowMs
     if (isBehind) next = { ...next, backlogMs: nowMs, freshMs: tickAfterNow() }
   }

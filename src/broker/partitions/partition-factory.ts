@@ -12,6 +12,7 @@ import type { OwnerRights } from '../../actors/pending/schedules/parts.ts'
 import type { Schedules } from '../../actors/pending/schedules/schedules.ts'
 import type { TurnShare } from '../../actors/pending/turn-share.ts'
 import { SignalAction } from '../../domain/conditions.ts'
+import { debouncedKickText } from '../../domain/debounced-kicks.ts'
 import { PendingStatus } from '../../domain/pending-status.ts'
 import { deliveryShare } from '../reactor/delivery-share.ts'
 import { GuardedDate } from '../../actors/timing-wheel/guarded-date.ts'
@@ -66,6 +67,8 @@ export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), process.constr
  * first scrape, so a counter would show no increase.
  */
 const missedTicksShownMs = 15 * 60_000
+/** The shortest time between two log lines about kicks, because a client may kick thousands of jobs one by one. */
+const kickLogPauseMs = 1000
 /** A thread with more partitions updates their gauges less often, or that would be most of its work at rest. */
 const measuredPerSecond = 500
 const unmeasuredSecondsMax = 10
@@ -108,6 +111,7 @@ export class PartitionFactory {
   #Schedules: typeof Schedules | undefined
   /** The monotonic time at which a schedule last skipped runs because they were too late. */
   #missedAt = 0
+  #kickLoggedAt = -Infinity
   readonly #stalls: StallWatch
   /** Limits how much of each event loop turn is spent on delivering pending messages. */
   readonly #checkpoints = new CheckpointPace()
@@ -380,6 +384,7 @@ export class PartitionFactory {
         Jobs,
         jobLimits,
         tubeRights: this.#options.tubeRights,
+        onDebouncedKick: (tube, count) => this.#logDebouncedKick(tube, count),
         featureLevel: () => Math.max(spec.featureLevel, this.#options.featureLevel()),
         move: thread => ({ run: () => balancer.follow(id, thread) }),
         wheel: wheelId(context.threads, context.thread),
@@ -531,6 +536,13 @@ export class PartitionFactory {
         if (!closes()) logger.info({ topic, partition }, 'partition accepts writes again')
       }
     }
+  }
+
+  #logDebouncedKick (tube: string, count: number): void {
+    const { clock, logger } = this.#options
+    if (clock.monotonicMs() < this.#kickLoggedAt + kickLogPauseMs) return
+    this.#kickLoggedAt = clock.monotonicMs()
+    logger.warn({ tube, problem: debouncedKickText(tube, count) }, 'kicked jobs may be outdated')
   }
 
   #scheduleSupportOf ({ topic, partition, featureLevel }: PartitionSpec): ScheduleSupport {

@@ -1,6 +1,7 @@
 /** Implements `jobs stats`, `peek`, `search`, `kick`, `delete`, `bury`, `release`, `touch`, `pause` and `resume`. */
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import { systemClock } from '../../base/clock.ts'
+import { debouncedKickText } from '../../domain/debounced-kicks.ts'
 import { endlessPauseMs } from '../../domain/job-bounds.ts'
 import { searchBounds } from '../../domain/job-search.ts'
 import { suggestion } from '../../base/text/nearest.ts'
@@ -161,7 +162,9 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
       printNote(`the failed jobs of tube ${name} wait for buried descendants${advice}`)
     }
     const limit = config.count < 0 ? buried : Math.min(buried, config.count)
-    kicked.push({ tube: name, kicked: limit === 0 ? 0 : await client.kick(name, limit) })
+    const counts = limit === 0 ? undefined : await client.kick(name, limit)
+    if (counts?.debounced) printNote(debouncedKickText(name, counts.debounced))
+    kicked.push({ tube: name, kicked: counts?.kicked ?? 0 })
   }
   if (flags.json === true) printJson(kicked)
   else {
@@ -181,6 +184,16 @@ async function findTubeToKick (client: JobClient, target: TargetFlags, name: str
     throw new CliError(`there is no tube ${name}; kick the job with this id with: ${kick}`, exitCode.notFound)
   }
   return await findTube(client, target, name)
+}
+
+/** Returns the buried jobs that had a debounce id. */
+async function debouncedAmong (client: JobClient, ids: readonly number[]): Promise<SeenJob[]> {
+  const jobs: SeenJob[] = []
+  for (const id of ids) {
+    const job = await client.find(id, false)
+    if (job?.wasDebounced === true) jobs.push(job)
+  }
+  return jobs
 }
 
 /** For each command: the job state that it asks the broker for, and the verb with which the result is printed. */
@@ -211,6 +224,7 @@ export async function finishJobs (
   const delayMs = flags.delay === undefined ? 0 : parseJobSpan('--delay', flags.delay)
   const { to, past } = outcomes[command]
   const client = new JobClient(cluster)
+  const debounced = command === 'kick' ? await debouncedAmong(client, ids) : []
   const responses: Array<{ readonly isDone: boolean }> = []
   for (let at = 0; at < ids.length; at += batchJobsMax) {
     responses.push(
@@ -221,6 +235,9 @@ export async function finishJobs (
   const left = ids.filter((_id, i) => !responses[i]!.isDone)
   if (flags.json === true) printJson(ids.map((id, i) => ({ id, [past]: responses[i]!.isDone })))
   else for (const id of done) printLine(`job ${id} was ${past}`)
+  for (const [tube, jobs] of Map.groupBy(debounced.filter(({ id }) => !left.includes(id)), job => job.tube)) {
+    printNote(debouncedKickText(tube, jobs.length))
+  }
   if (left.length === 0) return
   const reasons = await Promise.all(
     left.slice(0, reasonsMax).map(async id => {

@@ -326,12 +326,11 @@ export class JobClient {
   }
 
   /** Makes buried jobs ready, and returns how many. If none is buried, an older broker makes delayed jobs ready. */
-  async kick (tube: string, limit: number): Promise<number> {
-    return (await this.#requests.send(jobTubes, () => ({ tube, kick: limit, buriedOnly: true }), {
+  async kick (tube: string, limit: number): Promise<{ readonly kicked: number, readonly debounced: number }> {
+    return await this.#requests.send(jobTubes, () => ({ tube, kick: limit, buriedOnly: true }), {
       right: 'Alter',
       canRepeat: false
-    }))
-      .kicked
+    })
   }
 
   /**

@@ -29,7 +29,7 @@ export function stored (
 
 /** Converts a broker's job. Returns an empty list if it is done, because storages do not list finished jobs. */
 export function seen (job: SeenJob): JobInfo[] {
-  const { state, remainingMs, lastError, stack, parent } = job
+  const { state, remainingMs, lastError, stack, parent, wasDebounced } = job
   if (state === 'done') return []
   return [{
     ...stored(job),
@@ -37,6 +37,7 @@ export function seen (job: SeenJob): JobInfo[] {
     remainingMs,
     ...lastError !== '' && { lastError },
     ...stack !== '' && { stack },
+    ...wasDebounced && { wasDebounced },
     ...parent !== 0 && { parent }
   }]
 }

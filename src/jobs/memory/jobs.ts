@@ -45,6 +45,7 @@ const noExtras: Readonly<Extras> = {
   lastError: '',
   stack: '',
   debounceId: '',
+  wasDebounced: false,
   trace: '',
   keepFailedMs: 0,
   expiry: undefined,
@@ -345,6 +346,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     if (extras.expiry !== undefined) this.#failures.add(extras.expiry)
     if (state !== 'buried' && !isFinished(state)) return
     this.#bytes -= bytesOfKey(extras.debounceId) + (state === 'buried' ? 0 : extras.trace.length)
+    extras.wasDebounced ||= extras.debounceId !== ''
     extras.debounceId = ''
     if (state !== 'buried') extras.trace = ''
   }

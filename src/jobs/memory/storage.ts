@@ -333,13 +333,14 @@ export class MemoryStorage implements JobStorage {
 
   #seen (row: Row, state: JobState | 'blocked'): JobInfo {
     const isTimed = state === 'delayed' || state === 'reserved'
-    const { lastError = '', stack = '', parent = 0 } = row.extras ?? {}
+    const { lastError = '', stack = '', parent = 0, wasDebounced } = row.extras ?? {}
     return {
       ...stored(row, this.#jobs),
       ...seenState(state),
       remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0,
       ...lastError !== '' && { lastError },
       ...stack !== '' && { stack },
+      ...state === 'buried' && wasDebounced && { wasDebounced },
       ...parent !== 0 && { parent }
     }
   }

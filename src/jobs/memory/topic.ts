@@ -13,6 +13,7 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   lastError: string
   stack: string
   debounceId: string
+  wasDebounced: boolean
   trace: string
   readonly keepFailedMs: number
   /** Set while a job with `keepFailedMs` is buried. This heap item's `rank` is the time to cancel the job. */

@@ -123,6 +123,7 @@ function seenJob (row: Row): JobInfo {
     remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0,
     ...Buffer.isBuffer(row['last_error']) && { lastError: String(row['last_error']) },
     ...stack !== undefined && { stack },
+    ...state === 'buried' && Buffer.isBuffer(row['debounce_key']) && { wasDebounced: true },
     ...row['parent'] !== null && { parent: Number(row['parent']) }
   }
 }

@@ -1,5 +1,7 @@
 /** The operations that take only a job's id. Each must first look up the job's state, and who has reserved the job. */
 import { RingMQError } from '../../client/errors/error.ts'
+import { warn } from '../../client/warnings.ts'
+import { debouncedKickText } from '../../domain/debounced-kicks.ts'
 import { checkedId } from './arguments.ts'
 import type { Job } from '../job.ts'
 import { QueueCore } from './queue-core.ts'
@@ -68,8 +70,14 @@ export async function cancelById (
 
 export async function kickById (core: QueueCore, id: number): Promise<void> {
   const job = await findJob(core.storage, id)
-  if (job?.state !== 'ready' && await move(core, job, { to: 'ready', delayMs: 0 })) return
+  if (job?.state !== 'ready' && await move(core, job, { to: 'ready', delayMs: 0 })) return warnOfDebounced([job!])
   throw job?.isBlocked === true ? await blocked(core.storage, id) : wrongState(id, job, 'buried or delayed')
+}
+
+/** Warns if any of these kicked jobs, which belong to one topic, may now run after the job that has replaced it. */
+export function warnOfDebounced (kicked: readonly JobInfo[]): void {
+  const count = kicked.filter(job => job.wasDebounced).length
+  if (count > 0) warn(debouncedKickText(kicked[0]!.topic, count))
 }
 
 async function move (core: QueueCore, job: JobInfo | undefined, outcome: Outcome): Promise<boolean> {

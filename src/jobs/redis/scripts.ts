@@ -39,7 +39,8 @@ local function see (ids, bytesLeft)
       local left = isTimed and math.max(0, redis.call('ZSCORE', keys[job.state], id) - now) or 0
       local stack = job.stackOf and job.stackOf == job.error and redis.call('HGET', base .. 'stacks', id)
       found[#found + 1] = {
-        ${storedWords}, job.state, left, job.error or '', stack or '', (job.parent or ''):sub(1, 16)
+        ${storedWords}, job.state, left, job.error or '', stack or '', (job.parent or ''):sub(1, 16),
+        job.debounce or ''
       }
       bytesLeft = bytesLeft - #found[#found][6]
     end

@@ -47,13 +47,14 @@ export const storedJob = (
 })
 
 export function seenJob (topic: string, words: readonly unknown[]): JobInfo {
-  const [state, remainingMs, lastError, stack, parent] = words.slice(9).map(String)
+  const [state, remainingMs, lastError, stack, parent, debounceId] = words.slice(9).map(String)
   return {
     ...storedJob(topic, words),
     ...seenState(state as JobState | 'blocked'),
     remainingMs: Number(remainingMs),
     ...lastError !== '' && { lastError },
     ...stack !== '' && { stack },
+    ...state === 'buried' && debounceId !== '' && { wasDebounced: true },
     ...parent !== '' && { parent: Number(parent) }
   }
 }

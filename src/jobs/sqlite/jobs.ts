@@ -51,6 +51,7 @@ interface SeenRow extends Row {
   readonly rank: number
   readonly last_error: string | null
   readonly stack: string | null
+  readonly was_debounced: number | null
 }
 
 /** A ready job near the front of its queue. `rank` is its priority. */
@@ -69,7 +70,10 @@ const reserving = `
     progress = NULL, crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
   WHERE id = ? RETURNING id, topic, priority, attempts, crashes, ttr_ms, trace`
 const reservingWithOptions = `${reserving}, key, keep_ms, parent, is_run, unique_id`
-const burying = 'UPDATE {jobs} SET debounce_id = NULL, wait_ms = coalesce(? + keep_failed_ms, 0) WHERE id = ?'
+const burying = `
+  UPDATE {jobs} SET was_debounced = was_debounced OR debounce_id IS NOT NULL, debounce_id = NULL,
+    wait_ms = coalesce(? + keep_failed_ms, 0)
+  WHERE id = ?`
 
 const stateOf = (state: RowState): NodeState => state === 'keyed' ? 'ready' : state
 
@@ -284,6 +288,7 @@ export class SQLiteJobs {
       remainingMs: isTimed ? Math.max(0, row.rank - this.nowMs) : 0,
       ...lastError !== null && { lastError },
       ...stack !== null && { stack },
+      ...row.state === 'buried' && row.was_debounced === 1 && { wasDebounced: true },
       ...parent !== null && { parent }
     }
   }

@@ -92,6 +92,7 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
   crashes: `ALTER TABLE ${jobs} ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0`,
   last_error: `ALTER TABLE ${jobs} ADD COLUMN last_error TEXT`,
   progress: `ALTER TABLE ${jobs} ADD COLUMN progress BLOB`,
+  was_debounced: `ALTER TABLE ${jobs} ADD COLUMN was_debounced INTEGER`,
   debounce_id: `
     ALTER TABLE ${jobs} ADD COLUMN debounce_id TEXT;
     ALTER TABLE ${jobs} ADD COLUMN keep_failed_ms INTEGER;

@@ -36,7 +36,7 @@ export interface SearchPage {
  * - A put with a `debounceId` always stores a new job. In the same atomic change, it cancels the topic's delayed, ready
  *   or blocked job with that id. While a job with the id is reserved, the new one is blocked, and its delay counts from
  *   the put. If that reservation is released or expires, its job is cancelled in favour of the blocked one. A job loses
- *   its debounce id when it is buried or finishes.
+ *   its debounce id when it is buried or finishes, and is then returned with `wasDebounced` whenever it is buried.
  * - A job with `keepFailedMs` is cancelled, as by `cancel`, once it has been buried for that long. A sweep of its topic
  *   does that at once, and sweeps of other topics do it eventually. A kick ends the period, and the next burial starts
  *   a new one.

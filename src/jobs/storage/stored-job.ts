@@ -57,6 +57,8 @@ export interface JobInfo extends StoredJob {
   readonly lastError?: string | undefined
   /** The stack trace of the last error. Lists of jobs may omit it. */
   readonly stack?: string | undefined
+  /** True for a buried job that was put with a `debounceId`. A kick runs it even after a newer job with that id. */
+  readonly wasDebounced?: boolean | undefined
   /** The id of the job's parent in a flow. */
   readonly parent?: number | undefined
 }

@@ -222,7 +222,9 @@ export const jobFind = defineApi({
       debounceId: string().tagged(15),
       keepFailedMs: int64().tagged(16),
       /** The idempotency key. It is sent only with the body. */
-      ownId: string().tagged(17)
+      ownId: string().tagged(17),
+      /** Whether the job is buried, and had a debounce id before. */
+      wasDebounced: bool().tagged(18)
     }).or([]),
     /** The cursor with which the next request continues the search, or empty if the search is complete. */
     cursor: string().tagged(0)
@@ -254,6 +256,8 @@ export const jobTubes = defineApi({
   response: {
     ...jobsError,
     kicked: int32().or(0),
+    /** How many of the kicked jobs had a debounce id, and may now run after a newer job with that id. */
+    debounced: int32().tagged(0),
     /** The tubes, which are listed only if the request neither kicks nor pauses. */
     tubes: array({
       name: string(),

@@ -63,6 +63,15 @@ const finishOf = ({ id, token }: { id: number, token: number }): object => ({
 const noLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
 const limitsOf = (limits: object): object => ({ kind: 'set-limits', tube: 'a', limits: { ...noLimits, ...limits } })
 const debounced = { debounceId: 'd', keepMs: hourMs }
+
+t.test('the kick of a buried job that was debounced is reported for the log', async t => {
+  const reports: unknown[] = []
+  const jobs = await open(t, {}, { onDebouncedKick: (...report) => reports.push(report) })
+  const id = await put(jobs, 'old', debounced)
+  for (const to of ['buried', 'ready', 'buried'] as const) await jobs.finish(id, 0, to)
+  t.has(await jobs.call({ kind: 'kick-jobs', tube: 'a', limit: 9 }), { count: 1, debounced: 1 })
+  t.same(reports, [['a', 1], ['a', 1]])
+})
 const tree = { name: 'root', keepMs: hourMs, children: [{ name: 'middle', children: leaves('a', 'b') }, { name: 'c' }] }
 
 t.test('a retried put gets its first response after its jobs have ended, also from other leaders', async t => {

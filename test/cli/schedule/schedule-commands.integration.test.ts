@@ -76,3 +76,19 @@ t.test('an operator sets, watches and deletes schedules', async t => {
   t.match(await run('delete', 'report', '--topic', 'reports'), { code: 0 })
   t.match(await run('list'), { code: 0, stdout: 'there are no schedules\n' })
 })
+
+t.test('without workers, the alert counts the runs that are dropped despite a window', async t => {
+  const broker = await openBroker(t, { clock: 'manual' })
+  const run = async (line: string): Promise<Output> =>
+    await runHere(t, ['schedule', ...line.split(' '), '--tube', 'reports', '--broker', broker.address])
+  const metrics = async (): Promise<string> => await (await fetch(`http://${broker.address}/metrics`)).text()
+  await broker.clock.advance(86_400_000 - broker.clock.now % 86_400_000)
+  await run('set plain --every 1h')
+  await run('set drops --every 1h --window 1d')
+  t.match(await run('set keeps --every 1h --window 1d --overlap wait'), { code: 0, stdout: /a tick waits until/ })
+  for (let hour = 0; hour < 4; hour++) await broker.clock.advance('1h')
+  t.match(JSON.parse((await run('list --json')).stdout), [3, 0, 3].map(droppedTicks => ({ droppedTicks })))
+  t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 3$/m)
+  await run('pause keeps')
+  t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 6$/m, 'a pause drops the waiting runs')
+})

@@ -66,7 +66,7 @@ t.test('jobs are put, seen, reserved and finished', async t => {
   )
   t.match(await jobs.finish([deleted(2, 7)]), [{ isDone: true, isRepeated: true }])
   t.match(await jobs.tubes('a'), [{ name: 'a', buried: 1, ready: 0 }])
-  t.equal(await jobs.kick('a', 10), 1)
+  t.equal((await jobs.kick('a', 10)).kicked, 1)
   t.match(await jobs.find(1), { state: 'ready', priority: 5 })
   t.equal(await jobs.pause('a', 60_000), true)
   t.same(await jobs.reserve(['a'], { token: 11 }), [])

@@ -514,13 +514,25 @@ t.test('a broker shows its threads, disk and settings', async t => {
   t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })
 })
 
+t.test('a buried job that was debounced says so, and so does its kick', async t => {
+  const { id } = await ok('POST /tubes/revisions/jobs?debounceId=document', '1')
+  await ok(`POST /jobs/${id}/bury`)
+  t.has(await ok(`GET /jobs/${id}`), { wasDebounced: true, findings: [{ code: 'buried' }, { code: 'was-debounced' }] })
+  t.match(await ok('POST /tubes/revisions/kick'), { count: 1, warning: /may run after a newer job/ })
+})
+
+t.test('a schedule can let its runs wait', async t => {
+  t.has(await ok('PUT /tubes/turns/schedules/report', { every: '3650d', overlap: 'wait' }), { overlap: 'wait' })
+  await ok('DELETE /tubes/turns/schedules/report')
+})
+
 t.test('simultaneous kicks leave delayed jobs alone', async t => {
   await ok('POST /tubes/twice/jobs?delay=1h', 'later')
   const { id } = await ok('POST /tubes/twice/jobs', 'now')
   const { items: [{ token }] } = await ok('POST /tubes/twice/reserve')
   await ok(`POST /jobs/${id}/bury?token=${token}`)
   await Promise.all(Array.from({ length: 8 }, async () => await ok('POST /tubes/twice/kick')))
-  t.equal(await new JobClient(cluster).kick('twice', 1), 0, 'the kick that loses the race')
+  t.equal((await new JobClient(cluster).kick('twice', 1)).kicked, 0, 'the kick that loses the race')
   t.has(await ok('GET /tubes/twice'), { ready: 1, delayed: 1, buried: 0 })
 })
 

@@ -1,10 +1,9 @@
 /** The conformance tests of the optional features. A storage passes those of its features, and rejects the others. */
 import type { Test } from 'tap'
 import { JobQueue } from '../../../src/jobs/job-queue.ts'
-import type { JobStorage } from '../../../src/jobs/storage/storage.ts'
 import { control } from './control.ts'
 import { flows } from './flows.ts'
-import type { Check, FeatureSubject, FullStorage } from './kit.ts'
+import { type Check, type FeatureSubject, type FullStorage, opened } from './kit.ts'
 import { limits } from './limits.ts'
 import { results } from './results.ts'
 import { schedules } from './schedules.ts'
@@ -73,12 +72,3 @@ export function featureConformance (
     if (features.includes('schedules')) t.strictSame(await storage.listSchedules(), [])
   })
 }
-
-/** Keeps a queue from opening a storage that is already open. */
-const opened = (storage: JobStorage): JobStorage =>
-  new Proxy(storage, {
-    get: (target, name) => {
-      const member: unknown = name === 'open' ? async () => {} : Reflect.get(target, name)
-      return typeof member === 'function' ? member.bind(target) : member
-    }
-  })

@@ -1,4 +1,5 @@
 /** Cancelling, debounce, pauses, searches, stack traces and trace context. */
+import { JobQueue } from '../../../src/jobs/job-queue.ts'
 import type { JobState, JobInfo } from '../../../src/jobs/storage/storage.ts'
 import { until } from '../../until.ts'
 import { newJob } from '../kit.ts'
@@ -11,6 +12,7 @@ import {
   type FullStorage,
   hourMs,
   kicked,
+  opened,
   reaches,
   resultOf,
   take,
@@ -132,6 +134,26 @@ export function control (check: Check): void {
       t.strictSame((await storage.counts()).get('a'), { delayed: 0, ready: 0, reserved: 1, buried })
     })
   }
+
+  check('each kick of a buried job that was debounced warns that it may be outdated', async (t, storage) => {
+    await using queue = await new JobQueue({ storage: opened(storage) }).start()
+    const warnings = t.capture(process, 'emitWarning')
+    const [old, plain] = [await debounced(storage, '1'), await queue.put('a', 'plain')]
+    const buryBoth = async (): Promise<void> => {
+      for (const job of await takeSoon(storage, 'a', 2)) await end(storage, job, { to: 'buried' })
+    }
+    await buryBoth()
+    await debounced(storage, '2')
+    await end(storage, (await takeSoon(storage, 'a'))[0], deleted)
+    const warning = { length: 1, 0: { args: [/^a debounced job of tube "a" was kicked/] } }
+    t.equal(await queue.kickBuried('a', 9), 2)
+    t.match(warnings(), warning)
+    await buryBoth()
+    await queue.kick(plain)
+    t.strictSame(warnings(), [])
+    await queue.kick(old)
+    t.match(warnings(), warning)
+  })
 
   check('a failed flow is listed, and is cancelled when it has been kept long enough', async (t, storage, subject) => {
     const root = await storage.putFlow(family.map(job => ({ ...job, keepFailedMs: 3 * hourMs })), 'fail')

@@ -48,3 +48,12 @@ export async function end (storage: JobStorage, job: Taken | undefined, outcome:
 export async function reaches (storage: FullStorage, id: number, state: string): Promise<void> {
   await until(async () => (await storage.status(id)).state === state, `job ${id} is ${state}`)
 }
+
+/** Keeps a queue from opening a storage that is already open. */
+export const opened = (storage: JobStorage): JobStorage =>
+  new Proxy(storage, {
+    get: (target, name) => {
+      const member: unknown = name === 'open' ? async () => {} : Reflect.get(target, name)
+      return typeof member === 'function' ? member.bind(target) : member
+    }
+  })

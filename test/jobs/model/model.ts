@@ -334,7 +334,14 @@ export class Model {
   #tick (schedule: Schedule): void {
     const last = this.jobs[schedule.lastRun]
     schedule.tick = 'over'
-    if (!schedule.skipsOverlap || this.status(last).state !== 'pending') this.run(schedule)
+    if (!schedule.skipsOverlap || last === undefined || !this.#canRun(last)) this.run(schedule)
+  }
+
+  /** Below a cancelled child, a storage may have lost sight of the jobs that still run. */
+  #canRun (job: Job): boolean {
+    if (this.status(job).state === 'pending') return true
+    if (job.state === 'buried') return this.#causes(job).length > 0 && this.choose([true, false])!
+    return this.#children(job).some(child => this.#canRun(child) && (isOpen(child) || this.choose([true, false])!))
   }
 
   #spread (): void {

@@ -13,7 +13,7 @@
  * Postponing jobs and counting crashes need the feature level {@link jobCrashesLevel}. A job's last error is kept only
  * in the leader's memory below {@link schedulesLevel}, or if the space for storing errors is used up.
  */
-import { jobControlLevel, jobCrashesLevel, schedulesLevel } from '../../../base/versions.ts'
+import { debouncedBurialsLevel, jobControlLevel, jobCrashesLevel, schedulesLevel } from '../../../base/versions.ts'
 import { crashesMax, type JobColumns } from '../../../pending/entries.ts'
 import type { TextColumn } from '../../../pending/optional-columns.ts'
 import { RowState } from '../../../pending/rows.ts'
@@ -168,6 +168,9 @@ export class JobChanges {
     setText('lastError', lastError)
     if (error !== undefined) setText('stack', isStored && this.#storesStacks ? stack : '')
     if (change.state === RowState.buried) setText('debounceId', '')
+    if (change.optional?.debounceId === '' && this.#options.featureLevel() >= debouncedBurialsLevel) {
+      change.optional.wasDebounced = 1
+    }
     tables.tubes.pick(row)
     entries.change(row, change, () => {
       if (error !== undefined && !isStored) histories.of(tables.rows.id(row)).lastError = error

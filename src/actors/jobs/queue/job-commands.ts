@@ -12,7 +12,7 @@ import { finishOperation } from '../job-access.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { InheritedReservations } from './inherited-reservations.ts'
 import type { JobParts } from '../job-parts.ts'
-import { findJob, outcomeOf } from '../job-rows.ts'
+import { findJob, outcomeOf, wasDebounced } from '../job-rows.ts'
 import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from '../messages.ts'
 import type { Receipts } from './receipts.ts'
 
@@ -25,6 +25,7 @@ type Parts = JobParts<
   'deadlineOf' |
   'responses' |
   'entries' |
+  'onDebouncedKick' |
   'reservations' |
   'progress'
 >
@@ -107,6 +108,7 @@ export class JobCommands {
       : to !== 'ready' || tables.tubes.isKickable(row)
     if (!isAllowed) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
+    if (to === 'ready' && wasDebounced(rows, row)) this.#options.onDebouncedKick(rows.jobs!.tube(row), 1)
     // A worker's completions and releases are its ordinary work, which the audit log leaves out.
     const auditedTube = token === 0 || to === 'buried' ? rows.jobs!.tube(row) : undefined
     const committed = (): void => {

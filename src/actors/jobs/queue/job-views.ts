@@ -10,7 +10,7 @@ import { jobBytes } from './job-bodies.ts'
 import { noHistory } from './job-histories.ts'
 import { allTubesMax } from '../job-limits.ts'
 import type { JobParts } from '../job-parts.ts'
-import { findJob, isResultDropped, outcomeOf, StoredPolicy } from '../job-rows.ts'
+import { findJob, isResultDropped, outcomeOf, StoredPolicy, wasDebounced } from '../job-rows.ts'
 import type { FindJob, JobState, ListTubes, SeenJob, TubeCounts, UseTubes } from '../messages.ts'
 import { earlierState, emptyReply } from '../messages.ts'
 import { limitsView } from '../limits/limits-view.ts'
@@ -252,6 +252,7 @@ export class JobViews {
       ...keepMs !== undefined && { keepMs },
       ...keepFailedMs !== undefined && { keepFailedMs },
       ...debounceId !== undefined && { debounceId },
+      ...wasDebounced(rows, row) && { wasDebounced: true },
       ...parent !== undefined && { parent },
       ...onChildFailure !== undefined && {
         onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : 'fail',

@@ -2,6 +2,7 @@
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { JobParts } from '../job-parts.ts'
+import { wasDebounced } from '../job-rows.ts'
 import type { KickJobs } from '../messages.ts'
 import type { Placement } from './placement.ts'
 
@@ -10,10 +11,12 @@ const kicksPerTurn = 8192
 interface Kick {
   readonly request: KickJobs
   count: number
+  /** How many of the kicked jobs had a debounce id. */
+  debounced: number
   readonly from: 'buried' | 'delayed'
 }
 
-export interface KicksOptions extends JobParts<'replica' | 'busy' | 'tables' | 'responses'> {
+export interface KicksOptions extends JobParts<'replica' | 'busy' | 'tables' | 'responses' | 'onDebouncedKick'> {
   readonly changes: JobChanges
   readonly placement: Placement
 }
@@ -34,7 +37,7 @@ export class Kicks {
     const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
     const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
     if (busy.has(row)) busy.wait(row, () => this.handle(request, out))
-    else this.#kick({ request, count: 0, from }, out)
+    else this.#kick({ request, count: 0, debounced: 0, from }, out)
   }
 
   #kick (kick: Kick, out: Outbox): void {
@@ -52,6 +55,7 @@ export class Kicks {
         continue
       }
       open++
+      if (wasDebounced(tables.rows, row)) kick.debounced++
       changes.kick(row, () => {
         kick.count++
         if (--open === 0) this.#kick(kick, out)
@@ -59,6 +63,8 @@ export class Kicks {
     }
     if (open > 0) return out.turnEnd()
     if (busyRow !== -1) return busy.wait(busyRow, () => this.#kick(kick, out))
-    responses.confirm(out, () => responses.succeed(request, { count: kick.count }, out))
+    const { count, debounced } = kick
+    if (debounced > 0) this.#options.onDebouncedKick(request.tube, debounced)
+    responses.confirm(out, () => responses.succeed(request, { count, ...debounced > 0 && { debounced } }, out))
   }
 }

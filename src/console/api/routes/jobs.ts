@@ -1,5 +1,6 @@
 /** The routes for tubes and jobs. */
 import { jobsTopic } from '../../../domain/internal-topics.ts'
+import { debouncedKickText } from '../../../domain/debounced-kicks.ts'
 import { endlessPauseMs, jobBounds } from '../../../domain/job-bounds.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
@@ -91,7 +92,9 @@ export const jobRoutes = [
     await explainDenial(context, 'Alter', 'tube', tube)
     // Send no kick if no job is buried. Like beanstalkd, an older broker would then make delayed jobs run early.
     const count = Math.min(limit, (await requireTube(context, tube)).buried)
-    return { executed: !dryRun, count: dryRun || count === 0 ? count : await context.jobs.kick(tube, count) }
+    if (dryRun || count === 0) return { executed: !dryRun, count }
+    const { kicked, debounced } = await context.jobs.kick(tube, count)
+    return { executed: true, count: kicked, ...debounced > 0 && { warning: debouncedKickText(tube, debounced) } }
   }),
 
   route(schemas.pauseTube, async ({ jobs }, { params: { tube }, body }) => {

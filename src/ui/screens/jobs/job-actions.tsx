@@ -76,6 +76,7 @@ export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): 
     call={() => api('POST /jobs/:id/:action', { id, action: 'kick' })}
     done={() => `Job ${id} is ready.`}>
     <p>The job becomes ready at once, and the next free worker gets it.</p>
+    {job.wasDebounced && <p>It was debounced, and runs even if a newer job with its debounce id has already run.</p>}
   </Action>
   // A table row shows either Cancel or Delete. They differ only if the job or another job of its flow is running, so
   // the row shows Cancel when that is possible.
@@ -151,7 +152,7 @@ export function KickAll ({ tube }: { tube: string }): VNode {
       <p>
         <strong>{plural(count, 'job')}</strong> will become ready. Fix the cause first, or they fail again.
       </p>}
-    done={({ count }) => `Kicked ${plural(count, 'job')}.`}>
+    done={({ count, warning }) => `Kicked ${plural(count, 'job')}.${warning ? ` Note that ${warning}.` : ''}`}>
     <Input name='limit' label='At most' type='number' min={1} placeholder='All' />
   </Action>
 }

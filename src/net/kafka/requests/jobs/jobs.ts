@@ -254,7 +254,7 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
       exchange,
       context,
       { kind: 'kick-jobs', tube, limit: kick, buriedOnly },
-      ({ errorCode, count }) => ({ errorCode, kicked: count })
+      ({ errorCode, count, debounced }) => ({ errorCode, kicked: count, debounced })
     )
   }
   if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
