@@ -160,8 +160,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A schedule has dropped runs in the last 15 minutes because they were too late
-          description: The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps late runs.
+          summary: A schedule has dropped runs in the last 15 minutes because they were too late, or despite its window
+          description: The log names the schedules. "ringmq schedule trigger" runs one now. A longer window keeps late runs, and
+            the overlap policy "wait" keeps those that fall due during an unfinished run.
       - alert: RingMQSchedulesSuspended
         expr: ringmq_schedules_suspended > 0
         labels:

@@ -27,8 +27,8 @@ export interface ScheduleTiming {
 export interface JobScheduleTiming extends ScheduleTiming {
   /**
    * With `'skip'`, the default, a run is dropped while a job of the last run is ready, delayed or reserved. With
-   * `'wait'`, it starts when that run has ended, unless it has left the `window` by then. With `'allow'`, every run puts
-   * its job at once.
+   * `'wait'`, it starts when that run has ended, unless it has left the `window` by then. With `'allow'`, every run
+   * puts its job at once.
    */
   readonly overlap?: 'allow' | 'skip' | 'wait' | undefined
 }

@@ -11,7 +11,7 @@
  *            `-- run in turn   `-- fell due during those runs, and are dropped with the last one
  * ```
  *
- * With `overlap: 'wait'`, every tick counts as the end of an outage. It thus joins the backlog instead of being dropped,
+ * With `overlap: 'wait'`, every tick counts as the end of an outage. It joins the backlog instead of being dropped,
  * and the ticks that have left the window by then are missed, even if the unfinished run never ends.
  */
 import { countedTicksMax, isAhead, isDue, type Position, skewMsMax, type Timetable } from './timetable.ts'

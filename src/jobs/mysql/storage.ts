@@ -373,7 +373,9 @@ export class MySQLStorage implements JobStorage {
     )
     const jobs = (await this.#views.withRunKeys(session, rows)).map(storedJob)
     // The jobs are sorted here rather than in SQL, because MySQL would need sort memory for their bodies.
-    return jobs.map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) => a.priority - b.priority || a.id - b.id)
+    return jobs.map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) =>
+      a.priority - b.priority || a.id - b.id
+    )
   }
 }
 recogniseCopies(MySQLStorage, 'MySQLStorage')

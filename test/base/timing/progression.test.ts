@@ -69,7 +69,7 @@ t.test('the ticks of an outage wait for a run that has outlasted it, and the lat
   }
 })
 
-t.test('while workers are down, runs wait within their window, and those that are dropped despite one count', async t => {
+t.test('without workers, runs can wait within a window, and those that are dropped despite it are reported', async t => {
   const cases: Array<[JobScheduleTiming, ran: number[], lostTicks: number]> = [
     [{}, [1], 0],
     [{ window: '1h' }, [1], 7],

@@ -69,8 +69,8 @@ export class JobRuns implements Runs {
   }
 
   /**
-   * Whether a job of the schedule's last run can still run. If the schedule has since moved to another tube, that run is
-   * ignored, because the old tube may have no workers left.
+   * Whether a job of the schedule's last run can still run. If the schedule has since moved to another tube, that run
+   * is ignored, because the old tube may have no workers left.
    */
   isRunning (row: number): boolean {
     const [rows, flows] = [this.#options.tables.rows, this.#options.tables.flows]

@@ -4,7 +4,14 @@
  */
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { PendingStatus } from '../../../domain/pending-status.ts'
-import { afterPause, afterRun, afterSet, dropUntil, lossOfChange, planTrigger } from '../../../base/timing/progression.ts'
+import {
+  afterPause,
+  afterRun,
+  afterSet,
+  dropUntil,
+  lossOfChange,
+  planTrigger
+} from '../../../base/timing/progression.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'
 import { hasSameTicks, ruleOf, schedulesMax } from '../../../base/timing/timing.ts'
 import type { JobColumns } from '../../../pending/entries.ts'
