@@ -85,7 +85,7 @@ function Details ({ job }: { job: Job }): VNode {
         State: <JobState job={job} />,
         Tube: <a href={link('jobs', job.tube)}>{job.tube}</a>,
         ...runFacts(job),
-        'Idempotency key': job.ownId,
+        'Idempotency key': job.ownId !== job.runKey && job.ownId,
         'Fairness key': job.key,
         'Debounce id': job.debounceId,
         Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,

@@ -80,7 +80,7 @@ export function Schedules ({ of }: { of?: Target }): VNode {
             { title: 'Timing', wraps: true, isMinor: true, cell: timingText },
             {
               title: 'Next run',
-              width: 132,
+              width: 148,
               wraps: true,
               value: row => row.nextRuns[0]?.atMs,
               cell: row =>
@@ -94,7 +94,7 @@ export function Schedules ({ of }: { of?: Target }): VNode {
             },
             {
               title: 'Last run',
-              width: 140,
+              width: 190,
               wraps: true,
               value: row => row.lastRun?.atMs,
               cell: ({ lastRun }) =>
