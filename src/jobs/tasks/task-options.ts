@@ -63,7 +63,10 @@ export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
    * those of that task's children, with their type and through its `resultSerializer`. If a child has failed, was
    * cancelled or has lost its result, it throws a {@link PermanentError} with the code `RESULT_MISSING`.
    */
-  readonly results: <Result = unknown, Read = Json<Result>>(task?: ResultSource<Result, Read>) => Promise<Read[]>
+  readonly results: {
+    <Result, Read>(task: ResultSource<Result, Read>): Promise<Read[]>
+    <Result = unknown>(task?: ResultSource<Result>): Promise<Array<Json<Result>>>
+  }
   /**
    * Returns the statuses of the job's children, for a handler that can do without some results. Results are parsed as
    * JSON. One that is not JSON comes as a string, or as a Buffer if it is not UTF-8. A result that could not be stored

@@ -199,7 +199,7 @@ export class TaskWorkers {
         warnIfJsonChanges(job.topic, 'progress', progress)
         reservation.report(progress, error => this.#report(error, job))
       },
-      results: task => children.results(task) as Promise<never>,
+      results: (task?: object) => children.results(task) as Promise<never>,
       children: () => children.statuses() as Promise<never>
     }
     const awaits = (id?: number): void => {

@@ -144,6 +144,6 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
         isMinor: true,
         cell: job => <Time ms={job.createdMs} />
       }),
-      !isDone && { ...actionsColumn<Job>(146, job => <JobActions job={job} isShort />), isMinor: true }
+      !isDone && { ...actionsColumn<Job>(154, job => <JobActions job={job} isShort />), isMinor: true }
     ]} />
 }
