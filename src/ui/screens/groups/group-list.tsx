@@ -45,7 +45,7 @@ export function GroupList (): VNode {
                 value: group => group.state,
                 cell: group => <GroupState group={group} />
               },
-              { title: 'Topics', isMinor: true, value: topicsOf },
+              { title: 'Topics', wraps: true, isMinor: true, value: topicsOf },
               numberColumn('Members', group => group.members, { width: 92, isMinor: true }),
               numberColumn('Arriving', group => group.inRate, { width: 92, format: rate, isMinor: true }),
               numberColumn('Reading', group => group.outRate, { width: 92, format: rate, isMinor: true }),

@@ -110,6 +110,7 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
         { title: 'Partition', width: 84, value: row => row.partition },
         {
           title: 'Read by',
+          wraps: true,
           isMinor: true,
           value: readerOf,
           cell: row => readerOf(row) ?? <span class='muted'>No member</span>
