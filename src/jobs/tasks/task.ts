@@ -69,7 +69,7 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    *
    * @returns their ids, in the same order
    *
-   * @example await emails.putBatch([{ value: { to: 'anna@example.com' }, priority: 1 }])
+   * @example await resize.putBatch([{ value: 'cat.png' }, { value: 'dog.png', priority: 1 }])
    */
   async putBatch (jobs: ReadonlyArray<ValueToPut<T>>): Promise<number[]> {
     checkBatch(jobs)
@@ -161,7 +161,7 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    * other processes run cause no event here. The task does not wait for a listener. If one throws or rejects,
    * `onError` gets the error `LISTENER_FAILED`, and the job's outcome stands.
    *
-   * @example emails.on('failed', ({ job, error, willRetry }) => console.log(job.id, error, willRetry))
+   * @example resize.on('failed', ({ job, error, willRetry }) => console.log(job.id, error, willRetry))
    */
   on<Name extends keyof TaskEvents> (event: Name, listener: (event: TaskEvents<T, Result>[Name]) => unknown): this {
     this.#workers.listeners.add(event, listener)
