@@ -12,10 +12,12 @@ import {
   checkedDelay,
   checkedDuration,
   checkedId,
+  checkedJob,
   checkedPriority,
   checkedText,
   checkedTopic,
   checkedTopics,
+  checkJob,
   checkOptions,
   idempotencyKeyOf,
   type JobToPut,
@@ -328,10 +330,10 @@ export class JobQueue {
   async deleteBatch (jobs: readonly Job[]): Promise<Job[]> {
     checkBatch(jobs)
     jobs = [...jobs]
-    for (const job of jobs) checkJob(job)
+    const copies = jobs.map(checkedJob)
     const areDone = await this.#core.call(
-      () => Promise.all(jobs.map(job => this.#core.store(job, deleted))),
-      changes.jobs(jobs)
+      () => Promise.all(copies.map(job => this.#core.store(job, deleted))),
+      changes.jobs(copies)
     )
     return jobs.filter((_, index) => areDone[index] === false)
   }
@@ -363,7 +365,7 @@ export class JobQueue {
   /** Restarts the TTR of a reserved job, and may report its progress. @throws RingMQError  NOT_RESERVED */
   async touch (job: Job, options: TouchOptions = {}): Promise<void> {
     checkOptions(options, ['progress'])
-    checkJob(job)
+    job = checkedJob(job)
     const { progress } = options
     await this.#core.touch(
       job,
@@ -669,7 +671,7 @@ export class JobQueue {
   }
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {
-    checkJob(job)
+    job = checkedJob(job)
     await this.#core.finish(job, outcome, changes.jobs([job]))
   }
 }
@@ -677,9 +679,3 @@ recogniseCopies(JobQueue, 'JobQueue')
 
 const noSchedule = (name: string, topic: string | undefined): RingMQError =>
   new RingMQError('NOT_FOUND', `no schedule ${topic === undefined ? '' : `of ${shown(topic)} `}is named ${shown(name)}`)
-
-function checkJob (job: Job): void {
-  if (typeof job !== 'object' || job === null || typeof job.token !== 'string') {
-    throw invalidArgument('job', job, 'a job that reserve returned')
-  }
-}

@@ -2,14 +2,7 @@
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import type { Test } from 'tap'
-import {
-  BrokerStorage,
-  type JobStorage,
-  MemoryStorage,
-  MySQLStorage,
-  RedisStorage,
-  SQLiteStorage
-} from '../../src/jobs/index.ts'
+import * as jobs from '../../src/jobs/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { openProxiedBroker, OutageProxy } from '../client/outage-kit.ts'
 import { Detour, MySQLServer, withoutMySQL } from './mysql-server.ts'
@@ -17,7 +10,7 @@ import { RedisServer, withoutRedis } from './redis-server.ts'
 
 export interface Place {
   /** Returns a storage that is not open yet. @param timeoutMs  of its calls */
-  readonly storage: (timeoutMs: number) => JobStorage
+  readonly storage: (timeoutMs: number) => jobs.JobStorage
   /** Undefined in memory, which has no outages. */
   readonly link?: Pick<OutageProxy, 'goAway' | 'goSilent' | 'recover'>
 }
@@ -29,7 +22,8 @@ export interface StorageKind {
 }
 
 /** Starts the servers, which end with this test. */
-export async function storageKinds (t: Test): Promise<StorageKind[]> {
+export async function storageKinds (t: Test, library = jobs): Promise<StorageKind[]> {
+  const { BrokerStorage, MemoryStorage, MySQLStorage, RedisStorage, SQLiteStorage } = library
   const [redis, mysql] = await Promise.all([
     withoutRedis === undefined ? RedisServer.start(t) : undefined,
     withoutMySQL === undefined ? MySQLServer.start(t).then(async server => await Detour.open(t, server)) : undefined

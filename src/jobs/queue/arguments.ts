@@ -15,6 +15,7 @@ import {
 } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
+import type { Job } from '../job.ts'
 import type { NewJob } from '../storage/storage.ts'
 
 /** Options for putting a job. */
@@ -245,4 +246,16 @@ export function checkOptions (options: object | undefined, names: readonly strin
   }
   const problem = optionsProblem(options, names, advice)
   if (problem !== undefined) throw problem
+}
+
+/** Returns a copy, because the call uses the job's id and token after an `await`. */
+export function checkedJob (job: Job): Job {
+  checkJob(job)
+  return { ...job }
+}
+
+export function checkJob (job: Job): void {
+  if (typeof job !== 'object' || job === null || typeof job.token !== 'string') {
+    throw invalidArgument('job', job, 'a job that reserve returned')
+  }
 }

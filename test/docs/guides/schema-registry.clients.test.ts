@@ -26,10 +26,17 @@ const outageMs = 1000 * Number(process.argv[2] ?? 3)
 t.setTimeout(1_200_000)
 
 function start (t: Test, cwd: string, command: string, ...args: string[]) {
-  const child = adopt(spawn(command, args, { cwd }))
+  // The environment of a test silences warnings, which these programs must print.
+  const child = adopt(spawn(command, args, { cwd, env: { PATH: process.env.PATH } }))
   const program = { child, stdout: '', stderr: '', ended: once(child, 'close') }
   for (const name of ['stdout', 'stderr'] as const) child[name]!.on('data', text => (program[name] += text))
-  t.teardown(() => child.kill('SIGKILL') && program.ended)
+  t.teardown(async () => {
+    child.kill('SIGKILL')
+    await program.ended
+    if (!t.passing()) {
+      console.error(`${args[0]} has printed: ${program.stdout.slice(-2000)}${program.stderr.slice(-2000)}`)
+    }
+  })
   return program
 }
 
