@@ -16,7 +16,7 @@ export function pinnedPartitions ({ config, partitions }: Topic): number {
   return count < partitions.length ? count : 0
 }
 
-/** Whether a producer has hashed keys over another number of partitions than the topic's. 0 means that it did not say. */
+/** Whether a producer has hashed keys over another number of partitions than the topic's. It sends 0 for none. */
 export const isHashedOtherwise = (topic: Topic, keyPartitions = 0): boolean =>
   keyPartitions !== 0 && keyPartitions !== (pinnedPartitions(topic) || topic.partitions.length)
 

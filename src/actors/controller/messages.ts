@@ -138,14 +138,13 @@ export interface SlotsReleased extends Reply, Outcome {
   readonly slots: number
 }
 
-/** One topic that gets more partitions. */
+/** One topic that gets more partitions. With `pinsKeys`, the keys of its delayed messages keep the old ones. */
 export interface PartitionsRequest {
   readonly name: string
   /** The total number of partitions after the change. */
   readonly count: number
   /** The replicas of each new partition, preferred leader first. If null, the controller chooses. */
   readonly assignments: ReadonlyArray<readonly NodeId[]> | null
-  /** Whether delayed messages with idempotency keys may be waiting, so that such keys must keep their partitions. */
   readonly pinsKeys?: boolean
 }
 

@@ -26,7 +26,7 @@ const outageMs = 1000 * Number(process.argv[2] ?? 3)
 t.setTimeout(1_200_000)
 
 function start (t: Test, cwd: string, command: string, ...args: string[]) {
-  // The environment of a test silences warnings, which these programs must print.
+  // The environment that tap passes on silences warnings, which these programs must print.
   const child = adopt(spawn(command, args, { cwd, env: { PATH: process.env.PATH } }))
   const program = { child, stdout: '', stderr: '', ended: once(child, 'close') }
   for (const name of ['stdout', 'stderr'] as const) child[name]!.on('data', text => (program[name] += text))

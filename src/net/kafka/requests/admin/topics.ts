@@ -182,7 +182,7 @@ export function handleCreatePartitions (
     results: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
   })
   if (rejectOverQuota(exchange, failed)) return true
-  const create = (topics: readonly PartitionsRequest[]): void =>
+  const create = (topics: readonly PartitionsRequest[], timeoutMs: number): void =>
     askController(
       exchange,
       context,
@@ -194,8 +194,11 @@ export function handleCreatePartitions (
         return { results: [...rejected, ...results] }
       }
     )
-  if (request.validateOnly) create(topics)
-  else continueLater(exchange, withPins(context.gateway, topics).then(create))
+  const { gateway } = context
+  const deadline = gateway.now + timeoutMs
+  const leftMs = (): number => clientTimeoutMs(Math.floor(deadline - gateway.now))
+  if (request.validateOnly) create(topics, timeoutMs)
+  else continueLater(exchange, withPins(gateway, topics, timeoutMs).then(pinned => create(pinned, leftMs())))
   return true
 }
 

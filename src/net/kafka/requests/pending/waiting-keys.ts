@@ -8,15 +8,19 @@ import { pinnedPartitions } from '../../../../domain/key-partitions.ts'
 import type { Gateway } from '../../../gateway/gateway.ts'
 import { addressTo, leaderOf } from '../../../gateway/partition-leaders.ts'
 
-/** The longest wait for all leaders. It outlasts an ordinary election. */
-const waitMsMax = 3000
+/** The leaders get half of the client's timeout, within these bounds. The upper one outlasts an election. */
+const [waitMsMin, waitMsMax] = [500, 3000]
 const retryMs = 100
 /** The most partitions that are asked at once. */
 const inFlightMax = 250
 
 /** Sets `pinsKeys` for each topic, unless all its leaders say in time that no such message waits. */
-export async function withPins (gateway: Gateway, topics: readonly PartitionsRequest[]): Promise<PartitionsRequest[]> {
-  const deadline = gateway.now + waitMsMax
+export async function withPins (
+  gateway: Gateway,
+  topics: readonly PartitionsRequest[],
+  timeoutMs: number
+): Promise<PartitionsRequest[]> {
+  const deadline = gateway.now + Math.min(Math.max(timeoutMs / 2, waitMsMin), waitMsMax)
   const checked: PartitionsRequest[] = []
   for (const topic of topics) {
     checked.push(await needsPin(gateway, topic, deadline) ? { ...topic, pinsKeys: true } : topic)
