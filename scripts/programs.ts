@@ -38,6 +38,10 @@ const trial: Choices = {
     about: "redeploys four clients' consumers with the protocol of KIP-848 while brokers are killed",
     command: 'test/clients/groups/run.ts'
   },
+  rebalances: {
+    about: "redeploys the SDK's consumers beside a slow handler, and measures how long partitions pause",
+    command: 'test/clients/rebalances/run.ts'
+  },
   share: {
     about: "tests share consumers and Kafka's share tools, and order by key through kills",
     command: 'test/clients/share/run.ts'

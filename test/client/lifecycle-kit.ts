@@ -79,7 +79,7 @@ export const ways = {
   share (client, { group, topics, retries, onError, sessionTimeout }, handle, signal) {
     const consumer = client.shareConsumer({
       group,
-      topics,
+      topics: topics.map(String),
       orderBy: 'key',
       maxRetries: retries,
       retryDelay: 10,
@@ -95,7 +95,7 @@ export const ways = {
     return consuming(consumer, run())
   },
   reader (client, { topics, onError }, handle) {
-    const reader = client.reader({ topic: topics[0]!, onError })
+    const reader = client.reader({ topic: String(topics[0]), onError })
     return consuming(
       reader,
       (async () => {

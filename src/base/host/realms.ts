@@ -4,7 +4,7 @@
  */
 import { types } from 'node:util'
 
-export const { isArrayBuffer, isDate, isMap, isPromise, isUint8Array } = types
+export const { isArrayBuffer, isDate, isMap, isPromise, isRegExp, isUint8Array } = types
 
 const errorTags = ['[object Error]', '[object DOMException]']
 

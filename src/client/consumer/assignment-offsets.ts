@@ -1,6 +1,8 @@
-/** Tracks a consumer's progress in its partitions between two rebalances, and commits it to the group. */
+/** Tracks a consumer's progress in the partitions of one generation, and commits it to the group. */
+import type { AssignedPartition } from './assignment.ts'
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
-import type { Generation, GroupMember } from './group-member.ts'
+import type { GroupMember } from './group-member.ts'
+import type { Generation } from './membership/generation.ts'
 import { outlastOutage } from './failure-policy.ts'
 import type { NextOffset } from './consumed-message.ts'
 
@@ -13,6 +15,7 @@ export interface AssignmentOffsetsOptions {
 export class AssignmentOffsets {
   /** Until this signal is aborted, commits are retried through an outage, so that finished work is not repeated. */
   readonly giveUp: AbortSignal
+  readonly finished = new FinishedOffsets()
   /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
   /**
@@ -23,7 +26,7 @@ export class AssignmentOffsets {
   readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
   readonly #generation: Generation
   readonly #options: AssignmentOffsetsOptions
-  #finished = new FinishedOffsets()
+  readonly #starts = new Map<string, NextOffset | undefined>()
 
   constructor (
     member: Pick<GroupMember, 'commit' | 'offsets'>,
@@ -37,10 +40,6 @@ export class AssignmentOffsets {
     this.giveUp = giveUp
   }
 
-  get finished (): FinishedOffsets {
-    return this.#finished
-  }
-
   /** With manual commits, how far the consumer has got in each partition, whether or not that was committed. */
   get uncommitted (): NextOffset[] {
     return [...this.#positions.values()]
@@ -50,16 +49,33 @@ export class AssignmentOffsets {
    * Returns the offset at which each partition resumes, keyed by `TOPIC/PARTITION`. Partitions that the group has never
    * read are left out.
    */
-  async load (): Promise<Map<string, NextOffset>> {
-    const committed = await this.#member.offsets(this.#generation)
-    const starts = new Map([...committed, ...this.uncommitted].map(next => [partitionName(next), next]))
-    this.#finished = new FinishedOffsets(starts.values())
-    return starts
+  async load (partitions: readonly AssignedPartition[]): Promise<Map<string, NextOffset>> {
+    const committed = await this.#member.offsets(this.#generation, partitions)
+    return new Map([...committed, ...this.uncommitted].map(next => [partitionName(next), next]))
+  }
+
+  /** Notes that a partition is read from a result of {@link load}. */
+  start (partition: AssignedPartition, next: NextOffset | undefined): void {
+    this.#starts.set(partitionName(partition), next)
+    this.finished.forget(partition)
+    if (next !== undefined) this.finished.restore(next)
+  }
+
+  startOf (partition: AssignedPartition): NextOffset | undefined {
+    return this.#starts.get(partitionName(partition))
+  }
+
+  /** Forgets partitions that are given up. If they return, another member may have advanced them. */
+  forget (partitions: readonly AssignedPartition[]): void {
+    for (const partition of partitions) {
+      this.finished.forget(partition)
+      for (const map of [this.#starts, this.#positions, this.#seeks]) map.delete(partitionName(partition))
+    }
   }
 
   /** Records that all messages before these offsets are done. */
   async advance (offsets: readonly NextOffset[]): Promise<void> {
-    await this.#moveTo(offsets.map(next => this.#finished.listedIn(next)))
+    await this.#moveTo(offsets.map(next => this.finished.listedIn(next)))
   }
 
   /** Moves partitions to these offsets. Every message from there on is delivered, even if it was finished before. */

@@ -26,6 +26,14 @@ export function partitionsOf (topics: readonly AssignedTopic[]): AssignedPartiti
   return topics.flatMap(({ topic, partitions }) => partitions.map(partition => ({ topic, partition })))
 }
 
+/** The inverse of {@link partitionsOf}, sorted by name and number. */
+export function topicsWith (partitions: readonly AssignedPartition[]): AssignedTopic[] {
+  return Array.from(Map.groupBy(partitions, ({ topic }) => topic), ([topic, same]) => ({
+    topic,
+    partitions: same.map(({ partition }) => partition).sort((a, b) => a - b)
+  })).sort((a, b) => a.topic < b.topic ? -1 : 1)
+}
+
 /**
  * Decodes an assignment into topics sorted by name. It returns an empty list for an empty assignment, and undefined if
  * the bytes are malformed.

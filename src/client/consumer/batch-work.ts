@@ -5,7 +5,7 @@
 import { unlessAborted } from '../arguments.ts'
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
 import { partitionName } from './finished-offsets.ts'
-import { isGenerationError } from './group-member.ts'
+import { isGenerationError } from './membership/generation.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage, NextOffset } from './consumed-message.ts'
 import type { BatchSize } from './batch-size.ts'
@@ -15,7 +15,8 @@ import { notDone } from './pull.ts'
 export interface BatchContext extends WorkContext {
   /**
    * Commits the offsets of all messages that the consumer has delivered so far. If you pass a message, only its
-   * partition is committed, up to and including that message.
+   * partition is committed, up to and including that message. Without one, partitions that were revoked one by one
+   * are left out.
    * @throws RingMQError  if the partitions now belong to other consumers, which start at the last commit
    */
   readonly commit: (last?: ConsumedMessage<unknown, unknown>) => Promise<void>
@@ -37,13 +38,13 @@ export class BatchWork implements ReadingWork {
   readonly #size: BatchSize
   readonly #work: BatchHandler
   /** The offset to commit for each partition that has delivered messages which the program has not committed. */
-  readonly #delivered: Map<string, NextOffset>
+  readonly #delivered = new Map<string, NextOffset>()
+  #isFirstBatch = true
 
   constructor (reading: Reading, size: BatchSize, work: BatchHandler) {
     this.#reading = reading
     this.#size = size
     this.#work = work
-    this.#delivered = new Map(reading.offsets.uncommitted.map(next => [partitionName(next), next]))
   }
 
   get messagesMax (): number {
@@ -51,12 +52,16 @@ export class BatchWork implements ReadingWork {
   }
 
   async process ({ messages, next }: MessageBatch): Promise<void> {
-    const { context, expired, offsets } = this.#reading
-    for (const offset of next) this.#delivered.set(partitionName(offset), offset)
+    const { context, expired, offsets, generation, generation: { version } } = this.#reading
+    const earlier = this.#isFirstBatch ? offsets.uncommitted.filter(one => generation.keeps(one)) : []
+    this.#isFirstBatch = false
+    for (const offset of [...earlier, ...next]) this.#delivered.set(partitionName(offset), offset)
     const given = [...this.#delivered.values()]
     const commit = async (last?: ConsumedMessage<unknown, unknown>): Promise<void> => {
       await this.#commit(
-        last === undefined ? given : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }]
+        last === undefined
+          ? given.filter(one => generation.owns(one, version))
+          : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }]
       )
     }
     this.#size.begin()

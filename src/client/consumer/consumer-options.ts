@@ -1,12 +1,12 @@
 /** The options of group consumers, and their validation. */
+import { isRegExp } from '../../base/host/realms.ts'
 import {
   allowedDuration,
   type CallOptions,
   type Duration,
   durationMs,
   optionsProblem,
-  requireObject,
-  requireTopics
+  requireObject
 } from '../arguments.ts'
 import type { AssignedTopic } from './assignment.ts'
 import { guarded } from '../callbacks.ts'
@@ -28,8 +28,16 @@ export type AssignmentListener = (topics: readonly AssignedTopic[]) => any
 export interface GroupOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
   /** The name of the consumer group. Consumers in the same group divide the partitions among themselves. */
   readonly group: string
-  /** The topics to read. */
-  readonly topics: readonly string[]
+  /**
+   * The topics to read, as names or as patterns such as `/^orders-/`. A pattern also finds topics that are created
+   * later. It never matches internal, retry or dead-letter topics.
+   */
+  readonly topics: ReadonlyArray<string | RegExp>
+  /**
+   * How the group rebalances. With `consumer` (KIP-848), only the partitions that move are paused. With `classic`, the
+   * default, the whole group waits for its slowest handler. A group uses one protocol at a time.
+   */
+  readonly groupProtocol?: 'classic' | 'consumer' | undefined
   /**
    * Where to start in a partition for which the group has no committed offset: at the first message (`earliest`, the
    * default), or with new messages (`latest`).
@@ -42,7 +50,11 @@ export interface GroupOptions<Key = Buffer, Value = Buffer> extends Deserializer
    * rejects with the handler's error.
    */
   readonly retries?: number | undefined
-  /** How long the group waits for a heartbeat before it reassigns this consumer's partitions; 30 s by default. */
+  /**
+   * How long the group waits for a heartbeat before it reassigns this consumer's partitions; 30 s by default. With
+   * `groupProtocol: 'consumer'`, the group's setting `consumer.session.timeout.ms` decides that, and this option only
+   * limits how long the consumer keeps reading without a heartbeat.
+   */
   readonly sessionTimeout?: Duration | undefined
   /**
    * How long the group waits for this consumer's running handlers during a rebalance; 60 s by default. Set it above the
@@ -53,12 +65,12 @@ export interface GroupOptions<Key = Buffer, Value = Buffer> extends Deserializer
   readonly onError?: ((error: unknown) => void) | undefined
   /**
    * Called with the partitions that are assigned to this consumer, and awaited before their first message. An error
-   * that it throws counts as a handler failure.
+   * that it throws counts as a handler failure. With `groupProtocol: 'consumer'`, it gets only the added partitions.
    */
   readonly onAssigned?: AssignmentListener | undefined
   /**
-   * Called with the partitions that this consumer gives up, once its running handlers have finished. It is awaited
-   * before other consumers get the partitions.
+   * Called with the partitions that this consumer gives up, once their running handlers have finished. It is awaited
+   * before other consumers get the partitions. With `groupProtocol: 'consumer'`, other partitions continue meanwhile.
    */
   readonly onRevoked?: AssignmentListener | undefined
 }
@@ -91,6 +103,7 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
 const groupOptionNames = [
   'group',
   'topics',
+  'groupProtocol',
   'start',
   'maxMessages',
   'retries',
@@ -104,7 +117,7 @@ const groupOptionNames = [
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
 const defaultMessagesMax = 1000
 export const defaultRetries = 5
-const defaultSessionMs = 30_000
+export const defaultSessionMs = 30_000
 export const defaultRebalanceMs = 60_000
 /** The longest session or rebalance timeout. The protocol encodes both as 32-bit integers. */
 const timeoutMsMax = 2 ** 31 - 1
@@ -123,6 +136,7 @@ export function loopOptions (
   const {
     group,
     topics,
+    groupProtocol = 'classic',
     start = 'earliest',
     maxMessages = defaultMessagesMax,
     retries = defaultRetries,
@@ -138,7 +152,12 @@ export function loopOptions (
   }
   const { onError = warn, rebalanceTimeout = rebalanceMs } = options
   if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
-  requireTopics(topics)
+  if (!Array.isArray(topics) || topics.length === 0 || ![...topics].every(topic => isName(topic) || isRegExp(topic))) {
+    throw invalidArgument('topics', topics, "a list of names, such as ['orders'], or of patterns, such as [/^orders-/]")
+  }
+  if (groupProtocol !== 'classic' && groupProtocol !== 'consumer') {
+    throw invalidArgument('groupProtocol', groupProtocol, 'classic or consumer')
+  }
   if (start !== 'earliest' && start !== 'latest') throw invalidArgument('start', start, 'earliest or latest')
   requireWhole('maxMessages', maxMessages, 1)
   requireWhole('retries', retries, 0)
@@ -148,7 +167,9 @@ export function loopOptions (
   }
   return {
     group,
-    topics: [...new Set(topics)],
+    topics: [...new Set(topics.filter(isName))],
+    patterns: topics.filter(isRegExp).map(pattern => new RegExp(pattern)),
+    protocol: groupProtocol,
     instanceId: null,
     isolation,
     start,
@@ -159,10 +180,16 @@ export function loopOptions (
     sessionMs: timeoutMsOf('sessionTimeout', sessionTimeout),
     rebalanceMs: timeoutMsOf('rebalanceTimeout', rebalanceTimeout),
     onError: guarded(onError),
-    onAssigned: async ({ generation }) => await onAssigned?.(generation.topics),
-    onRevoked: async ({ generation }) => await onRevoked?.(generation.topics)
+    onAssigned: async assigned => await onAssigned?.(assigned),
+    onRevoked: async assigned => await onRevoked?.(assigned)
   }
 }
+
+const isName = (topic: unknown): topic is string => typeof topic === 'string' && topic !== ''
+
+/** Uses `search`, because with the flags `g` and `y`, `test` would continue where its last match ended. */
+export const matchesAny = (patterns: readonly RegExp[], topic: string): boolean =>
+  patterns.some(pattern => topic.search(pattern) >= 0)
 
 function timeoutMsOf (name: string, timeout: Duration): number {
   const ms = durationMs(timeout)

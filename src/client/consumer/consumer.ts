@@ -1,7 +1,7 @@
 /** Reads topics as a member of a group, and processes each message at least once. */
 import { allowedDuration, type CallOptions, type Duration, durationMs } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { BeginWork, Reading, WorkContext } from './consumer-loop.ts'
+import type { BeginWork, Reading } from './consumer-loop.ts'
 import { checkCall, type ConsumerOptions, loopOptions, requireWhole } from './consumer-options.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from './deserializers.ts'
@@ -11,6 +11,7 @@ import { iterate, type Steps } from '../reader/iterate.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { type LoopBatch, LoopWork, MessageLoop } from './message-loop.ts'
 import type { MessageWorker } from './ordered-work.ts'
+import { overOf } from './partition-handlers.ts'
 import type { OpenClient } from '../open-client.ts'
 import { BatchSize } from './batch-size.ts'
 import type { BatchHandler } from './batch-work.ts'
@@ -91,9 +92,12 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     if (orderBy !== 'partition' && orderBy !== 'key') throw invalidArgument('orderBy', orderBy, 'partition or key')
     const order = { ...this.options, concurrency, orderBy }
     await this.consume(options, async ({ consume, works, router }, signals) => {
-      const handlerOf = ({ over }: Reading): MessageWorker =>
-        traced(this.options.group, this.#deserializer.before<ConsumedMessage, WorkContext>(work, over), router.cluster)
-      await consume(this.options, reading => new works.OrderedWork(reading, order, handlerOf(reading)), signals)
+      const tracedWork = traced<MessageWorker>(
+        this.options.group,
+        this.#deserializer.before(work, overOf),
+        router.cluster
+      )
+      await consume(this.options, reading => new works.OrderedWork(reading, order, tracedWork), signals)
     })
   }
 

@@ -139,14 +139,14 @@ export class Deserializer<Key, Value> {
 
   /**
    * Returns a handler of raw messages that passes them to `work` converted.
-   * @param until  ends a wait, so that the handler throws {@link WaitEnded}; the context's signal by default
+   * @param untilOf  returns the signal that ends a wait, so that the handler throws {@link WaitEnded}
    */
   before<M extends ConsumedMessage, Context extends { readonly signal: AbortSignal }> (
     work: (message: Typed<M, Key, Value>, context: Context) => unknown,
-    until?: AbortSignal
+    untilOf = (context: Context): AbortSignal => context.signal
   ): (message: M, context: Context) => unknown {
     const later = async (deferred: Deferred<Typed<M, Key, Value>>, context: Context): Promise<unknown> => {
-      const typed = await deferred(until ?? context.signal)
+      const typed = await deferred(untilOf(context))
       if (typed === undefined) throw new WaitEnded('the consumer no longer waits for the deserializer')
       return await work(typed, context)
     }

@@ -33,12 +33,19 @@ export class FinishedOffsets {
   readonly #ranges = new Map<string, Range[]>()
 
   constructor (committed: Iterable<NextOffset> = []) {
-    for (const next of committed) {
-      const [, base, lengths] = listPattern.exec(next.metadata ?? '') ?? []
-      // The metadata lists the finished messages after offset `base`. If a tool has since moved the committed offset,
-      // ignore the list, so that those messages are read again.
-      if (Number(base) === next.offset) this.#ranges.set(partitionName(next), rangesOf(next.offset, lengths!))
-    }
+    for (const next of committed) this.restore(next)
+  }
+
+  /** Adopts the list in a committed offset's metadata. */
+  restore (next: NextOffset): void {
+    const [, base, lengths] = listPattern.exec(next.metadata ?? '') ?? []
+    // The metadata lists the finished messages after offset `base`. If a tool has since moved the committed offset,
+    // ignore the list, so that those messages are read again.
+    if (Number(base) === next.offset) this.#ranges.set(partitionName(next), rangesOf(next.offset, lengths!))
+  }
+
+  forget (partition: AssignedPartition): void {
+    this.#ranges.delete(partitionName(partition))
   }
 
   get isEmpty (): boolean {

@@ -1,11 +1,12 @@
 /** The base class of all group consumers: lifecycle, assignment, and pausing and seeking. */
 import { ErrorCode } from '../../domain/error-code.ts'
-import type { AssignedTopic } from './assignment.ts'
+import { type AssignedTopic, topicsWith } from './assignment.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Assignment, ConsumerLoopOptions } from './consumer-loop.ts'
-import { requireWhole } from './consumer-options.ts'
+import { matchesAny, requireWhole } from './consumer-options.ts'
 import { type CloseOptions, Runs, type RunOptions, type RunSignals } from '../runs.ts'
-import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { invalidArgument } from '../errors/error.ts'
+import { notAssigned } from './membership/generation.ts'
 import type { Place } from '../reader/find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -17,35 +18,19 @@ export abstract class GroupConsumer {
   protected readonly options: ConsumerLoopOptions
   readonly #runs: Runs
   readonly #load: () => Promise<OpenClient>
-  /** The partition assignment of each consuming call, such as `run` or `forEach`, that has joined the group. */
-  readonly #assignments = new Set<Assignment>()
 
   /** @internal */
   constructor (options: ConsumerLoopOptions, clientRuns: Runs, load: () => Promise<OpenClient>) {
     this.#runs = new Runs('consumer', clientRuns)
     this.#load = load
-    this.options = {
-      ...options,
-      onAssigned: async assignment => {
-        this.#assignments.add(assignment)
-        try {
-          await options.onAssigned?.(assignment)
-        } catch (error) {
-          this.#assignments.delete(assignment)
-          throw error
-        }
-      },
-      onRevoked: async assignment => {
-        await Promise.resolve(options.onRevoked?.(assignment)).finally(() => this.#assignments.delete(assignment))
-      }
-    }
+    this.options = options
   }
 
   /**
    * Returns the partitions that are currently assigned to this consumer. The list is empty until it joins the group.
    */
   getAssignment (): AssignedTopic[] {
-    return Array.from(this.#assignments, ({ generation }) => generation.topics).flat()
+    return Array.from(this.options.control.assignments, ({ generation }) => topicsWith(generation.owned)).flat()
   }
 
   /**
@@ -116,19 +101,18 @@ export abstract class GroupConsumer {
 
   /** @internal */
   protected assignmentOf (topic: string, partition: number): Assignment {
-    for (const assignment of this.#assignments) {
-      if (assignment.generation.topics.some(one => one.topic === topic && one.partitions.includes(partition))) {
-        return assignment
-      }
+    for (const assignment of this.options.control.assignments) {
+      if (typeof partition === 'number' && assignment.generation.owns({ topic, partition })) return assignment
     }
-    throw new RingMQError('NOT_ASSIGNED', `partition ${partition} of ${topic} is not assigned to this consumer`)
+    throw notAssigned({ topic, partition })
   }
 
   #setPaused (isPaused: boolean, topic: string | undefined, partition: number | undefined): void {
-    const { topics, control } = this.options
+    const { topics, patterns, control } = this.options
     if (partition !== undefined) requireWhole('partition', partition, 0)
-    if ((topic !== undefined || partition !== undefined) && !topics.includes(topic!)) {
-      throw invalidArgument('topic', topic, `one that this consumer reads: ${topics.join(', ')}`)
+    const isRead = typeof topic === 'string' && (topics.includes(topic) || matchesAny(patterns, topic))
+    if ((topic !== undefined || partition !== undefined) && !isRead) {
+      throw invalidArgument('topic', topic, `one that this consumer reads: ${[...topics, ...patterns].join(', ')}`)
     }
     control.setPaused(isPaused, topic, partition)
   }

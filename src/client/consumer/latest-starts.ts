@@ -10,6 +10,7 @@ import type { AssignedPartition } from './assignment.ts'
 import type { NextOffset } from './consumed-message.ts'
 import { isOutage, outlastOutage } from './failure-policy.ts'
 import { partitionName } from './finished-offsets.ts'
+import { Changes } from './membership/changes.ts'
 
 interface Options {
   readonly isolation: Isolation
@@ -22,13 +23,15 @@ const waitMsMax = 1000
 const endOffset = -1
 
 export class LatestStarts {
+  /** Announces that {@link find} has more to report. */
+  readonly changes = new Changes()
   readonly #cluster: Cluster
   readonly #options: Options
   readonly #until: AbortSignal
   readonly #found = new Map<string, NextOffset>()
   #isSearching = false
   #failure: { readonly error: unknown } | undefined
-  #changed = new AbortController()
+  #wanted: readonly AssignedPartition[] = []
 
   constructor (cluster: Cluster, options: Options, until: AbortSignal) {
     this.#cluster = cluster
@@ -36,37 +39,32 @@ export class LatestStarts {
     this.#until = until
   }
 
-  /** Aborted when {@link find} has more to report than at its last call. */
-  get changed (): AbortSignal {
-    return this.#changed.signal
-  }
-
   /** Returns the ends that are known soon. @throws the error that ended the search; the next call starts another */
   async find (partitions: readonly AssignedPartition[]): Promise<NextOffset[]> {
-    if (!this.#isSearching && this.#failure === undefined && this.#missing(partitions).length > 0) {
-      await endsWithin(this.#search(partitions), waitMsMax)
+    this.#wanted = partitions
+    if (!this.#isSearching && this.#failure === undefined && this.#missing().length > 0) {
+      await endsWithin(this.#search(), waitMsMax)
     }
     const failure = this.#failure
     this.#failure = undefined
     if (failure !== undefined) throw failure.error
-    this.#changed = new AbortController()
     return partitions.flatMap(partition => this.#found.get(partitionName(partition)) ?? [])
   }
 
-  #missing (partitions: readonly AssignedPartition[]): AssignedPartition[] {
-    return partitions.filter(partition => !this.#found.has(partitionName(partition)))
+  #missing (): AssignedPartition[] {
+    return this.#wanted.filter(partition => !this.#found.has(partitionName(partition)))
   }
 
-  async #search (partitions: readonly AssignedPartition[]): Promise<void> {
+  async #search (): Promise<void> {
     const canRetry = (error: unknown): boolean => isOutage(error) && !this.#until.aborted
     const attempt = async (): Promise<void> =>
-      await retrying(this.#cluster.timeoutMs, async () => await this.#askLeaders(this.#missing(partitions)), canRetry)
+      await retrying(this.#cluster.timeoutMs, async () => await this.#askLeaders(this.#missing()), canRetry)
     this.#isSearching = true
     await outlastOutage(attempt, this.#options.onError, this.#until).catch(error => {
       this.#failure = { error }
-      this.#changed.abort()
     })
     this.#isSearching = false
+    this.changes.announce()
   }
 
   async #askLeaders (partitions: readonly AssignedPartition[]): Promise<void> {
@@ -82,6 +80,6 @@ export class LatestStarts {
     const ends = await this.#cluster.offsetsAt(topic, [partition], endOffset, this.#options.isolation)
     const next = { topic: topic.name, partition, offset: ends.get(partition)! }
     this.#found.set(partitionName(next), next)
-    if (!this.changed.aborted) this.#changed.abort()
+    this.changes.announce()
   }
 }

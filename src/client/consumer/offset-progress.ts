@@ -8,7 +8,10 @@
  */
 import type { Reading } from './consumer-loop.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
-import type { ConsumedMessage } from './consumed-message.ts'
+import type { ConsumedMessage, NextOffset } from './consumed-message.ts'
+import type { AssignedPartition } from './assignment.ts'
+import { partitionName } from './finished-offsets.ts'
+import { PartitionHandlers } from './partition-handlers.ts'
 import { sleep } from '../timers.ts'
 
 export interface TrackedMessage {
@@ -26,6 +29,7 @@ interface PartitionProgress {
   readonly name: string
   readonly topic: string
   readonly partition: number
+  readonly handlers: PartitionHandlers
   /** The ends of a linked list from the first unfinished message to the newest, or undefined if all are done. */
   first: TrackedMessage | undefined
   last: TrackedMessage | undefined
@@ -46,6 +50,8 @@ export class OffsetProgress {
   /** The partitions that have advanced since the last commit. */
   readonly #moved = new Set<PartitionProgress>()
   #committing: Promise<void> | undefined
+  /** The latest of the commits that `#committing` makes one after another. */
+  #lastCommit: Promise<void> | undefined
   #isFinished = false
 
   /** @param aheadMax  how many messages a partition may read past its first unfinished one before it is paused */
@@ -90,10 +96,19 @@ export class OffsetProgress {
     const name = `${topic}/${partition}`
     let progress = this.#partitions.get(name)
     if (progress === undefined) {
-      this.#partitions.set(
+      const handlers = new PartitionHandlers(this.#reading)
+      progress = {
         name,
-        progress = { name, topic, partition, first: undefined, last: undefined, count: 0, end: 0, isPaused: false }
-      )
+        topic,
+        partition,
+        handlers,
+        first: undefined,
+        last: undefined,
+        count: 0,
+        end: 0,
+        isPaused: false
+      }
+      this.#partitions.set(name, progress)
     }
     return progress
   }
@@ -137,13 +152,9 @@ export class OffsetProgress {
     const { offsets, over } = this.#reading
     while (this.#moved.size > 0) {
       await sleep(gatherMs, over)
-      const next = Array.from(this.#moved, ({ topic, partition, first, end }) => ({
-        topic,
-        partition,
-        offset: first?.message.offset ?? end
-      }))
+      const next = Array.from(this.#moved, nextOffsetOf)
       this.#moved.clear()
-      await offsets.advance(next)
+      await (this.#lastCommit = offsets.advance(next))
     }
     this.#committing = undefined
   }
@@ -151,13 +162,35 @@ export class OffsetProgress {
   /** Resolves when all progress is committed, including finished messages that follow an unfinished one. */
   async finish (): Promise<void> {
     this.#isFinished = true
-    for (const partition of this.#partitions.values()) {
-      for (let tracked = partition.first; tracked !== undefined; tracked = tracked.next) {
-        if (!tracked.isDone) continue
-        this.#reading.offsets.finished.add(tracked.message)
-        this.#commitSoon(partition)
-      }
-    }
+    for (const partition of this.#partitions.values()) if (this.#listFinished(partition)) this.#commitSoon(partition)
     await this.#committing
   }
+
+  /** Waits for the handlers of these partitions, commits their progress as {@link finish} does, and forgets them. */
+  async release (partitions: readonly AssignedPartition[]): Promise<void> {
+    const released = partitions.flatMap(one => this.#partitions.get(partitionName(one)) ?? [])
+    await Promise.all(released.map(async ({ handlers }) => await handlers.release()))
+    if (this.#reading.over.aborted) return
+    const moved = released.filter(partition => this.#listFinished(partition) || this.#moved.has(partition))
+    for (const partition of released) {
+      this.#partitions.delete(partition.name)
+      this.#moved.delete(partition)
+    }
+    await this.#lastCommit
+    await this.#reading.offsets.advance(moved.map(nextOffsetOf))
+  }
+
+  /** Lists the finished messages behind an unfinished one for the next commit, and returns whether there are any. */
+  #listFinished ({ first }: PartitionProgress): boolean {
+    let hasAny = false
+    for (let tracked = first; tracked !== undefined; tracked = tracked.next) {
+      if (tracked.isDone) this.#reading.offsets.finished.add(tracked.message)
+      hasAny ||= tracked.isDone
+    }
+    return hasAny
+  }
+}
+
+function nextOffsetOf ({ topic, partition, first, end }: PartitionProgress): NextOffset {
+  return { topic, partition, offset: first?.message.offset ?? end }
 }

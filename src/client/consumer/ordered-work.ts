@@ -6,6 +6,7 @@
  * ```
  */
 import { realTimers } from '../../base/host/real-timers.ts'
+import type { AssignedPartition } from './assignment.ts'
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
@@ -49,7 +50,7 @@ export class OrderedWork implements ReadingWork {
   /** One queue for each partition or key that has messages waiting or being processed. */
   readonly #sequences = new Map<string, Sequence>()
   /** The message queues, one per partition or key, whose next message can be handled now. */
-  readonly #ready: Sequence[] = []
+  #ready: Sequence[] = []
   readonly #stalls = new StalledKeys()
   readonly #stallChecks: NodeJS.Timeout | undefined
   #workers = 0
@@ -96,17 +97,28 @@ export class OrderedWork implements ReadingWork {
 
   /** Runs one worker, which processes messages for as long as a sequence is ready. */
   async #workOn (): Promise<void> {
-    const { context, turns } = this.#reading
+    const { turns } = this.#reading
     this.#workers++
     for (let sequence = this.#ready.shift(); sequence !== undefined;) {
       while (turns.isDue()) await turns.next()
       if (this.#isOver) break
       const tracked = sequence.first
+      const { handlers } = tracked.partition
+      if (handlers.isReleased) {
+        sequence = this.#ready.shift()
+        continue
+      }
+      handlers.enter()
       try {
-        await this.#work(tracked.message, context)
+        await this.#work(tracked.message, handlers.context)
       } catch (error) {
         this.#stalls.failed(tracked)
-        if (!await this.#retry(tracked.message, error)) break // the reading is ending
+        if (!await this.#retry(tracked, error)) {
+          if (handlers.isReleased) continue
+          break // the reading is ending
+        }
+      } finally {
+        handlers.leave()
       }
       this.#progress.done(tracked)
       sequence = this.#nextAfter(sequence)
@@ -128,14 +140,14 @@ export class OrderedWork implements ReadingWork {
   }
 
   /** Retries a failed message, and returns true if the handler eventually succeeds. */
-  async #retry (message: ConsumedMessage, error: unknown): Promise<boolean> {
-    const { over, feed, context } = this.#reading
+  async #retry ({ message, partition }: TrackedMessage, error: unknown): Promise<boolean> {
+    const { over, context } = partition.handlers
     const failurePolicy = new FailurePolicy(this.#options)
     while (!over.aborted) {
       try {
         await failurePolicy.after(error, over)
       } catch (final) {
-        feed.fail(new FinalFailure(final))
+        this.#reading.feed.fail(new FinalFailure(final))
         return false
       }
       if (over.aborted) return false
@@ -148,6 +160,13 @@ export class OrderedWork implements ReadingWork {
     }
     if (error !== context.signal.reason) failurePolicy.reportOnly(error)
     return false
+  }
+
+  async release (partitions: readonly AssignedPartition[]): Promise<void> {
+    await this.#progress.release(partitions)
+    const isKept = ({ first }: Sequence): boolean => !first.partition.handlers.isReleased
+    this.#ready = this.#ready.filter(isKept)
+    for (const sequence of this.#sequences.values()) if (!isKept(sequence)) this.#sequences.delete(sequence.name)
   }
 
   async finish (): Promise<void> {

@@ -2,6 +2,8 @@
 import type { AssignedPartition } from './assignment.ts'
 import { partitionName } from './finished-offsets.ts'
 import type { NextOffset } from './consumed-message.ts'
+import type { Assignment } from './consumer-loop.ts'
+import { keepRecent } from './membership/recent-topics.ts'
 import { RecreatedTopics } from './recreated-topics.ts'
 
 export class PartitionControl {
@@ -13,6 +15,8 @@ export class PartitionControl {
   readonly #followed = new Map<string, string>()
   readonly #seeks = new Map<string, NextOffset>()
   readonly recreated = new RecreatedTopics()
+  /** The assignment of each consuming call, such as `run` or `forEach`, that has joined the group. */
+  readonly assignments = new Set<Assignment>()
   /** The functions to call after each pause, resume or seek request. */
   readonly listeners = new Set<() => void>()
 
@@ -31,9 +35,9 @@ export class PartitionControl {
     for (const listener of this.listeners) listener()
   }
 
-  /** Pauses and resumes the partitions of `topic` together with those of `origin`. */
-  follow (topic: string, origin: string): void {
-    this.#followed.set(topic, origin)
+  /** Pauses and resumes the partitions of each topic together with those of its origin. */
+  follow (origins: ReadonlyArray<readonly [topic: string, origin: string]>): void {
+    keepRecent(this.#followed, origins)
   }
 
   seek (next: NextOffset): void {

@@ -4,6 +4,7 @@
  */
 import type { TopicIds } from '../cluster/topic-ids.ts'
 import type { NextOffset } from './consumed-message.ts'
+import { keepRecent } from './membership/recent-topics.ts'
 
 interface Reached {
   readonly id: string
@@ -17,10 +18,11 @@ export class RecreatedTopics {
   readonly #topics = new Map<string, Reached>()
 
   learn (topicIds: TopicIds): void {
-    for (const [topic, id] of topicIds) {
+    const current = Array.from(topicIds, ([topic, id]): [string, Reached] => {
       const known = this.#topics.get(topic)
-      if (known?.id !== id) this.#topics.set(topic, { id, present: [], ever: known?.ever ?? [] })
-    }
+      return [topic, known?.id === id ? known : { id, present: [], ever: known?.ever ?? [] }]
+    })
+    keepRecent(this.#topics, current)
   }
 
   reach (offsets: Iterable<NextOffset>): void {

@@ -84,6 +84,10 @@ export class FollowerReads {
     this.#checkAtMs = systemClock.monotonicMs() + checkMs
   }
 
+  forget (partition: AssignedPartition): void {
+    this.#routes.delete(partition)
+  }
+
   async #checkTopic (topic: TopicInfo, routes: ReadonlyArray<[AssignedPartition, Route]>): Promise<void> {
     const redirected = new Map<number, Route>()
     for (const [{ partition }, route] of routes) {

@@ -37,6 +37,12 @@ export class MessageFeed extends PartitionFetcher {
     this.#finished = finished
   }
 
+  override remove (partitions: readonly AssignedPartition[]): Source[] {
+    const removed = super.remove(partitions)
+    for (const source of removed) this.#touched.delete(source)
+    return removed
+  }
+
   /** Returns the next buffered message, if any. @throws the error that ended fetching */
   next (): ConsumedMessage | undefined {
     for (let chunk = this.first(); chunk !== undefined; chunk = this.first()) {

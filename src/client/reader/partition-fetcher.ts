@@ -24,7 +24,7 @@ import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fe
 import { FetchSession } from './fetch-session.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
-import { idOf, type TopicIds } from '../cluster/topic-ids.ts'
+import { idOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
 import type { FetchedPartition } from '../cluster/wire.ts'
 
 export interface PartitionStart extends AssignedPartition {
@@ -65,7 +65,7 @@ interface Broker {
    * the broker does the same.
    */
   readonly sources: Set<Source>
-  readonly session: FetchSession<Source>
+  session: FetchSession<Source>
   isRequested: boolean
 }
 
@@ -151,8 +151,7 @@ export class PartitionFetcher {
     this.#cluster = cluster
     this.#options = options
     if (options.rack !== undefined) this.#followers = new FollowerReads(cluster, options.rack, options.isolation)
-    for (const start of starts) this.#add(start)
-    this.#findLeaders()
+    this.addAll(starts)
   }
 
   get sources (): Source[] {
@@ -161,11 +160,39 @@ export class PartitionFetcher {
 
   /** Starts fetching another partition. */
   add (start: PartitionStart): void {
-    this.#add(start)
-    this.#findLeaders()
+    this.addAll([start])
   }
 
-  #add (start: PartitionStart): void {
+  addAll (starts: readonly PartitionStart[]): Source[] {
+    const sources = starts.map(start => this.#add(start))
+    this.#findLeaders()
+    return sources
+  }
+
+  /** Stops fetching these partitions, and discards their buffered chunks and those in flight. */
+  remove (partitions: readonly AssignedPartition[]): Source[] {
+    const removed = partitions.flatMap(partition => this.#sources.get(nameOf(partition)) ?? [])
+    for (const source of removed) {
+      this.#release(source)
+      this.#leaderless.delete(source)
+      this.#followers?.forget(source)
+      this.#sources.delete(nameOf(source))
+    }
+    this.#chunks = this.#chunks.filter(({ source }) => this.#sources.has(nameOf(source)))
+    const read = new Set(topicsOf(this.sources))
+    for (const topic of topicsOf(removed).filter(topic => !read.has(topic))) {
+      for (const known of [this.#topics, this.#topicIds, this.#absent]) known.delete(topic)
+    }
+    for (const broker of this.#brokers.values()) {
+      // A partition may return before the next fetch, even with another topic id, which a session cannot express.
+      broker.session.close()
+      broker.session = new FetchSession(this.#topicIds)
+      this.#readFrom(broker)
+    }
+    return removed
+  }
+
+  #add (start: PartitionStart): Source {
     const { topic, partition, from, end = Infinity } = start
     const source = {
       topic,
@@ -182,17 +209,20 @@ export class PartitionFetcher {
     }
     this.#sources.set(nameOf(start), source)
     this.#leaderless.add(source)
+    return source
   }
 
   pause (partition: AssignedPartition): void {
-    const source = this.#sources.get(nameOf(partition))!
+    const source = this.#sources.get(nameOf(partition))
+    if (source === undefined) return
     source.isPaused = true
     // A paused partition's chunks no longer count against the read-ahead limit, so others may now be fetched.
     if (source.broker !== undefined) this.#readFrom(source.broker)
   }
 
   resume (partition: AssignedPartition): void {
-    const source = this.#sources.get(nameOf(partition))!
+    const source = this.#sources.get(nameOf(partition))
+    if (source === undefined) return
     source.isPaused = false
     this.#wake()
     if (source.broker !== undefined) this.#readFrom(source.broker)
@@ -249,7 +279,7 @@ export class PartitionFetcher {
     this.#isFinding = true
     try {
       while (this.#leaderless.size > 0 && !this.#isClosed) {
-        const names = [...new Set(Array.from(this.#leaderless, ({ topic }) => topic))]
+        const names = topicsOf([...this.#leaderless])
         const topics = await retrying(
           this.#cluster.timeoutMs,
           async () => await this.#topicsOf(names),
@@ -260,11 +290,12 @@ export class PartitionFetcher {
           await realDelay(absencePauseMs)
           continue
         }
-        for (const topic of topics) this.#learn(topic)
+        const stillRead = new Set(topicsOf([...this.#leaderless]))
+        for (const topic of topics) if (stillRead.has(topic.name)) this.#learn(topic)
         const found = new Set(topics.map(({ name }) => name))
         for (const source of this.#leaderless) if (found.has(source.topic)) this.#attach(source)
         for (const broker of this.#brokers.values()) this.#readFrom(broker)
-        for (const name of names) this.#noteAbsence(name, !found.has(name))
+        for (const name of names) if (stillRead.has(name)) this.#noteAbsence(name, !found.has(name))
         if (this.#leaderless.size > 0) await realDelay(found.size > 0 ? this.#backOffMs() : absencePauseMs)
       }
     } catch (error) {
@@ -415,8 +446,9 @@ export class PartitionFetcher {
       }
       const sentAtMs = systemClock.wallMs()
       const connection = await this.#cluster.to(broker.node)
+      if (wanted.some(source => source.broker !== broker)) return // one was removed meanwhile
       for (const { source, fetched } of await broker.session.fetch(connection, wanted, limits)) {
-        if (this.#reroutes(source, broker, fetched)) continue
+        if (source.broker !== broker || this.#reroutes(source, broker, fetched)) continue
         const hasEnded = source.end !== Infinity && await this.#endsEarly(source, fetched)
         this.#take(source, fetched, sentAtMs, hasEnded)
       }

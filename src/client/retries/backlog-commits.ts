@@ -5,7 +5,7 @@ import { InputDeletedError } from '../cluster/topic-ids.ts'
 import type { Reading } from '../consumer/consumer-loop.ts'
 import { isFinal, isOutage, pauseAfter } from '../consumer/failure-policy.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
-import { isGenerationError } from '../consumer/group-member.ts'
+import { isGenerationError } from '../consumer/membership/generation.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { FailureStore, Progress } from './failure-store.ts'
 import type { PartitionBacklog } from './partition-backlog.ts'
@@ -26,8 +26,10 @@ export class BacklogCommits {
   readonly #onChange: (backlogs: readonly PartitionBacklog[]) => void
   /** The partitions that have progress to commit. */
   readonly #moved = new Set<PartitionBacklog>()
-  readonly #retries = new Set<Promise<void>>()
+  readonly #retries = new Map<PartitionBacklog, Promise<void>>()
   #running: Promise<void> | undefined
+  /** The partitions of the running commit. */
+  #inFlight = new Set<PartitionBacklog>()
   #timer: NodeJS.Timeout | undefined
   #dueAtMs = Infinity
   #failure: { readonly error: unknown } | undefined
@@ -83,9 +85,22 @@ export class BacklogCommits {
   /** Commits the remaining progress, after the consumer has stopped reading the partitions. */
   async finish (): Promise<void> {
     await this.flush()
-    await Promise.all(this.#retries)
+    await Promise.all(this.#retries.values())
     await this.flush()
     if (this.#failure !== undefined) throw this.#failure.error
+  }
+
+  /** Commits the remaining progress of partitions whose handlers have ended, unless {@link finish} takes over. */
+  async release (backlogs: readonly PartitionBacklog[]): Promise<void> {
+    const isPending = (backlog: PartitionBacklog): boolean =>
+      this.#inFlight.has(backlog) || this.#retries.has(backlog) || (this.#moved.has(backlog) && !backlog.isHeld)
+    while (this.#failure === undefined && backlogs.some(isPending)) {
+      if (this.#reading.over.aborted) return
+      this.startWithin(0)
+      await Promise.all([this.#running, ...backlogs.map(backlog => this.#retries.get(backlog))])
+    }
+    if (this.#failure !== undefined) throw this.#failure.error
+    for (const backlog of backlogs) this.#moved.delete(backlog)
   }
 
   #start (): void {
@@ -94,8 +109,10 @@ export class BacklogCommits {
     const backlogs = [...this.#moved].filter(({ isHeld }) => !isHeld)
     if (backlogs.length === 0 || this.#failure !== undefined) return
     for (const backlog of backlogs) this.#moved.delete(backlog)
+    this.#inFlight = new Set(backlogs)
     this.#running = this.#commit(backlogs).catch(error => this.fail(error)).then(() => {
       this.#running = undefined
+      this.#inFlight.clear()
       this.#changed(backlogs)
     })
   }
@@ -109,8 +126,8 @@ export class BacklogCommits {
   async #commit (backlogs: readonly PartitionBacklog[]): Promise<void> {
     const { over, generation, member, offsets } = this.#reading
     const { store, marks } = this.#options
-    const isEnding = over.aborted
-    const progress = backlogs.map(backlog => backlog.settle(isEnding))
+    const isEnding = backlogs.map(({ handlers }) => handlers.over.aborted)
+    const progress = backlogs.map((backlog, i) => backlog.settle(isEnding[i]!))
     for (const each of progress) each.next = offsets.finished.listedIn(marks.keptIn(each.next))
     try {
       await store.store(progress, generation, member)
@@ -118,39 +135,45 @@ export class BacklogCommits {
       // The commit may have succeeded despite the error. A retry detects that from the list of finished messages stored
       // with the offset, but a final commit may cut that list short. So a final commit is not retried if it includes
       // failed messages beyond its offset.
-      if (!this.#mayStoreLater(error) || (isEnding && progress.some(each => each.hasLaterFailures))) throw error
+      if (!this.#mayStoreLater(error, over) || progress.some((each, i) => isEnding[i] && each.hasLaterFailures)) {
+        throw error
+      }
       // Retry each partition separately, so that one whose messages cannot be stored does not hold up the others.
-      if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
+      if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each, over)))
       else for (const [i, backlog] of backlogs.entries()) this.#hold(backlog, progress[i]!)
     }
   }
 
   #hold (backlog: PartitionBacklog, progress: Progress): void {
     backlog.isHeld = true
-    const retry = this.#storeLater(progress).then(() => {
+    const retry = this.#storeLater(progress, backlog.handlers.over).then(() => {
       backlog.isHeld = false
-      this.#retries.delete(retry)
+      this.#retries.delete(backlog)
       this.#changed([backlog])
-    }, error => this.#reading.feed.fail(error))
-    this.#retries.add(retry)
+    }, error => {
+      // The partition stays held, so nothing is committed past the failures, and its next reader gets them again.
+      this.#retries.delete(backlog)
+      if (!backlog.handlers.isReleased || endsReading(error)) this.#reading.feed.fail(error)
+    })
+    this.#retries.set(backlog, retry)
   }
 
   /**
    * Whether to retry after an error in storing offsets and failed messages. A consumer that is about to stop, rejoin,
    * pause or seek retries only during an outage, because other members may be waiting for its partitions.
    */
-  #mayStoreLater (error: unknown): boolean {
-    const { over, offsets } = this.#reading
+  #mayStoreLater (error: unknown, over: AbortSignal): boolean {
+    const { offsets } = this.#reading
     return !endsReading(error) && (!over.aborted || (isOutage(error) && !offsets.giveUp.aborted))
   }
 
-  async #storeLater (progress: Progress): Promise<void> {
-    const { over, offsets, generation, member } = this.#reading
+  async #storeLater (progress: Progress, over: AbortSignal): Promise<void> {
+    const { offsets, generation, member } = this.#reading
     for (let failures = 1;; failures++) {
       try {
         return await this.#options.store.store([progress], generation, member, true)
       } catch (error) {
-        if (!this.#mayStoreLater(error)) throw error
+        if (!this.#mayStoreLater(error, over)) throw error
         this.#options.onError(heldUp(error, progress))
       }
       await pauseAfter(failures, over.aborted ? offsets.giveUp : over)

@@ -1,5 +1,7 @@
 /** Wires up the components of a retrying consumer. */
 import type { ConsumerLoopOptions } from '../consumer/consumer-loop.ts'
+import { partitionsOf } from '../consumer/assignment.ts'
+import { keepRecent } from '../consumer/membership/recent-topics.ts'
 import type { RunSignals } from '../runs.ts'
 import { withRole } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
@@ -10,7 +12,7 @@ import { untilAborted } from '../timers.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { TransactionSessionOptions } from '../transactions/transaction-session.ts'
 import { FailureStore } from './failure-store.ts'
-import { retryNames } from './retry-names.ts'
+import { type RetryNames, retryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 import { failureSettings, openRetryTopics } from './retry-topics.ts'
 import { type RetriedWork, RetryingWork } from './retrying-work.ts'
@@ -21,23 +23,22 @@ export interface RetryingOptions {
   readonly loop: ConsumerLoopOptions
   readonly transactions: TransactionSessionOptions
   readonly policy: CheckedPolicy
-  /** Returns the handler for a reading that ends with this signal. */
-  readonly workUntil: (over: AbortSignal) => RetriedWork
+  readonly work: RetriedWork
   readonly concurrency: number
 }
 
 /** Resolves after the stop signal, when the member has left its group. */
 export async function consumeRetrying (
   client: OpenClient,
-  { loop, policy, workUntil, concurrency, ...options }: RetryingOptions,
+  { loop, policy, work, concurrency, ...options }: RetryingOptions,
   signals: RunSignals
 ): Promise<void> {
   const { router, consume } = client
-  const names = loop.topics.map(topic => retryNames(topic, loop.group, policy.topicSuffix))
+  const namesOf = (topic: string): RetryNames => retryNames(topic, loop.group, policy.topicSuffix)
   const writer = await untilAborted(
     outlastOutage(
       async () => {
-        await openRetryTopics(router, names)
+        await openRetryTopics(router, loop.topics.map(namesOf))
         return await writerOf(client, options.transactions, loop.onError)
       },
       loop.onError,
@@ -48,20 +49,34 @@ export async function consumeRetrying (
     signals.stop
   )
   if (writer === undefined) return
-  for (const { retries, topic } of names) loop.control.follow(retries, topic)
   const shared = {
     policy,
+    work,
     concurrency,
     messagesMax: loop.messagesMax,
     onError: loop.onError,
-    names: new Map(names.flatMap(each => [[each.topic, each], [each.retries, each]])),
+    names: new Map<string, RetryNames>(),
     marks: new StartMarks(loop.messagesMax),
     store: new FailureStore(router, writer, policy)
   }
-  const retryTopics = names.map(({ retries }) => retries)
+  let opened = new Set<string>()
+  const companions = async (matched: readonly string[]): Promise<string[]> => {
+    const added = matched.filter(topic => !opened.has(topic))
+    if (added.length > 0) await openRetryTopics(router, added.map(namesOf), false)
+    opened = new Set(matched)
+    const names = [...loop.topics, ...matched].map(namesOf)
+    keepRecent(shared.names, names.flatMap(each => [[each.topic, each], [each.retries, each]] as const))
+    loop.control.follow(names.map(({ retries, topic }) => [retries, topic]))
+    return names.map(({ retries }) => retries)
+  }
+  const onRevoked: typeof loop.onRevoked = async topics => {
+    for (const partition of partitionsOf(topics)) shared.marks.revoked(partition)
+    await loop.onRevoked(topics)
+  }
   await consume(
-    { ...loop, topics: [...loop.topics, ...retryTopics], wholeTopics: retryTopics },
-    reading => new RetryingWork(reading, { ...shared, work: workUntil(reading.over) }),
+    // The default assignor evens out only the totals, so it could give one member nothing but idle retry partitions.
+    { ...loop, companions, onRevoked, assignor: 'range' },
+    reading => new RetryingWork(reading, shared),
     signals
   )
 }

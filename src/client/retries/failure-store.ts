@@ -4,7 +4,8 @@
  */
 import { finishedListOf, partitionName } from '../consumer/finished-offsets.ts'
 import type { RawSend } from '../producer/message-to-send.ts'
-import type { Generation, GroupMember } from '../consumer/group-member.ts'
+import type { GroupMember } from '../consumer/group-member.ts'
+import type { Generation } from '../consumer/membership/generation.ts'
 import { ProducerWriter } from '../producer/producer-writer.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
@@ -109,7 +110,9 @@ async function isCommitted (
   generation: Generation,
   member: GroupMember
 ): Promise<boolean> {
-  const committed = new Map((await member.offsets(generation)).map(position => [partitionName(position), position]))
+  const committed = new Map(
+    (await member.offsets(generation, next)).map(position => [partitionName(position), position])
+  )
   return next.every(position => {
     const found = committed.get(partitionName(position))
     if (found?.offset === position.offset) return finishedListOf(found) === finishedListOf(position)

@@ -2,6 +2,7 @@
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { FinishedOffsets } from '../consumer/finished-offsets.ts'
+import type { PartitionHandlers } from '../consumer/partition-handlers.ts'
 import type { Failure, RetriedMessage } from './failed-message.ts'
 import type { Progress } from './failure-store.ts'
 
@@ -27,6 +28,7 @@ const sizeOf = ({ key, value }: ConsumedMessage): number => (key?.length ?? 0) +
 export class PartitionBacklog implements AssignedPartition {
   readonly topic: string
   readonly partition: number
+  readonly handlers: PartitionHandlers
   messages: TakenMessage[] = []
   /** The total size of the keys and values in `messages`. */
   bytes = 0
@@ -39,7 +41,8 @@ export class PartitionBacklog implements AssignedPartition {
   /** Whether offsets went backwards because the log lost its tail, so that two messages may share an offset. */
   #isRewound = false
 
-  constructor ({ topic, partition }: AssignedPartition, finished: FinishedOffsets) {
+  constructor ({ topic, partition }: AssignedPartition, finished: FinishedOffsets, handlers: PartitionHandlers) {
+    this.handlers = handlers
     this.topic = topic
     this.partition = partition
     this.#finished = finished

@@ -44,10 +44,17 @@ interface WantedTopic {
   readonly wanted: Settings
 }
 
-/** Creates or checks the retry and dead-letter topics. It throws INVALID_CONFIG if one serves another purpose. */
-export async function openRetryTopics (router: TopicRouter, all: readonly RetryNames[]): Promise<void> {
+/**
+ * Creates or checks the retry and dead-letter topics. It throws INVALID_CONFIG if one serves another purpose.
+ * @param createsOrigins  whether the brokers may create an original topic that is missing
+ */
+export async function openRetryTopics (
+  router: TopicRouter,
+  all: readonly RetryNames[],
+  createsOrigins = true
+): Promise<void> {
   const { cluster } = router
-  const origins = await Promise.all(all.map(async ({ topic }) => await router.findFor('Read', topic, true)))
+  const origins = await Promise.all(all.map(async ({ topic }) => await router.findFor('Read', topic, createsOrigins)))
   const topics = all.flatMap((names, i) => wantedTopics(names, origins[i]!))
   const names = topics.map(({ name }) => name)
   const found = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(names)))

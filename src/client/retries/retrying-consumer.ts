@@ -13,6 +13,7 @@ import {
 import type { Runs } from '../runs.ts'
 import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
+import { overOf } from '../consumer/partition-handlers.ts'
 import type { OpenClient } from '../open-client.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
@@ -90,11 +91,10 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     const transactions = { transactionalId: loop.instanceId ?? generateTransactionalId(loop.group), transactionMs }
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')
-      const workUntil = (over: AbortSignal): RetriedWork =>
-        traced<RetriedWork>(loop.group, this.#deserializer.before(work, over), client.router.cluster)
+      const tracedWork = traced<RetriedWork>(loop.group, this.#deserializer.before(work, overOf), client.router.cluster)
       await consumeRetrying(
         client,
-        { loop, policy: this.#policy, transactions, workUntil, concurrency },
+        { loop, policy: this.#policy, transactions, work: tracedWork, concurrency },
         signals
       )
     })

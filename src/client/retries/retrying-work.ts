@@ -29,6 +29,7 @@ import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
 import { WaitEnded } from '../consumer/deserializers.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
+import { PartitionHandlers } from '../consumer/partition-handlers.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { programSleep, untilAborted } from '../timers.ts'
@@ -95,8 +96,15 @@ export class RetryingWork implements ReadingWork {
 
   /** Queues the messages, and resolves when a worker has nothing to do. */
   async process ({ messages, next }: MessageBatch): Promise<void> {
-    const givenUp = await this.#options.marks.begin(messages, this.#reading)
-    for (const message of messages) this.#queue(this.#backlogOf(message).add(message, givenUp.has(message)))
+    // A partition must not be released between the commit of its start mark and the queueing of its messages.
+    const entered = next.map(position => this.#backlogOf(position).handlers)
+    for (const handlers of entered) handlers.enter()
+    try {
+      const givenUp = await this.#options.marks.begin(messages, this.#reading)
+      for (const message of messages) this.#queue(this.#backlogOf(message).add(message, givenUp.has(message)))
+    } finally {
+      for (const handlers of entered) handlers.leave()
+    }
     for (const position of next) {
       const backlog = this.#backlogOf(position)
       backlog.end = position.offset
@@ -107,6 +115,17 @@ export class RetryingWork implements ReadingWork {
     this.#dispatch()
     await this.#until(() => this.#commits.failure !== undefined || this.#wantsMore, this.#reading.over)
     if (this.#commits.failure !== undefined) throw this.#commits.failure.error
+  }
+
+  async release (partitions: readonly AssignedPartition[]): Promise<void> {
+    const backlogs = partitions.flatMap(one => this.#backlogs.get(partitionName(one)) ?? [])
+    const idle = Promise.all(backlogs.map(async ({ handlers }) => await handlers.release()))
+    this.#dispatch()
+    await idle
+    for (const backlog of backlogs) if (backlog.messages.length > 0) this.#noteSurvival(backlog)
+    await this.#commits.release(backlogs)
+    for (const backlog of backlogs) this.#backlogs.delete(partitionName(backlog))
+    for (const [name, { first }] of this.#sequences) if (first.backlog.handlers.isReleased) this.#sequences.delete(name)
   }
 
   async finish (): Promise<void> {
@@ -140,7 +159,8 @@ export class RetryingWork implements ReadingWork {
     const name = partitionName(partition)
     let backlog = this.#backlogs.get(name)
     if (backlog === undefined) {
-      this.#backlogs.set(name, backlog = new PartitionBacklog(partition, this.#reading.offsets.finished))
+      backlog = new PartitionBacklog(partition, this.#reading.offsets.finished, new PartitionHandlers(this.#reading))
+      this.#backlogs.set(name, backlog)
     }
     return backlog
   }
@@ -183,6 +203,10 @@ export class RetryingWork implements ReadingWork {
     for (const sequence of this.#ready) {
       if (this.#isOver || this.#isIsolating || this.#workers >= concurrency) break
       const { backlog } = sequence.first
+      if (backlog.handlers.isReleased) {
+        this.#ready.delete(sequence)
+        continue
+      }
       // To find a message that crashes the process, each one runs alone, after a commit at its offset records its
       // start. That commit covers all earlier messages, so their outcomes must be stored first.
       if (marks.isOneAtATime && !backlog.isHeld) {
@@ -199,8 +223,11 @@ export class RetryingWork implements ReadingWork {
   }
 
   #startWorker (sequence: Sequence): void {
+    const { handlers } = sequence.first.backlog
+    handlers.enter()
     this.#workers++
     this.#workOn(sequence).catch(error => this.#commits.fail(error)).then(() => {
+      handlers.leave()
       this.#workers--
       if (this.#isIsolating) this.#commits.startWithin(0)
       this.#isIsolating = false
@@ -209,7 +236,8 @@ export class RetryingWork implements ReadingWork {
   }
 
   async #workOn (sequence: Sequence): Promise<void> {
-    const { context, turns } = this.#reading
+    const { turns } = this.#reading
+    const { handlers } = sequence.first.backlog
     const { marks } = this.#options
     do {
       while (turns.isDue()) await turns.next()
@@ -217,10 +245,10 @@ export class RetryingWork implements ReadingWork {
       const { message, isGivenUp } = taken
       const isMarked = this.#isIsolating && !isGivenUp
       if (isMarked && !this.#isOver) await (this.#marking = marks.mark(message, this.#reading))
-      if (this.#isOver) return
+      if (this.#isOver || handlers.isReleased) return
       const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken)
       if (failure !== undefined) {
-        if (context.signal.aborted || failure.error instanceof WaitEnded) return
+        if (handlers.context.signal.aborted || failure.error instanceof WaitEnded) return
         // The message was recorded as "in progress" to detect crashes. Clear that before storing the failure, which may
         // take long: a consumer that took over the partition meanwhile would assume a crash.
         if (isMarked && !this.#isOver) await (this.#marking = marks.unmark(message, this.#reading))
@@ -238,10 +266,10 @@ export class RetryingWork implements ReadingWork {
     this.#ready.add(sequence)
   }
 
-  async #attempt ({ message, retry }: TakenMessage): Promise<Failure | undefined> {
+  async #attempt ({ message, retry, backlog }: TakenMessage): Promise<Failure | undefined> {
     const original = retry ?? this.#original(message)
     try {
-      await this.#options.work(original, this.#reading.context)
+      await this.#options.work(original, backlog.handlers.context)
       return undefined
     } catch (error) {
       return { message: original, names: this.#namesOf(message), error, atMs: systemClock.wallMs() }
@@ -276,7 +304,7 @@ export class RetryingWork implements ReadingWork {
     sequence.first.retry = { ...original, attempt: attempt + 1, firstFailure: firstFailure ?? new Date(atMs) }
     publishFailure(failure, policy)
     this.#noteSurvival(sequence.first.backlog)
-    programSleep(retryDelayMs(policy, attempt), this.#reading.over).then(() => {
+    programSleep(retryDelayMs(policy, attempt), sequence.first.backlog.handlers.over).then(() => {
       this.#ready.add(sequence)
       this.#dispatch()
     })

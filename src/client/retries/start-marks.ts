@@ -13,7 +13,7 @@
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Reading } from '../consumer/consumer-loop.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
-import type { Generation } from '../consumer/group-member.ts'
+import type { Generation } from '../consumer/membership/generation.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 
 const startsMax = 3
@@ -30,10 +30,8 @@ const markAt = ({ topic, partition, offset }: NextOffset, metadata: string): Nex
 export class StartMarks {
   readonly #messagesMax: number
   #generation: Generation | undefined
-  /** Each partition's committed offset at the time of the consumer group's last rebalance. */
-  #committed: ReadonlyMap<string, NextOffset> = new Map()
   readonly #begun = new Set<string>()
-  /** For each partition, the offset committed with a crash counter (`starts=N`) since the last rebalance. */
+  /** For each partition, the offset committed with a crash counter (`starts=N`) since it was assigned. */
   readonly #marks = new Map<string, NextOffset>()
   #oneAtATimeCount = 0
   /**
@@ -57,7 +55,7 @@ export class StartMarks {
 
   /**
    * Increments the `starts` counter that is stored with each partition's committed offset, so that repeated crashes
-   * there can be detected. This happens once per partition after each rebalance.
+   * there can be detected. This happens once each time that a partition is assigned.
    * @returns the messages that crashed the process, and must not be processed again
    */
   async begin (
@@ -65,9 +63,6 @@ export class StartMarks {
     { generation, member, offsets }: Reading
   ): Promise<ReadonlySet<ConsumedMessage>> {
     if (generation !== this.#generation) {
-      this.#committed = new Map((await member.offsets(generation)).map(next => [partitionName(next), next]))
-      this.#begun.clear()
-      this.#marks.clear()
       this.#oneAtATimeCount = 0
       this.#generation = generation
     }
@@ -77,7 +72,7 @@ export class StartMarks {
       const name = partitionName(message)
       if (this.#begun.has(name)) continue
       this.#begun.add(name)
-      const { offset, metadata = '' } = this.#committed.get(name) ?? {}
+      const { offset, metadata = '' } = offsets.startOf(message) ?? {}
       const [mark = ''] = metadata.split(' ')
       const starts = mark.startsWith(startsPrefix) ? Number(mark.slice(startsPrefix.length)) + 1 || 1 : 1
       const isGivenUp = mark === working && offset === message.offset && this.#own.get(name) !== offset
@@ -102,6 +97,11 @@ export class StartMarks {
 
   forget (partition: AssignedPartition): void {
     this.#marks.delete(partitionName(partition))
+  }
+
+  revoked (partition: AssignedPartition): void {
+    this.forget(partition)
+    this.#begun.delete(partitionName(partition))
   }
 
   async unmark (message: ConsumedMessage, { generation, member, offsets }: Reading): Promise<void> {

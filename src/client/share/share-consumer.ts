@@ -1,5 +1,12 @@
 /** The public API of the consumer for share groups. The first call loads the implementation. */
-import { type CallOptions, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
+import {
+  type CallOptions,
+  type Duration,
+  durationMs,
+  optionsProblem,
+  requireObject,
+  requireTopics
+} from '../arguments.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { checkCall, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
@@ -133,6 +140,7 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
   requireObject('options', options, "{ group: 'billing', topics: ['orders'], orderBy: 'key' }")
   const problem = optionsProblem(options, optionNames, advice)
   if (problem !== undefined) throw problem
+  requireTopics(options.topics)
   const { group, topics, start, isolation, onError } = loopOptions(options, optionNames, options.isolation)
   const { orderBy, maxRetries, retryDelay } = options
   if (![undefined, 'key', 'none'].includes(orderBy)) throw invalidArgument('orderBy', orderBy, 'key or none')

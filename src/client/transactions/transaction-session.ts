@@ -50,6 +50,8 @@ export interface OffsetsOwner {
   /** The ids of the topics that were read, if the caller is a consumer of this SDK. */
   readonly topicIds?: TopicIds | undefined
   readonly firstCounts?: ReadonlyMap<string, number> | undefined
+  /** Supplies the generation of such a consumer, which can change during a commit. */
+  withEpoch?(offsets: readonly NextOffset[], commit: (epoch: number) => Promise<void>): Promise<void>
 }
 
 export interface TransactionSessionOptions {
@@ -270,7 +272,18 @@ export class TransactionSession {
    */
   async storeOffsets (
     identity: TransactionIdentity,
-    { group: groupId, memberId = '', generation = -1, instanceId, topicIds, firstCounts }: OffsetsOwner,
+    owner: OffsetsOwner,
+    offsets: readonly NextOffset[],
+    namedIds: TopicIds
+  ): Promise<void> {
+    const store = async (epoch = -1): Promise<void> => await this.#store(identity, owner, epoch, offsets, namedIds)
+    await (owner.withEpoch?.(offsets, store) ?? store(owner.generation))
+  }
+
+  async #store (
+    identity: TransactionIdentity,
+    { group: groupId, memberId = '', instanceId, topicIds, firstCounts }: OffsetsOwner,
+    generation: number,
     offsets: readonly NextOffset[],
     namedIds: TopicIds
   ): Promise<void> {

@@ -1,7 +1,8 @@
 /** The public API of the consumer that commits its output and its offsets in one transaction. */
 import type { CallOptions } from '../arguments.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
-import type { Assignment, WorkContext } from '../consumer/consumer-loop.ts'
+import type { AssignedTopic } from '../consumer/assignment.ts'
+import type { WorkContext } from '../consumer/consumer-loop.ts'
 import {
   checkCall,
   loopOptions,
@@ -95,11 +96,11 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
         transactionalId: instanceId ?? generateTransactionalId(group),
         transactionMs
       })
-      const onAssigned = async (assignment: Assignment): Promise<void> => {
+      const onAssigned = async (topics: readonly AssignedTopic[]): Promise<void> => {
         // A previous process with this id may have left a transaction open, which would block fetching the group's
         // offsets. Running an empty transaction aborts it.
         await transactions.run(() => {}, undefined)
-        await this.options.onAssigned?.(assignment)
+        await this.options.onAssigned(topics)
       }
       await consume(
         { ...this.options, onAssigned },

@@ -5,6 +5,9 @@ import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { GroupMember } from '../../../src/client/consumer/group-member.ts'
+import { Subscription } from '../../../src/client/consumer/membership/subscription.ts'
+import { TopicRouter } from '../../../src/client/cluster/topic-router.ts'
+import { loopOptions } from '../../../src/client/consumer/consumer-options.ts'
 import type { ConsumedMessage, RingMQ } from '../../../src/index.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import type { RawClient } from '../../broker/raw-client.ts'
@@ -167,14 +170,10 @@ t.test('one broker that has not heard of a topic does not decide about its offse
   const { broker, raw } = await openNumbers(t)
   const cluster = new Cluster({ brokers: [{ host: '127.0.0.1', port: broker.port }], timeoutMs: 30_000 })
   t.teardown(() => cluster.close())
-  const member = new GroupMember(cluster, {
-    group: group.group,
-    topics: ['numbers'],
-    instanceId: null,
-    sessionMs: 30_000,
-    rebalanceMs: 30_000,
-    onError: () => {}
-  })
+  const options = loopOptions(group, [])
+  const subscription = new Subscription(new TopicRouter(cluster), options)
+  await subscription.open()
+  const member = new GroupMember(cluster, options, subscription)
   const generation = (await member.join(new AbortController().signal))!
   const { request: original } = Connection.prototype
   t.teardown(() => {
@@ -196,7 +195,7 @@ t.test('one broker that has not heard of a topic does not decide about its offse
 
   faults.push('metadata')
   sent.length = 0
-  t.match(await member.offsets(generation), [{ offset: 5 }])
+  t.match(await member.offsets(generation, generation.gained), [{ offset: 5 }])
   t.same(
     sent.filter(name => name !== 'heartbeat'),
     ['metadata', 'metadata', 'metadata', 'offsetFetch'],

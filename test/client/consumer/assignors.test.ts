@@ -1,6 +1,6 @@
 /** The round-robin assignor agrees with the rule of Kafka's Java client. */
 import t from 'tap'
-import { assignRoundRobin } from '../../../src/client/consumer/assignors.ts'
+import { assignRoundRobin } from '../../../src/client/consumer/membership/assignors.ts'
 
 function assign (subscriptions: string[], counts: Record<string, number>): string[] {
   const members = subscriptions.map((topics, i) => ({ id: String(i), instanceId: null, topics: [...topics] }))

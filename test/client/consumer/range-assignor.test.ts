@@ -1,5 +1,5 @@
 import t from 'tap'
-import { assignRanges, type Subscriber } from '../../../src/client/consumer/range-assignor.ts'
+import { assignRanges, type Subscriber } from '../../../src/client/consumer/membership/range-assignor.ts'
 
 const member = (id: string, topics: readonly string[], instanceId: string | null = null): Subscriber => ({
   id,

@@ -1,12 +1,16 @@
 /** Checks that a commit describes exactly the settled messages, whatever order they finish in. */
 import t from 'tap'
 import { FinishedOffsets } from '../../../src/client/consumer/finished-offsets.ts'
+import { PartitionHandlers } from '../../../src/client/consumer/partition-handlers.ts'
 import { PartitionBacklog } from '../../../src/client/retries/partition-backlog.ts'
+
+const { signal } = new AbortController()
+const handlers = new PartitionHandlers({ context: { signal, abandoned: signal }, over: signal, expired: signal })
 
 t.test('the next owner gets exactly the messages that are left', async t => {
   const partition = { topic: 'orders', partition: 0 }
   const finished = new FinishedOffsets()
-  const backlog = new PartitionBacklog(partition, finished)
+  const backlog = new PartitionBacklog(partition, finished, handlers)
   const all = Array.from(
     { length: 2000 },
     (_, i) => backlog.add({ ...partition, offset: i * 1000, timestamp: 0, key: null, value: null, headers: {} }, false)
@@ -25,7 +29,7 @@ t.test('the next owner gets exactly the messages that are left', async t => {
 t.test('a message is not settled beyond the end of a full list that an earlier owner has left', async t => {
   const partition = { topic: 'orders', partition: 0 }
   const finished = new FinishedOffsets([{ ...partition, offset: 0, metadata: `ringmq-done=0:1${',1'.repeat(2001)}` }])
-  const backlog = new PartitionBacklog(partition, finished)
+  const backlog = new PartitionBacklog(partition, finished, handlers)
   for (let offset = 0; offset <= 2100; offset += 2) {
     backlog.add({ ...partition, offset, timestamp: 0, key: null, value: null, headers: {} }, false)
   }

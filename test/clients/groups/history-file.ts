@@ -1,14 +1,20 @@
 /**
  * The file to which all consumers of a group append their events, as lines of `TIME CONSUMER EVENT ARGUMENTS…`. Each
- * line is one write, so the file has the events of all processes in their real order. The time only helps a reader.
+ * line is one write, so the file has the events of all processes in their real order.
  */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Rig } from '../../ecosystem/rig.ts'
+
+/** The trial that a history belongs to. */
+export interface HistoryOwner {
+  readonly folder: string
+  fail(error: unknown): void
+  atEnd(cleanup: () => Promise<unknown>): void
+}
 
 export interface History {
   /** @throws if the event breaks a guarantee */
-  add(consumer: string, event: string, args: readonly string[]): void
+  add(consumer: string, event: string, args: readonly string[], atMs: number): void
 }
 
 const readIntervalMs = 100
@@ -22,7 +28,7 @@ export class HistoryFile {
   #incompleteLine = ''
 
   /** Passes each event to the history, and fails the trial at the first violation. */
-  constructor (rig: Rig, group: string, history: History) {
+  constructor (rig: HistoryOwner, group: string, history: History) {
     this.#path = join(rig.folder, `${group}.history`)
     this.#history = history
     this.descriptor = openSync(this.#path, 'a')
@@ -40,13 +46,13 @@ export class HistoryFile {
     writeSync(this.descriptor, `${Date.now()} ${subject} ${event}\n`)
   }
 
-  #judge (rig: Rig, text: string): void {
+  #judge (rig: HistoryOwner, text: string): void {
     const lines = (this.#incompleteLine + text).split('\n')
     this.#incompleteLine = lines.pop()!
     for (const line of lines) {
-      const [, consumer = '', event = '', ...args] = line.split(' ')
+      const [time, consumer = '', event = '', ...args] = line.split(' ')
       try {
-        this.#history.add(consumer, event, args)
+        this.#history.add(consumer, event, args, Number(time))
         if (event === 'closed') this.closed.add(consumer)
       } catch (cause) {
         rig.fail(new Error(`${this.#path} has a violation at "${line}"`, { cause }))

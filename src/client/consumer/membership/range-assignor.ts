@@ -2,7 +2,7 @@
  * Divides the partitions of each topic into ranges among its subscribers. It matches the `range` assignor of other
  * Kafka clients, so a group can mix clients.
  */
-import type { AssignedTopic } from './assignment.ts'
+import type { AssignedTopic } from '../assignment.ts'
 
 export interface Subscriber {
   readonly id: string

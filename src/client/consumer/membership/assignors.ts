@@ -2,7 +2,7 @@
  * The partition assignors that this SDK offers when it joins a group. A group needs an assignor that all its members
  * offer, so this list decides which other Kafka clients can share a group with the SDK.
  */
-import type { AssignedTopic } from './assignment.ts'
+import type { AssignedTopic } from '../assignment.ts'
 import { assignRanges, byName, type Subscriber } from './range-assignor.ts'
 
 /** The assignors by their names in the protocol, the preferred one first. */

@@ -1,0 +1,108 @@
+/**
+ * Resolves a consumer's `topics` to names, and keeps them current. The client matches patterns itself with both group
+ * protocols. A coordinator would match whole names with RE2, which lacks some of JavaScript's syntax, and it would not
+ * leave out retry and dead-letter topics.
+ */
+import { claimSetting, retrySuffix } from '../../../domain/dead-letters.ts'
+import type { TopicInfo } from '../../cluster/cluster.ts'
+import type { TopicRouter } from '../../cluster/topic-router.ts'
+import { retrying } from '../../deadlines.ts'
+import { isDenial } from '../../errors/broker-error.ts'
+import { defaultDeadSuffix } from '../../retries/retry-policy.ts'
+import { sleep } from '../../timers.ts'
+import { matchesAny } from '../consumer-options.ts'
+
+export interface SubscriptionOptions {
+  readonly topics: readonly string[]
+  readonly patterns: readonly RegExp[]
+  /**
+   * Prepares and returns further topics to read, such as retry topics. They are read from their beginning.
+   * @param matched  all topics that only the patterns select
+   */
+  readonly companions?: (matched: readonly string[]) => Promise<readonly string[]>
+  readonly onError: (error: unknown) => void
+}
+
+/** A search lists all partitions of the cluster, so it is repeated less often in a large one. */
+const searchPause = { msMin: 2000, msAPartition: 5, msMax: 30_000 }
+
+export class Subscription {
+  readonly #router: TopicRouter
+  readonly #options: SubscriptionOptions
+  #names: readonly string[] = []
+  /** Whether each topic that matched in the last search holds failed messages, by its id. */
+  #holdsFailures = new Map<string, boolean>()
+  #pauseMs = searchPause.msMin
+  #refreshing: Promise<void> | undefined
+
+  constructor (router: TopicRouter, options: SubscriptionOptions) {
+    this.#router = router
+    this.#options = options
+  }
+
+  /** The topics to read. It is the same list until they change. */
+  get names (): readonly string[] {
+    return this.#names
+  }
+
+  /** Finds the topics for the first time, and returns them without their companions. */
+  async open (): Promise<TopicInfo[]> {
+    const { topics, patterns } = this.#options
+    const named = await Promise.all(topics.map(async name => await this.#router.findFor('Read', name, true)))
+    const matched = patterns.length === 0 ? [] : await this.#search()
+    await this.#select(matched)
+    return [...named, ...matched]
+  }
+
+  /** Looks for new and deleted topics until the signal is aborted. */
+  async follow (until: AbortSignal): Promise<void> {
+    while (this.#options.patterns.length > 0 && !until.aborted) {
+      await sleep(this.#pauseMs, until)
+      await this.refresh(until)
+    }
+  }
+
+  /** Looks for new and deleted topics once. A failure is reported, and leaves the names as they are. */
+  async refresh (until: AbortSignal): Promise<void> {
+    if (this.#options.patterns.length === 0 || until.aborted) return
+    await (this.#refreshing ??= this.#search().then(async matched => await this.#select(matched)).catch(error => {
+      if (!until.aborted) this.#options.onError(error)
+    }).finally(() => (this.#refreshing = undefined)))
+  }
+
+  async #select (matched: readonly TopicInfo[]): Promise<void> {
+    const { topics, companions } = this.#options
+    const found = matched.map(({ name }) => name).sort()
+    const names = [...new Set([...topics, ...found, ...await companions?.(found) ?? []])]
+    if (names.join() !== this.#names.join()) this.#names = names
+  }
+
+  async #search (): Promise<TopicInfo[]> {
+    const { cluster } = this.#router
+    const { topics, patterns } = this.#options
+    return await retrying(cluster.timeoutMs, async inTime => {
+      const all = await inTime(cluster.userTopics())
+      const { msMin, msAPartition, msMax } = searchPause
+      this.#pauseMs = Math.min(all.reduce((ms, { partitions }) => ms + partitions.length * msAPartition, msMin), msMax)
+      const matched = all.filter(({ name }) => matchesAny(patterns, name) && !topics.includes(name))
+      const kinds = matched.map(async ({ id, name }) =>
+        [id, this.#holdsFailures.get(id) ?? await this.#isForFailures(name, all)] as const
+      )
+      this.#holdsFailures = new Map(await inTime(Promise.all(kinds)))
+      return matched.filter(({ id }) => !this.#holdsFailures.get(id))
+    })
+  }
+
+  /** Whether this is a retry or dead-letter topic. A client that may not read its settings judges by the name. */
+  async #isForFailures (topic: string, all: readonly TopicInfo[]): Promise<boolean> {
+    const dotAt = topic.lastIndexOf('.')
+    if (dotAt < 0) return false
+    try {
+      return Boolean((await this.#router.cluster.effectiveSettings(topic, [claimSetting])).get(claimSetting))
+    } catch (error) {
+      if (!isDenial(error)) throw error
+      const retries = topic.slice(0, dotAt) + retrySuffix
+      return topic.endsWith(defaultDeadSuffix) || all.some(({ name }) => name === retries)
+    }
+  }
+}

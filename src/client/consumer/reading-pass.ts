@@ -1,0 +1,182 @@
+/**
+ * Runs one {@link Reading}. Its three loops do not wait for each other, so partitions come and go while others flow:
+ *
+ * ```
+ *  the target:  revoked -> stop fetching -> handlers finish -> commit -> onRevoked;  gained -> onAssigned
+ *  the starts:  assigned -> committed offset -> start fetching
+ *  the batches: take -> process -> take …
+ * ```
+ *
+ * A `pause` or `seek` ends the pass, and the next one starts without rejoining the group. So no separate code is needed
+ * to withdraw messages from a batch. Work that runs one handler at a time gives up partitions in the same way.
+ */
+import { setMaxListeners } from 'node:events'
+import type { Cluster } from '../cluster/cluster.ts'
+import { MessageFeed } from '../reader/message-feed.ts'
+import { fetchTimeoutMs, type Source } from '../reader/partition-fetcher.ts'
+import { sleep, untilAborted } from '../timers.ts'
+import type { AssignedPartition } from './assignment.ts'
+import type { BeginWork, ConsumerLoopOptions, Reading, ReadingWork } from './consumer-loop.ts'
+import type { EventLoopTurns } from './event-loop-turns.ts'
+import { outlastOutage } from './failure-policy.ts'
+import { partitionName } from './finished-offsets.ts'
+import type { Handover } from './handover.ts'
+import type { StartOffsets } from './start-offsets.ts'
+
+export interface PassParts {
+  readonly cluster: Cluster
+  readonly options: ConsumerLoopOptions
+  readonly begin: BeginWork
+  readonly handover: Handover
+  readonly starts: StartOffsets
+  readonly turns: EventLoopTurns
+  readonly expired: AbortSignal
+  /** Aborted when handlers should finish: the member rejoins or stops, or `revokeBatch` was called. */
+  readonly until: AbortSignal
+  readonly revokeBatch: () => void
+  readonly onBatchDone: () => void
+}
+
+export class ReadingPass {
+  readonly #parts: PassParts
+  readonly #cluster: Cluster
+  readonly #reading: Reading
+  readonly #work: ReadingWork
+  readonly #failed = new AbortController()
+  readonly #interrupted = new AbortController()
+  readonly #finished = new AbortController()
+  /** The partitions that were added to the feed, until they are given up. */
+  readonly #started = new Set<string>()
+  /** The partitions that were already paused when they were added, and have not been resumed. */
+  readonly #paused = new WeakSet<Source>()
+  /** The partitions of the batch that is being processed. */
+  #inBatch: readonly AssignedPartition[] = []
+
+  constructor (parts: PassParts) {
+    const { options: { isolation, onError }, handover: { assignment }, turns, until, expired } = parts
+    const { generation: { topicIds, lost }, offsets } = assignment
+    this.#parts = parts
+    // Fetches get their own connections, so that long polls do not block other requests.
+    const cluster = this.#cluster = parts.cluster.apart(fetchTimeoutMs)
+    const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds, rack: cluster.rack }
+    const feed = new MessageFeed(cluster, [], feedOptions, offsets.finished)
+    const context = {
+      signal: AbortSignal.any([until, this.#failed.signal]),
+      abandoned: AbortSignal.any([lost, expired])
+    }
+    const over = AbortSignal.any([context.signal, this.#interrupted.signal])
+    setMaxListeners(0, over, context.signal, context.abandoned) // each running handler may add listeners
+    this.#reading = { ...assignment, feed, context, turns, over, expired }
+    this.#work = parts.begin(this.#reading)
+  }
+
+  /** Resolves when the pass is over, no handler or listener is running, and the finished work is committed. */
+  async run (): Promise<void> {
+    const { options: { control }, handover } = this.#parts
+    const { feed, generation } = this.#reading
+    control.listeners.add(this.#followControl)
+    const loops = [this.#followTarget(), this.#followStarts()]
+    const loopsEnded = Promise.all(loops.map(async loop => await loop.catch(error => feed.fail(error))))
+    try {
+      await this.#processBatches()
+    } catch (error) {
+      this.#failed.abort()
+      throw error
+    } finally {
+      control.listeners.delete(this.#followControl)
+      feed.close()
+      this.#cluster.close()
+      await Promise.resolve(this.#work.finish?.()).finally(async () => {
+        this.#finished.abort()
+        await loopsEnded
+      })
+    }
+    await Promise.all(loops)
+    await handover.seek(generation.owned)
+  }
+
+  async #processBatches (): Promise<void> {
+    const { options: { control, messagesMax }, onBatchDone } = this.#parts
+    const { feed, turns, over } = this.#reading
+    for (;;) {
+      if (turns.isDue()) await turns.next()
+      const batch = await feed.take(this.#work.messagesMax ?? messagesMax, over)
+      if (batch === undefined || over.aborted) return
+      control.recreated.reach(batch.next)
+      this.#inBatch = batch.next
+      await this.#work.process(batch)
+      this.#inBatch = []
+      onBatchDone()
+    }
+  }
+
+  /** Continues while the last handlers finish, because they must still learn that their partitions are revoked. */
+  async #followTarget (): Promise<void> {
+    const { options: { onError }, handover, starts } = this.#parts
+    const { generation, over, expired } = this.#reading
+    const { signal: finished } = this.#finished
+    while (!finished.aborted) {
+      const { revoked, gained, targetChanges: { next: changed } } = generation
+      if (revoked.length > 0) await this.#giveUp(revoked)
+      const count = async (): Promise<void> => await starts.countPartitions(gained)
+      if (!over.aborted) await untilAborted(outlastOutage(count, onError, over), over)
+      if (!over.aborted) await untilAborted(handover.take(gained), expired)
+      await sleep(Infinity, AbortSignal.any([changed, finished]))
+    }
+  }
+
+  async #giveUp (partitions: readonly AssignedPartition[]): Promise<void> {
+    const { generation, feed, turns, over } = this.#reading
+    if (partitions.some(one => this.#started.has(partitionName(one)))) {
+      if (this.#work.release === undefined) {
+        return this.#inBatch.every(one => generation.keeps(one)) ? this.#interrupted.abort() : this.#parts.revokeBatch()
+      }
+      feed.remove(partitions)
+      await turns.next() // a batch that was just taken from the feed reaches the work first
+      await this.#work.release(partitions)
+    }
+    if (over.aborted) return // `finish` makes the last commit, and the next pass gives the partitions up
+    await this.#parts.handover.giveUp(partitions)
+    for (const one of partitions) this.#started.delete(partitionName(one))
+  }
+
+  async #followStarts (): Promise<void> {
+    const { options: { onError }, handover, starts } = this.#parts
+    const { generation, over } = this.#reading
+    while (!over.aborted) {
+      const changed = AbortSignal.any([handover.gains.next, generation.targetChanges.next, starts.changed, over])
+      await outlastOutage(async () => await this.#startUnread(), onError, over)
+      await sleep(Infinity, changed)
+    }
+  }
+
+  async #startUnread (): Promise<void> {
+    const { options: { control }, handover, starts } = this.#parts
+    const { generation, generation: { version }, feed, offsets, over } = this.#reading
+    const unread = handover.readable.filter(one => !this.#started.has(partitionName(one)))
+    if (unread.length === 0 || over.aborted) return
+    await handover.seek(unread)
+    const found = (await starts.find(unread, over)).filter(one => generation.keeps(one, version))
+    if (over.aborted) return
+    for (const start of found) {
+      this.#started.add(partitionName(start))
+      offsets.start(start, start.next)
+    }
+    control.recreated.reach(found.flatMap(({ next }) => next ?? []))
+    for (const source of feed.addAll(found.map(start => ({ ...start, from: start.next?.offset })))) {
+      if (!control.isPaused(source)) continue
+      this.#paused.add(source)
+      feed.pause(source)
+    }
+    this.#followControl()
+  }
+
+  /** Resumes partitions when the program asks, and ends the pass if it pauses another partition or seeks. */
+  readonly #followControl = (): void => {
+    const { control } = this.#parts.options
+    const { feed, feed: { sources } } = this.#reading
+    const hasNewPause = sources.some(source => control.isPaused(source) && !this.#paused.has(source))
+    if (hasNewPause || control.seeksIn(sources).length > 0) return this.#interrupted.abort()
+    for (const source of sources) if (!control.isPaused(source) && this.#paused.delete(source)) feed.resume(source)
+  }
+}

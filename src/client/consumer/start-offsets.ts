@@ -1,0 +1,100 @@
+/** Finds the offsets at which a consumer starts or resumes reading the partitions of one generation. */
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { idOf, idsOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
+import { retrying } from '../deadlines.ts'
+import { untilAborted } from '../timers.ts'
+import { type AssignedPartition, partitionsOf } from './assignment.ts'
+import type { NextOffset } from './consumed-message.ts'
+import type { Assignment, ConsumerLoopOptions } from './consumer-loop.ts'
+import { partitionName } from './finished-offsets.ts'
+import { firstCountIn } from './first-partitions.ts'
+import { LatestStarts } from './latest-starts.ts'
+
+export interface StartOffset extends AssignedPartition {
+  /** Undefined if the partition is read from its beginning. */
+  readonly next: NextOffset | undefined
+}
+
+export class StartOffsets {
+  readonly #cluster: Cluster
+  readonly #assignment: Assignment
+  readonly #startsAtEnd: boolean
+  readonly #known: ReadonlyMap<string, TopicInfo>
+  readonly #until: AbortSignal
+  readonly #latest: LatestStarts
+
+  /**
+   * @param known  the topics as they were when the consumer started. Topics and partitions that were added or recreated
+   *   since then hold only new messages, so they are read from the beginning
+   */
+  constructor (
+    cluster: Cluster,
+    assignment: Assignment,
+    options: ConsumerLoopOptions,
+    known: readonly TopicInfo[],
+    until: AbortSignal
+  ) {
+    this.#cluster = cluster
+    this.#assignment = assignment
+    this.#startsAtEnd = options.start === 'latest'
+    this.#known = new Map(known.map(topic => [topic.name, topic]))
+    this.#until = until
+    this.#latest = new LatestStarts(cluster, options, until)
+  }
+
+  /** Aborted when {@link find} may know a partition that it has left out. */
+  get changed (): AbortSignal {
+    return this.#latest.changes.next
+  }
+
+  /**
+   * Whether a topic was deleted and recreated. The consumer must then rejoin its group, because the topic has new
+   * offsets and may have a different number of partitions.
+   */
+  async hasNewTopic (): Promise<boolean> {
+    const { owned, gained, topicIds } = this.#assignment.generation
+    const assignedIds = new Map(topicIds)
+    const present = await this.#presentIds(topicsOf([...owned, ...gained]))
+    return [...present].some(([name, id]) => assignedIds.get(name) !== id)
+  }
+
+  /** For `start: 'latest'`, sets the generation's `firstCounts`. It must precede the first commit of the partitions. */
+  async countPartitions (partitions: readonly AssignedPartition[]): Promise<void> {
+    if (!this.#startsAtEnd || partitions.length === 0) return
+    const { generation, member } = this.#assignment
+    const present = await this.#presentIds(topicsOf(partitions))
+    const topics = topicsOf(partitions).map(topic => {
+      const known = this.#known.get(topic)
+      const isWhole = known === undefined || present.get(topic) !== idOf(known)
+      return { topic, partitions: isWhole ? [] : known.partitions.map(({ index }) => index) }
+    })
+    const committed = await member.offsets(generation, partitionsOf(topics), false)
+    const { firstCounts } = generation
+    for (const { topic, partitions } of topics) firstCounts.set(topic, partitions.length)
+    for (const next of committed) {
+      firstCounts.set(next.topic, Math.min(firstCounts.get(next.topic)!, firstCountIn(next)))
+    }
+  }
+
+  /** Leaves out partitions whose end is needed but not known yet. */
+  async find (partitions: readonly AssignedPartition[], over: AbortSignal): Promise<StartOffset[]> {
+    const { generation, generation: { version }, member, offsets } = this.#assignment
+    const isKept = (one: AssignedPartition): boolean => generation.keeps(one, version)
+    const committed = await untilAborted(offsets.load(partitions), over)
+    if (committed === undefined) return []
+    const needsEnd = (one: AssignedPartition): boolean =>
+      !committed.has(partitionName(one)) && one.partition < (generation.firstCounts.get(one.topic) ?? 0)
+    // These partitions have no committed offset, so reading starts at their current end. Commit that offset now, or a
+    // consumer that takes over would start at a later end and miss the messages in between.
+    const ends = (await untilAborted(this.#latest.find(partitions.filter(needsEnd)), over) ?? []).filter(isKept)
+    if (ends.length > 0) await untilAborted(member.commit(generation, ends), this.#until)
+    for (const next of ends) committed.set(partitionName(next), next)
+    return partitions.filter(one => !needsEnd(one))
+      .map(one => ({ ...one, next: committed.get(partitionName(one)) }))
+  }
+
+  async #presentIds (names: readonly string[]): Promise<TopicIds> {
+    const cluster = this.#cluster
+    return idsOf(await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(names))))
+  }
+}

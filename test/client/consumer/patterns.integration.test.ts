@@ -1,0 +1,71 @@
+/** Patterns in `topics`, with both group protocols. */
+import t from 'tap'
+import { keepRecent } from '../../../src/client/consumer/membership/recent-topics.ts'
+import type { Consumer } from '../../../src/index.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { until } from '../../until.ts'
+import { connect } from '../consumer-kit.ts'
+
+t.setTimeout(600_000)
+t.jobs = 10
+const broker = await openBroker(t)
+const topicsOf = (consumer: Pick<Consumer, 'getAssignment'>) => consumer.getAssignment().map(({ topic }) => topic)
+
+for (const groupProtocol of ['classic', 'consumer'] as const) {
+  // A short rebalance timeout makes heartbeats frequent.
+  const options = (group: string) => ({ group, groupProtocol, rebalanceTimeout: '10s', onError: () => {} } as const)
+
+  t.test(`${groupProtocol}: a pattern follows JavaScript's rules, and topics come and go`, async t => {
+    const [client, name] = [connect(t, broker), `${groupProtocol}-eu`]
+    const send = async (end: string, value: string) => await client.producer().send({ topic: name + end, value })
+    for (const end of ['1', '2.retry', '-test', '-test-named']) await send(end, 'old')
+    const topics = [new RegExp(`${name.toUpperCase()}(?!-test)`, 'gi'), /^__/, `${name}-test-named`]
+    const consumer = client.consumer({ ...options(name), topics, start: 'latest' })
+    const seen: string[] = []
+    consumer.forEach(({ value }) => seen.push(String(value)))
+    await until(() => topicsOf(consumer).length > 0)
+    t.same(topicsOf(consumer), [`${name}-test-named`, `${name}1`, `${name}2.retry`])
+    consumer.pause(`${name}4`)
+    t.throws(() => consumer.pause(`${name}-test`), { code: 'INVALID_ARGUMENT' })
+    await client.admin().deleteTopic(`${name}1`)
+    await send('4', 'paused')
+    await send('3', 'new')
+    await until(() => seen.length > 0 && topicsOf(consumer).length === 4 && !topicsOf(consumer).includes(`${name}1`))
+    t.same([...new Set(seen)], ['new'], 'a new topic is read from its beginning')
+    consumer.resume()
+    await until(() => seen.includes('paused'))
+  })
+
+  t.test(`${groupProtocol}: a new topic gets retries, whose topics no pattern matches`, async t => {
+    const [client, name] = [connect(t, broker), `${groupProtocol}-mail`]
+    const topics = [new RegExp(`^${name}`)]
+    const joined = Promise.withResolvers()
+    const retry = { initialDelay: 10, topicSuffix: '.dead' }
+    const attempts = new Set<string>()
+    client.retryingConsumer({ ...options(name), topics, retries: 1, retry, onAssigned: joined.resolve })
+      .forEach(({ topic, attempt }) => {
+        attempts.add(`${topic} ${attempt}`)
+        throw new Error('no mail server')
+      })
+    t.same(await joined.promise, [], 'it joins although nothing matches yet')
+    await client.producer().send({ topic: name, value: 'a' })
+    await until(() => attempts.size === 2)
+    const other = client.consumer({ ...options(`${name}-other`), topics })
+    other.forEach(() => {})
+    await until(() => topicsOf(other).length > 0)
+    t.same([topicsOf(other), [...attempts]], [[name], [`${name} 1`, `${name} 2`]])
+  })
+}
+
+t.test('bad options are refused', async t => {
+  const client = connect(t, broker)
+  t.throws(() => client.consumer({ group: 'g', topics: /a/ as never }), /topics.*patterns/)
+  t.throws(() => client.consumer({ group: 'g', topics: ['a'], groupProtocol: 'new' as never }), /classic or consumer/)
+  t.throws(() => client.shareConsumer({ group: 'g', topics: [/a/ as never] }), /topics.*a list of names/)
+})
+
+t.test('a consumer remembers a bounded number of former topics', async t => {
+  const known = new Map<string, number>()
+  for (let i = 0; i < 11_000; i++) keepRecent(known, [['lasting', 0], [`brief-${i}`, i]])
+  t.same([known.size, known.has('lasting'), known.has('brief-0')], [10_002, true, false])
+})
