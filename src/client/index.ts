@@ -35,7 +35,7 @@ export type {
 export type { ExposedPartition } from '../domain/placement/risks.ts'
 export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
-export type { WorkContext } from './consumer/consumer-loop.ts'
+export type { WorkContext } from './consumer/reading.ts'
 export type { DeserializerContext, DeserializerOptions, Deserializers } from './consumer/deserializers.ts'
 export type { GroupConsumer } from './consumer/group-consumer.ts'
 export type { CloseOptions } from './runs.ts'

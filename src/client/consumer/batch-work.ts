@@ -3,7 +3,7 @@
  * program commits them.
  */
 import { unlessAborted } from '../arguments.ts'
-import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
+import type { Reading, ReadingWork, WorkContext } from './reading.ts'
 import { partitionName } from './finished-offsets.ts'
 import { isGenerationError } from './membership/generation.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'

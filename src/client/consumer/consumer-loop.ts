@@ -8,92 +8,21 @@
  *   +--- the generation ended and the batch in flight is done, or a topic was recreated
  * ```
  */
-import type { AssignedPartition, AssignedTopic } from './assignment.ts'
 import { AssignmentOffsets } from './assignment-offsets.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 import { EventLoopTurns } from './event-loop-turns.ts'
-import { GroupMember, type GroupMemberOptions } from './group-member.ts'
+import { GroupMember } from './group-member.ts'
 import { Handover } from './handover.ts'
-import type { Isolation } from '../cluster/isolation.ts'
 import { type Generation, isGenerationError } from './membership/generation.ts'
-import { Subscription, type SubscriptionOptions } from './membership/subscription.ts'
-import type { MessageBatch, MessageFeed } from '../reader/message-feed.ts'
-import type { PartitionControl } from './partition-control.ts'
+import { Subscription } from './membership/subscription.ts'
+import type { ConsumerLoopOptions } from './consumer-options.ts'
+import type { BeginWork } from './reading.ts'
 import { ReadingPass } from './reading-pass.ts'
 import { StartOffsets } from './start-offsets.ts'
-import {
-  failureAtStop,
-  FinalFailure,
-  outlastOutage,
-  FailurePolicy,
-  type FailurePolicyOptions
-} from './failure-policy.ts'
+import { failureAtStop, FinalFailure, outlastOutage, FailurePolicy } from './failure-policy.ts'
 import type { RunSignals } from '../runs.ts'
 import { untilAborted } from '../timers.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
-
-export interface ConsumerLoopOptions extends GroupMemberOptions, SubscriptionOptions, FailurePolicyOptions {
-  readonly isolation: Isolation
-  /** Where to start in a partition for which the group has no committed offset. */
-  readonly start: 'earliest' | 'latest'
-  readonly messagesMax: number
-  /** Whether offsets are committed automatically. If false, the program commits them. */
-  readonly commits: boolean
-  readonly control: PartitionControl
-  /** Awaited before the first message of these partitions. An error that it throws counts as a handler failure. */
-  readonly onAssigned: (topics: readonly AssignedTopic[]) => Promise<void>
-  /** Awaited before the member gives up these partitions. If the group has evicted it, others may already own them. */
-  readonly onRevoked: (topics: readonly AssignedTopic[]) => Promise<void>
-}
-
-/** The partitions that a consumer owns in one group generation, and the objects that commit their offsets. */
-export interface Assignment {
-  readonly generation: Generation
-  readonly member: GroupMember
-  readonly offsets: AssignmentOffsets
-}
-
-/**
- * The context that a consumer passes to its handlers. A handler that stops early must throw, or its messages count as
- * processed.
- */
-export interface WorkContext {
-  /**
-   * Aborted when the handler should finish soon, because its partition is revoked or the consumer is stopping. The
-   * consumer still waits for the handler. An error thrown from then on uses up no retry, and the messages are
-   * redelivered.
-   */
-  readonly signal: AbortSignal
-  /**
-   * Aborted when the handler's result can no longer be committed, because `close` has timed out or the partitions now
-   * belong to other consumers.
-   */
-  readonly abandoned: AbortSignal
-}
-
-/** One pass over an assignment, starting at the committed offsets. A failure, pause or seek starts a new pass. */
-export interface Reading extends Assignment {
-  readonly feed: MessageFeed
-  readonly context: WorkContext
-  readonly turns: EventLoopTurns
-  /** Aborted when this `Reading` ends, e.g. on a pause or seek. No message may be given to a handler after that. */
-  readonly over: AbortSignal
-  /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
-  readonly expired: AbortSignal
-}
-
-export interface ReadingWork {
-  /** The maximum number of messages in the next batch. If it is absent, the consumer's own limit applies. */
-  readonly messagesMax?: number
-  /** Processes or queues a batch, and resolves when the caller may pass the next one. */
-  process(batch: MessageBatch): Promise<void>
-  /** Resolves when no handler is running and the offsets of all finished messages are committed. */
-  finish?(): Promise<void>
-  /** Like `finish`, for partitions that the feed no longer delivers. The handlers of the others continue. */
-  release?(partitions: readonly AssignedPartition[]): Promise<void>
-}
-
-export type BeginWork = (reading: Reading) => ReadingWork
 
 export class ConsumerLoop {
   readonly #router: TopicRouter

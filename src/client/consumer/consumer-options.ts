@@ -10,12 +10,13 @@ import {
 } from '../arguments.ts'
 import type { AssignedTopic } from './assignment.ts'
 import { guarded } from '../callbacks.ts'
-import type { ConsumerLoopOptions } from './consumer-loop.ts'
+import type { GroupMemberOptions } from './group-member.ts'
+import type { SubscriptionOptions } from './membership/subscription.ts'
 import type { DeserializerOptions } from './deserializers.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { PartitionControl } from './partition-control.ts'
-import { UncommittedError } from './failure-policy.ts'
+import { type FailurePolicyOptions, UncommittedError } from './failure-policy.ts'
 import { portedOptions, portedToGroup } from '../ported-options.ts'
 import type { TransactionIdOptions } from '../producer/producer-options.ts'
 
@@ -100,6 +101,20 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
   readonly transactionalId?: string | undefined
 }
 
+export interface ConsumerLoopOptions extends GroupMemberOptions, SubscriptionOptions, FailurePolicyOptions {
+  readonly isolation: Isolation
+  /** Where to start in a partition for which the group has no committed offset. */
+  readonly start: 'earliest' | 'latest'
+  readonly messagesMax: number
+  /** Whether offsets are committed automatically. If false, the program commits them. */
+  readonly commits: boolean
+  readonly control: PartitionControl
+  /** Awaited before the first message of these partitions. An error that it throws counts as a handler failure. */
+  readonly onAssigned: (topics: readonly AssignedTopic[]) => Promise<void>
+  /** Awaited before the member gives up these partitions. If the group has evicted it, others may already own them. */
+  readonly onRevoked: (topics: readonly AssignedTopic[]) => Promise<void>
+}
+
 const groupOptionNames = [
   'group',
   'topics',
@@ -117,7 +132,7 @@ const groupOptionNames = [
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
 const defaultMessagesMax = 1000
 export const defaultRetries = 5
-export const defaultSessionMs = 30_000
+const defaultSessionMs = 30_000
 export const defaultRebalanceMs = 60_000
 /** The longest session or rebalance timeout. The protocol encodes both as 32-bit integers. */
 const timeoutMsMax = 2 ** 31 - 1
@@ -178,6 +193,7 @@ export function loopOptions (
     commits: true,
     control: new PartitionControl(),
     sessionMs: timeoutMsOf('sessionTimeout', sessionTimeout),
+    isSessionChosen: options.sessionTimeout !== undefined,
     rebalanceMs: timeoutMsOf('rebalanceTimeout', rebalanceTimeout),
     onError: guarded(onError),
     onAssigned: async assigned => await onAssigned?.(assigned),
@@ -186,10 +202,6 @@ export function loopOptions (
 }
 
 const isName = (topic: unknown): topic is string => typeof topic === 'string' && topic !== ''
-
-/** Uses `search`, because with the flags `g` and `y`, `test` would continue where its last match ended. */
-export const matchesAny = (patterns: readonly RegExp[], topic: string): boolean =>
-  patterns.some(pattern => topic.search(pattern) >= 0)
 
 function timeoutMsOf (name: string, timeout: Duration): number {
   const ms = durationMs(timeout)

@@ -1,7 +1,7 @@
 /** Reads topics as a member of a group, and processes each message at least once. */
 import { allowedDuration, type CallOptions, type Duration, durationMs } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { BeginWork, Reading } from './consumer-loop.ts'
+import type { BeginWork, Reading } from './reading.ts'
 import { checkCall, type ConsumerOptions, loopOptions, requireWhole } from './consumer-options.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from './deserializers.ts'

@@ -1,7 +1,8 @@
 /** Takes and gives up the partitions of one generation, and tells the program through `onAssigned` and `onRevoked`. */
 import { untilAborted } from '../timers.ts'
 import { type AssignedPartition, topicsWith } from './assignment.ts'
-import type { Assignment, ConsumerLoopOptions } from './consumer-loop.ts'
+import type { Assignment } from './reading.ts'
+import type { ConsumerLoopOptions } from './consumer-options.ts'
 import { partitionName } from './finished-offsets.ts'
 import { Changes } from './membership/changes.ts'
 

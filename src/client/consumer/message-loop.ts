@@ -6,7 +6,7 @@
  *  the program:         next() -> message, next() -> message …
  * ```
  */
-import type { Reading, ReadingWork } from './consumer-loop.ts'
+import type { Reading, ReadingWork } from './reading.ts'
 import type { Deferred } from './deserializers.ts'
 import type { EventLoopTurns } from './event-loop-turns.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'

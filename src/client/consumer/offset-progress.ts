@@ -6,7 +6,7 @@
  *              ^ the committed offset: the next owner starts here
  * ```
  */
-import type { Reading } from './consumer-loop.ts'
+import type { Reading } from './reading.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage, NextOffset } from './consumed-message.ts'
 import type { AssignedPartition } from './assignment.ts'

@@ -7,7 +7,7 @@
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { AssignedPartition } from './assignment.ts'
-import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
+import type { Reading, ReadingWork, WorkContext } from './reading.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'

@@ -2,8 +2,8 @@
 import type { AssignedPartition } from './assignment.ts'
 import { partitionName } from './finished-offsets.ts'
 import type { NextOffset } from './consumed-message.ts'
-import type { Assignment } from './consumer-loop.ts'
-import { keepRecent } from './membership/recent-topics.ts'
+import type { Assignment } from './reading.ts'
+import { keepRecent } from './membership/topic-patterns.ts'
 import { RecreatedTopics } from './recreated-topics.ts'
 
 export class PartitionControl {

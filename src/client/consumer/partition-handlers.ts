@@ -1,7 +1,7 @@
 /** Counts the running handlers of one partition, so that it can be given up while other partitions continue. */
 import { setMaxListeners } from 'node:events'
 import { untilAborted } from '../timers.ts'
-import type { Reading, WorkContext } from './consumer-loop.ts'
+import type { Reading, WorkContext } from './reading.ts'
 
 const overByContext = new WeakMap<WorkContext, AbortSignal>()
 

@@ -4,7 +4,7 @@
  */
 import type { TopicIds } from '../cluster/topic-ids.ts'
 import type { NextOffset } from './consumed-message.ts'
-import { keepRecent } from './membership/recent-topics.ts'
+import { keepRecent } from './membership/topic-patterns.ts'
 
 interface Reached {
   readonly id: string

@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { InputDeletedError } from '../cluster/topic-ids.ts'
-import type { Reading } from '../consumer/consumer-loop.ts'
+import type { Reading } from '../consumer/reading.ts'
 import { isFinal, isOutage, pauseAfter } from '../consumer/failure-policy.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import { isGenerationError } from '../consumer/membership/generation.ts'

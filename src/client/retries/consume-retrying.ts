@@ -1,7 +1,7 @@
 /** Wires up the components of a retrying consumer. */
-import type { ConsumerLoopOptions } from '../consumer/consumer-loop.ts'
+import type { ConsumerLoopOptions } from '../consumer/consumer-options.ts'
 import { partitionsOf } from '../consumer/assignment.ts'
-import { keepRecent } from '../consumer/membership/recent-topics.ts'
+import { keepRecent } from '../consumer/membership/topic-patterns.ts'
 import type { RunSignals } from '../runs.ts'
 import { withRole } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'

@@ -2,7 +2,7 @@
  * The public API of the consumer that retries failed messages with a back-off. The first call loads the implementation.
  */
 import type { CallOptions } from '../arguments.ts'
-import type { WorkContext } from '../consumer/consumer-loop.ts'
+import type { WorkContext } from '../consumer/reading.ts'
 import {
   checkCall,
   defaultRetries,

@@ -26,7 +26,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
-import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
+import type { Reading, ReadingWork, WorkContext } from '../consumer/reading.ts'
 import { WaitEnded } from '../consumer/deserializers.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import { PartitionHandlers } from '../consumer/partition-handlers.ts'

@@ -11,7 +11,7 @@
  * A consumer that stops or hands over its partitions commits their offsets without a mark, so only crashes count.
  */
 import type { AssignedPartition } from '../consumer/assignment.ts'
-import type { Reading } from '../consumer/consumer-loop.ts'
+import type { Reading } from '../consumer/reading.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { Generation } from '../consumer/membership/generation.ts'
 import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'

@@ -2,7 +2,7 @@
 import type { CallOptions } from '../arguments.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { AssignedTopic } from '../consumer/assignment.ts'
-import type { WorkContext } from '../consumer/consumer-loop.ts'
+import type { WorkContext } from '../consumer/reading.ts'
 import {
   checkCall,
   loopOptions,

@@ -1,7 +1,7 @@
 /** Passes each batch to a handler together with a transaction, which also commits the batch's offsets. */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
+import type { Reading, ReadingWork, WorkContext } from '../consumer/reading.ts'
 import { RingMQError } from '../errors/error.ts'
 import { isGenerationError } from '../consumer/membership/generation.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'

@@ -39,6 +39,31 @@ t.test('a broker without the API ends the consumer with advice', async t => {
   await t.rejects(start().running, { code: 'UNSUPPORTED_VERSION', message: /groupProtocol.*'classic'/ })
 })
 
+t.test('without the right to read settings, a pattern recognizes retry and dead-letter topics by name', async t => {
+  injectFaults(t)
+  const { name, client, start } = await openScene(t, address)
+  for (const end of ['eu', 'a.retry', 'a.dead', 'b.dlq']) await client.admin().createTopic({ name: `${name}.${end}` })
+  faults.set(undefined, async (_api, request, send) => {
+    const response = await send(request)
+    const denial = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, configs: [] }
+    return { ...response, results: response.results?.map((one: object) => ({ ...one, ...denial })) }
+  })
+  const { consumer, owns } = start({ topics: [new RegExp(`^${name}`)] })
+  await owns(2)
+  t.same(consumer.getAssignment().map(({ topic }) => topic), [name, `${name}.eu`])
+})
+
+t.test('a process that is frozen beyond its session gives up its partitions, and returns', async t => {
+  const { send, start } = await openScene(t, address, 1, { 'consumer.session.timeout.ms': '1000' })
+  const first = start()
+  await first.owns(1)
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200)
+  await until(() => first.revoked.length > 0)
+  await send('a')
+  await first.sees('0a')
+  t.match(first.errors[0], { message: /sessionTimeout \(1000 ms\)/ })
+})
+
 t.test('faults of single groups', async t => {
   injectFaults(t)
   t.jobs = 10

@@ -1,6 +1,6 @@
 /** Patterns in `topics`, with both group protocols. */
 import t from 'tap'
-import { keepRecent } from '../../../src/client/consumer/membership/recent-topics.ts'
+import { keepRecent } from '../../../src/client/consumer/membership/topic-patterns.ts'
 import type { Consumer } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../until.ts'

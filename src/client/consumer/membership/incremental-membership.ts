@@ -15,7 +15,6 @@ import type { Coordinator } from '../../cluster/coordinator.ts'
 import { idsOf } from '../../cluster/topic-ids.ts'
 import { BrokerError, check } from '../../errors/broker-error.ts'
 import { warnOnce } from '../../warnings.ts'
-import { defaultSessionMs } from '../consumer-options.ts'
 import { heartbeatVersion, IncrementalSession, type Joined, profileOf } from './incremental-session.ts'
 import type { Membership, Session, SessionOptions } from './session.ts'
 import type { Subscription } from './subscription.ts'
@@ -55,7 +54,8 @@ export class IncrementalMembership implements Membership {
     const topicIds = idsOf(await this.#cluster.existingTopics(this.#subscription.names))
     const joined = await this.#coordinator.request(async connection => {
       stop.throwIfAborted()
-      return await this.#joinOver(connection, this.#memberId ??= uuidHex(cryptoRandom))
+      this.#memberId ??= uuidHex(cryptoRandom)
+      return await this.#joinOver(connection, this.#memberId)
     })
     stop.throwIfAborted()
     this.#hasJoined = true
@@ -76,10 +76,10 @@ export class IncrementalMembership implements Membership {
 
   /** Returns how long the member may read without a heartbeat. It relies on its option if it may not ask the group. */
   async #sessionMs (): Promise<number> {
-    const { group, sessionMs } = this.#options
+    const { group, sessionMs, isSessionChosen } = this.#options
     const settings = await groupSettings(this.#cluster, group).catch(() => [])
     const groupMs = Number(settings.find(({ name }) => name === sessionSetting)?.value) || sessionMs
-    if (sessionMs !== groupMs && sessionMs !== defaultSessionMs) {
+    if (sessionMs !== groupMs && isSessionChosen) {
       warnOnce(
         `with groupProtocol 'consumer', group ${group} waits ${groupMs} ms for a silent member whatever its ` +
           `sessionTimeout is: change the group's setting ${sessionSetting} to ${sessionMs}`

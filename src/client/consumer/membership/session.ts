@@ -11,6 +11,8 @@ export interface SessionOptions {
   readonly instanceId: string | null
   /** The session timeout: the coordinator evicts a member that sends no heartbeat for this long. */
   readonly sessionMs: number
+  /** Whether the program has set the session timeout. */
+  readonly isSessionChosen: boolean
   /** The rebalance timeout: how long the group waits for this member to give up partitions. */
   readonly rebalanceMs: number
   /** The coordinator's assignor with the consumer protocol, if its default does not fit. */

@@ -10,7 +10,7 @@ import { retrying } from '../../deadlines.ts'
 import { isDenial } from '../../errors/broker-error.ts'
 import { defaultDeadSuffix } from '../../retries/retry-policy.ts'
 import { sleep } from '../../timers.ts'
-import { matchesAny } from '../consumer-options.ts'
+import { matchesAny } from './topic-patterns.ts'
 
 export interface SubscriptionOptions {
   readonly topics: readonly string[]

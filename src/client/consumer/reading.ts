@@ -1,0 +1,56 @@
+/** The contract between a consumer's loop and the kinds of work that pass its messages to handlers. */
+import type { MessageBatch, MessageFeed } from '../reader/message-feed.ts'
+import type { AssignedPartition } from './assignment.ts'
+import type { AssignmentOffsets } from './assignment-offsets.ts'
+import type { EventLoopTurns } from './event-loop-turns.ts'
+import type { GroupMember } from './group-member.ts'
+import type { Generation } from './membership/generation.ts'
+
+/** The partitions that a consumer owns in one group generation, and the objects that commit their offsets. */
+export interface Assignment {
+  readonly generation: Generation
+  readonly member: GroupMember
+  readonly offsets: AssignmentOffsets
+}
+
+/**
+ * The context that a consumer passes to its handlers. A handler that stops early must throw, or its messages count as
+ * processed.
+ */
+export interface WorkContext {
+  /**
+   * Aborted when the handler should finish soon, because its partition is revoked or the consumer is stopping. The
+   * consumer still waits for the handler. An error thrown from then on uses up no retry, and the messages are
+   * redelivered.
+   */
+  readonly signal: AbortSignal
+  /**
+   * Aborted when the handler's result can no longer be committed, because `close` has timed out or the partitions now
+   * belong to other consumers.
+   */
+  readonly abandoned: AbortSignal
+}
+
+/** One pass over an assignment, starting at the committed offsets. A failure, pause or seek starts a new pass. */
+export interface Reading extends Assignment {
+  readonly feed: MessageFeed
+  readonly context: WorkContext
+  readonly turns: EventLoopTurns
+  /** Aborted when this `Reading` ends, e.g. on a pause or seek. No message may be given to a handler after that. */
+  readonly over: AbortSignal
+  /** Aborted when `close` has timed out, after which the consumer no longer waits for running handlers. */
+  readonly expired: AbortSignal
+}
+
+export interface ReadingWork {
+  /** The maximum number of messages in the next batch. If it is absent, the consumer's own limit applies. */
+  readonly messagesMax?: number
+  /** Processes or queues a batch, and resolves when the caller may pass the next one. */
+  process(batch: MessageBatch): Promise<void>
+  /** Resolves when no handler is running and the offsets of all finished messages are committed. */
+  finish?(): Promise<void>
+  /** Like `finish`, for partitions that the feed no longer delivers. The handlers of the others continue. */
+  release?(partitions: readonly AssignedPartition[]): Promise<void>
+}
+
+export type BeginWork = (reading: Reading) => ReadingWork
