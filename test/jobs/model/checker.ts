@@ -12,6 +12,8 @@ export interface Violation {
 }
 
 const statesMax = 100_000
+/** Many failed calls have too many orders. If the search is undecided, it is repeated with only a few in effect. */
+const failedEffectsTried = [Infinity, 1, 2, 3, 5]
 
 /** @param tickMs  the time of the schedules' tick */
 export function check (history: History, freedoms: Freedoms, tickMs = Infinity): Violation | undefined {
@@ -21,6 +23,8 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
   const indexes = new Map(calls.map((call, index) => [call, index]))
   const visited = new Set<string>()
   let furthest: { call: Call, model: Model } | undefined
+  const failedIn = (calls: readonly Call[]): number => calls.filter(({ effect }) => effect === 'unknown').length
+  let failedLeftMin = 0
 
   function explains (model: Model, left: readonly Call[], state = String(model)): boolean {
     const [due] = left
@@ -53,13 +57,20 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
       (due.effect === 'optional' && explains(model, without(due), state)) ||
       takes('certain') ||
       outcomes(model, next => next.advance(due.endMs, tickMs)).some(({ next }) => explains(next, left)) ||
-      takes('unknown') || takes('optional')
+      (failedIn(left) > failedLeftMin && takes('unknown')) || takes('optional')
   }
 
-  if (explains(new Model(freedoms), calls)) return undefined
+  let isUndecided = false
+  for (const effectsMax of failedEffectsTried) {
+    visited.clear()
+    failedLeftMin = failedIn(calls) - effectsMax
+    if (explains(new Model(freedoms), calls)) return undefined
+    isUndecided ||= visited.size === statesMax
+    if (!isUndecided || failedIn(calls) === 0) break
+  }
   const { call, model } = furthest!
   const expected = new Set(outcomes(model, call.step).map(({ result }) => shown(result)))
-  const verdict = visited.size === statesMax ? `undecided after ${statesMax} states: ` : ''
+  const verdict = isUndecided ? `undecided after ${statesMax} states: ` : ''
   return {
     summary: `${verdict}${lineOf(call).trim()}, but the model has ${[...expected].join(' or ')}`,
     details: [...history.lines(call.end), 'The model, in one of the orders that got furthest:', String(model)]

@@ -48,6 +48,8 @@ export interface Held {
   readonly token: string
   /** Whether its worker has begun to end it. */
   isEnding: boolean
+  /** The position in the history at which its worker has learnt that it has ended. */
+  endedAt?: number
 }
 
 /** What a call may do. Only one that `stores` may be refused by a full storage. */

@@ -44,6 +44,7 @@ export async function finish (client: Client, held: Held, outcome: Outcome): Pro
     else if (outcome.to === 'buried') await queue.bury(job, { error: outcome.error })
     else await queue.release(job, { delay: delays[outcome.delay], postpone: outcome.isPostponed })
   }, model => model.finish(model.held(token, job.id), outcome))
+  if (client.last.effect === 'certain') held.endedAt ??= client.last.end
 }
 
 /** Ends a reservation, and makes one first if the client has none. Some tokens are used again after their end. */
