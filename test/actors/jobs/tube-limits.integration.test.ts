@@ -168,6 +168,19 @@ t.test('the rate of jobs that no worker has got is refunded, and the next leader
   await jobs.done()
 })
 
+t.test('a claim keeps its order if only some bodies are cached, and records a slow rate once', async t => {
+  const jobs = await setUp()
+  await jobs.put('old')
+  await jobs.failOver()
+  await jobs.put('new')
+  t.same((await claimAll(jobs)).map(job => job.text), ['old', 'new'])
+  await jobs.call(setLimits({ rate: 4, perMs: 86_400_000 }))
+  await jobs.call(putKeys('...'))
+  const before = jobs.leader.log.logEndOffset
+  t.same([(await claimAll(jobs)).length, jobs.leader.log.logEndOffset - before], [3, 1])
+  await jobs.done()
+})
+
 t.test('limits and keys follow their rows to other numbers', async t => {
   const { keptSizeMax } = shrinkLimits
   t.teardown(() => {

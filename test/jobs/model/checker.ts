@@ -12,6 +12,7 @@ export interface Violation {
 }
 
 const statesMax = 100_000
+const shownMax = 8
 /** Many failed calls have too many orders. If the search is undecided, it is repeated with only a few in effect. */
 const failedEffectsTried = [Infinity, 1, 2, 3, 5]
 
@@ -69,7 +70,7 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
     if (!isUndecided || failedIn(calls) === 0) break
   }
   const { call, model } = furthest!
-  const expected = new Set(outcomes(model, call.step).map(({ result }) => shown(result)))
+  const expected = new Set(outcomes(model, call.step).take(shownMax).map(({ result }) => shown(result)))
   const verdict = isUndecided ? `undecided after ${statesMax} states: ` : ''
   return {
     summary: `${verdict}${lineOf(call).trim()}, but the model has ${[...expected].join(' or ')}`,

@@ -79,7 +79,8 @@ export async function deleteById (client: Client, id = client.anyId(), handlerTo
       (reserved.some(held => held.token === job?.token) && model.choose([true, false])!)
     if (isOwn) return model.finish(job, { to: 'done' })
     // A worker may complete its job late, unless the job is with another worker.
-    const mayBeLate = job?.plan.isBrief === true && (token !== 'none' || reserved.some(({ job, endedAt = Infinity }) => job.id === id && endedAt > call.start))
+    const mayBeLate = job?.plan.isBrief === true &&
+      (token !== 'none' || reserved.some(({ job, endedAt = Infinity }) => job.id === id && endedAt > call.start))
     if (mayBeLate && (handlerToken !== undefined || model.choose([true, false])!)) {
       return ['ready', 'delayed', 'buried'].includes(model.stateOf(job))
         ? model.finish(job, { to: 'done' })

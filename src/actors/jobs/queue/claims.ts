@@ -159,8 +159,9 @@ export class Claims {
       timer: undefined
     }
     this.#byToken.set(request.token, claim)
-    if (row === -1 || !this.#options.tables.tubes.canTake(row)) this.#settle(claim, out)
-    else this.#give(claim, row, out)
+    if (row === -1 || !this.#options.tables.tubes.canTake(row)) return this.#settle(claim, out)
+    this.#pick(claim, row)
+    this.#give(claim, [row], out)
   }
 
   /** Ends a claim's wait. Jobs that were already picked for it are still returned. */
@@ -358,15 +359,16 @@ export class Claims {
   #fill (claim: Claim, out: Outbox): boolean {
     const { replica, tables } = this.#options
     const { rows } = tables
-    const before = claim.open
+    const picked: number[] = []
     while (replica.canAppend && claim.open < claim.limit) {
       const row = this.#best(claim, out)
       if (row === -1 || (claim.open > 0 && claim.bytes + rows.bodyBytes(row) > claimBytesMax)) break
-      this.#give(claim, row, out)
+      this.#pick(claim, row)
+      picked.push(row)
     }
-    if (claim.open > before) this.#leave(claim)
+    if (picked.length > 0) this.#give(claim, picked, out)
     else if (!claim.isEnded) this.#awaitRates(claim, out)
-    return claim.open > before
+    return picked.length > 0
   }
 
   /** If only a tube's rate limit holds its jobs back, sets a timer to wake the workers once a job may start. */
@@ -395,17 +397,23 @@ export class Claims {
     return -1
   }
 
-  #give (claim: Claim, row: number, out: Outbox): void {
-    const { busy, tables, bodies } = this.#options
+  #pick (claim: Claim, row: number): void {
+    const { busy, tables } = this.#options
     const { rows } = tables
     tables.tubes.take(row)
     busy.add(row)
     claim.open++
     claim.pickedAt = this.#options.time.now
     claim.bytes += rows.bodyBytes(row)
-    const body = bodies.kept(rows.id(row))
-    if (body !== undefined) this.#reserve(claim, row, body, out)
-    else this.#picked.push({ claim, row })
+  }
+
+  /** Reserves the picked jobs together, so that they keep their order, and share one record of the rate's usage. */
+  #give (claim: Claim, rows: readonly number[], out: Outbox): void {
+    const { tables, bodies } = this.#options
+    const kept = rows.map(row => bodies.kept(tables.rows.id(row)))
+    if (kept.includes(undefined)) { for (const row of rows) this.#picked.push({ claim, row }) }
+    else for (let i = 0; i < rows.length; i++) this.#reserve(claim, rows[i]!, kept[i]!, out)
+    this.#leave(claim)
     out.turnEnd()
   }
 
