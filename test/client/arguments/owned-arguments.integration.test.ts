@@ -118,7 +118,9 @@ function callsWithObjects (): string[] {
 }
 
 const folder = await securityFolder(t)
-const [broker, secured] = [await openBroker(t, { threads: 1 }), await openSecuredBroker(t, folder, { threads: 1 })]
+// A message for a spoilt topic must fail, or its case would wait for it in vain.
+const broker = await openBroker(t, { threads: 1, autoCreateTopics: false })
+const secured = await openSecuredBroker(t, folder, { threads: 1 })
 const connect = (): Sdk.RingMQ => new RingMQ({ brokers: broker.address })
 const logIn = (user?: string, password?: string): Sdk.RingMQ =>
   new RingMQ({ brokers: secured.address, ...folder.login(user, password) })
