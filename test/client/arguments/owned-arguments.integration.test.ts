@@ -108,7 +108,7 @@ function callsWithObjects (): string[] {
       return [
         ...own.filter(({ title, signature }) => title.startsWith(`${name}.`) && !plain.test(signature))
           .map(({ title }) => title.split('(')[0]!),
-        ...properties.filter(({ type }) => isContext && type.includes('=>') && !plain.test(type.replace(/^\(</, '')))
+        ...properties.filter(({ type }) => isContext && type.includes('(') && !plain.test(type.replace(/^\(</, '')))
           .map(property => `${name}.${property.name}`)
       ]
     })

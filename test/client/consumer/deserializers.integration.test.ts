@@ -69,7 +69,7 @@ const kinds: Record<string, (options: Options, see: See) => Started> = {
 }
 const stop = ({ consumer, running }: Started): Promise<unknown> => Promise.all([consumer.close(), running])
 
-t.jobs = 8
+t.jobs = 16
 for (const [kind, start] of Object.entries(kinds)) {
   t.test(`${kind}: a wait can be stopped, and the next consumer outlasts it`, async t => {
     const { topic, state, options, see } = await open()
@@ -114,6 +114,28 @@ for (const [kind, start] of Object.entries(kinds)) {
   })
 
   if (kind === 'share') continue
+  t.test(`${kind}: with KIP-848, a partition moves while its message waits`, { timeout: 120_000 }, async t => {
+    const { topic, state, options } = await open(down)
+    await client.admin().addPartitions(topic, 2)
+    await client.producer().sendBatch(numbers(5).map(value => ({ topic, partition: 1, value })))
+    const [seen, owners] = [[[], []] as unknown[][], new Set<string>()]
+    const join = (name: string): Started => {
+      const onAssigned = (assigned: readonly unknown[]): unknown => assigned.length > 0 && owners.add(name)
+      return start(
+        { ...options, ...{ groupProtocol: 'consumer', onAssigned } },
+        one => seen[one.partition]!.push(one.value)
+      )
+    }
+    const first = join('first')
+    await until(() => state.hits > 0)
+    const second = join('second')
+    await until(() => owners.has('second'))
+    state.obstacle = undefined
+    await until(() => seen.every(values => values.includes(4)))
+    await Promise.all([first, second].map(stop))
+    t.strictSame([seen, await lettersOf(topic)], [[all, all], []])
+  })
+
   t.test(`${kind}: a rebalance and a seek end a wait`, async t => {
     const { topic, state, options, see } = await open(silent)
     let assignments = 0
