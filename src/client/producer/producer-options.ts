@@ -29,7 +29,7 @@ export type Partitioner = typeof choices.partitioner[number]
  * Returns the partition of a message, from 0 to `partitionCount - 1`. It must be synchronous. If it throws or returns
  * anything else, the call that sends fails with `INVALID_ARGUMENT`.
  *
- * @example const partitioner: PartitionFunction = ({ key, partitionCount }) => Number(key) % partitionCount
+ * @example client.producer({ partitioner: ({ key, partitionCount }) => Number(key) % partitionCount })
  */
 export type PartitionFunction = (message: MessageToPartition) => number
 export type AnyPartitioner = Partitioner | PartitionFunction

@@ -117,7 +117,7 @@ for (const [kind, start] of Object.entries(kinds)) {
   t.test(`${kind}: with KIP-848, a partition moves while its message waits`, { timeout: 120_000 }, async t => {
     const { topic, state, options } = await open(down)
     await client.admin().addPartitions(topic, 2)
-    await client.producer().sendBatch(numbers(5).map(value => ({ topic, partition: 1, value })))
+    await client.producer().sendBatch(numbers(5).map(value => ({ topic, partition: 1, key: 'key', value })))
     const [seen, owners] = [[[], []] as unknown[][], new Set<string>()]
     const join = (name: string): Started => {
       const onAssigned = (assigned: readonly unknown[]): unknown => assigned.length > 0 && owners.add(name)
