@@ -6,7 +6,7 @@
  * taken from the file unless `--again` is given. `--smoke` runs tiny values and writes only where `--out` says, so
  * tests can run it.
  */
-import { execFileSync } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
@@ -319,11 +319,19 @@ export function printResults (lines: readonly Result[]): void {
  * comparison find it warm. At most 4 GiB.
  */
 export function warmMemory (bytes: number): void {
-  if (bytes === 0) return
+  if (bytes > 0) execFileSync(...memoryWarmer(bytes))
+}
+
+/** Like {@link warmMemory}, for a process that must go on serving its sockets. */
+export async function warmMemoryAside (bytes: number): Promise<void> {
+  await new Promise(resolve => execFile(...memoryWarmer(bytes), resolve))
+}
+
+function memoryWarmer (bytes: number): [string, string[], { env: NodeJS.ProcessEnv }] {
   const script = `const memory = Buffer.allocUnsafeSlow(${Math.ceil(Math.min(bytes, 2 ** 32))})
     for (let at = 0; at < memory.length; at += 4096) memory[at] = 1`
   // Huge pages save most of the page faults.
-  execFileSync(process.execPath, ['-e', script], { env: { ...process.env, GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' } })
+  return [process.execPath, ['-e', script], { env: { ...process.env, GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' } }]
 }
 
 /** Waits until the disk holds what was written, so that one run does not pay for the one before. */

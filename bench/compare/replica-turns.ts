@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClusterClient } from '../../test/cluster/cluster-client.ts'
 import { eventually, removeTopic, topicWithThree } from '../cluster/topics.ts'
-import { projectRoot } from '../harness.ts'
+import { projectRoot, warmMemoryAside } from '../harness.ts'
 import type { SerialLoad } from '../loads/serial-sdk.ts'
 import { type Delivery, loadDefaults, openJavaClients, type TopicClients, type TopicLoad } from '../peers/topic-load.ts'
 import type { Flush } from '../subjects.ts'
@@ -51,7 +51,7 @@ export function megabytesRow (name: string, load: ReplicaLoad): Row {
   }
 }
 
-/** This row warms no memory, because that would stall the proxies between the brokers. */
+/** This row warms the memory itself, because the proxies between the brokers run in this process. */
 export function distantRow (roundTripMs: number, load: ReplicaLoad): Row {
   const count = bytesOf(load) / 1e6
   return {
@@ -61,6 +61,7 @@ export function distantRow (roundTripMs: number, load: ReplicaLoad): Row {
       return {
         ...work,
         turn: async () => {
+          await warmMemoryAside(4 * bytesOf(load))
           const turn = await work.turn()
           const roundTrips = 1000 * turn.seconds / roundTripMs
           return { ...turn, count, details: { 'MB per round trip': count / roundTrips, ...turn.details } }
