@@ -1,6 +1,7 @@
 /** The brokers that a client knows, and which of them it asks. All of the client's connection pools share the list. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { brokerIdOf } from '../../domain/thread-node.ts'
+import { SlowRequests } from './slow-requests.ts'
 
 export interface ListedBroker extends HostPort {
   readonly nodeId: number
@@ -29,6 +30,7 @@ export class BrokerList {
   source: HostPort | undefined
   /** When a connection last ended because its broker was silent. Leaders that were looked up before may have moved. */
   timedOutAtMs = -Infinity
+  readonly slowRequests = new SlowRequests()
   /** The addresses that earlier metadata listed, and the latest does not. */
   readonly #departed = new Set<string>()
 

@@ -25,7 +25,7 @@ import { byTopic } from './by-topic.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
-import { retrying } from '../deadlines.ts'
+import { retrying, silenceMsMax } from '../deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
 import { ClientSecurity } from '../security/client-security.ts'
 import { securityOf, type SecurityOptions } from '../security/security-options.ts'
@@ -287,7 +287,8 @@ export class Cluster {
       node,
       clientId: this.clientId,
       security: this.#security,
-      watch: this.#watch
+      watch: this.#watch,
+      slow: { requests: this.#list.slowRequests, silenceMs: Math.min(this.timeoutMs, silenceMsMax) }
     })
   }
 

@@ -3,7 +3,7 @@
  *
  * Two time limits apply, and one timer watches both. Writes by the client extend neither.
  * - A broker that sends nothing for `silenceMs` while a response is due may be frozen, so the connection is closed.
- *   That happens sooner if its {@link SilenceWatch} finds that the broker is down.
+ *   That happens sooner if its {@link SilenceWatch} finds that the broker is down, and later for a retry.
  * - A request fails after its own `timeoutMs`, unless its response has begun to arrive. The connection stays open.
  *
  * New requests are held back, in order, during the TLS handshake, during a login, and for the throttle time that a
@@ -27,6 +27,7 @@ import { silenceMsMax, startDeadline } from '../deadlines.ts'
 import type { ClientSecurity } from '../security/client-security.ts'
 import type { LoginSession } from '../security/login-session.ts'
 import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
+import type { SlowRequests } from './slow-requests.ts'
 
 /** The largest valid response. It also detects an HTTP server, whose first bytes read as a larger length. */
 const responseBytesMax = 2 ** 30
@@ -73,6 +74,8 @@ export interface ConnectionOptions extends TimeLimits {
   readonly security?: ClientSecurity | undefined
   readonly reads?: SocketReads | undefined
   readonly watch?: SilenceWatch | undefined
+  /** The kinds of requests that may be silent for longer, and their limit. */
+  readonly slow?: { readonly requests: SlowRequests, readonly silenceMs: number } | undefined
 }
 
 /** A request that has not been sent yet. */
@@ -83,6 +86,8 @@ interface Held {
 }
 
 interface Waiting {
+  readonly api: AnyApi
+  readonly sentMs: number
   readonly correlationId: number
   readonly read: (reader: Reader) => { readonly correlationId: number, readonly response: object }
   readonly resolve: (response: any) => void
@@ -103,6 +108,9 @@ export class Connection {
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
   readonly #watch: SilenceWatch | undefined
+  readonly #slow: ConnectionOptions['slow']
+  readonly #addressText: string
+  readonly #dialedAtMs = systemClock.monotonicMs()
   readonly #session: LoginSession | undefined
   /** The socket. It is undefined while a custom `security.dial` is still connecting; nothing is sent until then. */
   #socket: Socket | undefined
@@ -137,7 +145,7 @@ export class Connection {
   /** Starts to connect. The caller need not wait for the connection before sending requests. */
   constructor (
     address: HostPort,
-    { silenceMs, openingMs, timeoutMs = Infinity, node, clientId, security, reads, watch }: ConnectionOptions
+    { silenceMs, openingMs, timeoutMs = Infinity, node, clientId, security, reads, watch, slow }: ConnectionOptions
   ) {
     this.address = address
     this.#node = node
@@ -148,6 +156,8 @@ export class Connection {
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#security = security
     this.#watch = watch
+    this.#slow = slow
+    this.#addressText = formatAddress(address)
     this.#session = security?.session(
       address,
       async (api, version, request) =>
@@ -261,7 +271,7 @@ export class Connection {
     await this.#logIn()
     if (this.#failure !== undefined) return
     this.#opened.resolve(this)
-    if (connectionOpened.hasSubscribers) connectionOpened.publish({ address: formatAddress(this.address) })
+    if (connectionOpened.hasSubscribers) connectionOpened.publish({ address: this.#addressText })
   }
 
   /** Logs in if the client has credentials, and then sends the requests that were held back. It never rejects. */
@@ -323,31 +333,35 @@ export class Connection {
   ): void {
     if (this.#failure !== undefined) return reject(this.#failure)
     const correlationId = this.#send(api, version, request)
-    const deadlineMs = this.#beginToWait()
+    const sentMs = this.#beginToWait()
     this.#waiting.push({
+      api,
+      sentMs,
       correlationId,
       read: reader => readResponse(reader, api, version),
       resolve,
       reject,
-      deadlineMs
+      deadlineMs: sentMs + this.#timeoutMs
     })
   }
 
   get #silenceMs (): number {
-    if (this.#state === 'connecting' || this.#state === 'logging-in') return this.#openingMs
-    return Math.max(this.#usualSilenceMs, this.#unrepeatable > 0 ? Math.min(this.#timeoutMs, silenceMsMax) : 0)
+    const api = this.#waiting[0]?.api
+    const slowMs = api && this.#slow?.requests.has(this.#addressText, api, this.#dialedAtMs) ? this.#slow.silenceMs : 0
+    if (this.#state === 'connecting' || this.#state === 'logging-in') return Math.max(this.#openingMs, slowMs)
+    return Math.max(this.#usualSilenceMs, slowMs, this.#unrepeatable > 0 ? Math.min(this.#timeoutMs, silenceMsMax) : 0)
   }
 
   get #isWaiting (): boolean {
     return this.#waiting.length > 0 || this.#unwritten > 0 || this.#state === 'connecting'
   }
 
-  /** Starts the timeouts for a request that is being sent now, and returns its deadline. */
+  /** Starts the timeouts for a request that is being sent now, and returns the time. */
   #beginToWait (): number {
     const nowMs = systemClock.monotonicMs()
     if (!this.#isWaiting) this.#silentSinceMs = nowMs
     this.#checkAt(Math.min(this.#silentSinceMs + this.#silenceMs, nowMs + this.#timeoutMs, this.#watchAtMs))
-    return nowMs + this.#timeoutMs
+    return nowMs
   }
 
   /**
@@ -370,7 +384,10 @@ export class Connection {
     this.#release()
     if (!this.#isWaiting) return
     let nextMs = Math.max(this.#silentSinceMs, this.#throttledUntilMs) + this.#silenceMs
-    if (nextMs <= atMs) return this.#timeOut()
+    if (nextMs <= atMs) {
+      if (this.#waiting.length > 0) this.#slow?.requests.add(this.#addressText, this.#waiting[0]!.api)
+      return this.#timeOut()
+    }
     if (this.#watchAtMs <= atMs) this.#endIfDown()
     // Do not time out a request whose response has begun to arrive, because a large response may take a while.
     const arriving = this.#chunkBytes > 0 ? this.#waiting[0] : undefined
@@ -441,6 +458,8 @@ export class Connection {
         )
         if (correlationId !== waiting.correlationId) throw new Error('the response has the wrong correlation id')
         this.#hasResponded = true
+        const isQuick = this.#silentSinceMs - waiting.sentMs < this.#usualSilenceMs
+        if (isQuick) this.#slow?.requests.delete(this.#addressText, waiting.api)
         const { throttleTimeMs = 0 } = response as { throttleTimeMs?: number }
         if (throttleTimeMs > 0) this.#throttle(throttleTimeMs)
         waiting.resolve(response)
@@ -516,7 +535,7 @@ export class Connection {
     for (const { reject } of [...this.#waiting.splice(0), ...this.#held.splice(0)]) reject(failure)
     if (connectionClosed.hasSubscribers) {
       connectionClosed.publish({
-        address: formatAddress(this.address),
+        address: this.#addressText,
         error: failure instanceof ClosedError ? undefined : failure
       })
     }
