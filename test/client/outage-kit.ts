@@ -17,6 +17,8 @@ export class OutageProxy {
   accepted = 0
   /** Bytes of clients that have arrived, forwarded or not. */
   requestBytes = 0
+  /** The speed of each connection towards the server. */
+  uploadBytesPerMs = Infinity
   #state: State = 'up'
   readonly #clients = new Set<Socket>()
   /** Connections that have lost bytes. They stay silent for ever, as after a NAT has dropped them. */
@@ -90,6 +92,9 @@ export class OutageProxy {
       if (this.#forgotten.has(client)) return
       if (this.#state === 'silent') this.#lost.add(client)
       if (this.#state === 'mute' || !this.#lost.has(client)) toServer(() => server.write(bytes))
+      if (this.uploadBytesPerMs === Infinity) return
+      client.pause()
+      setTimeout(() => client.resume(), bytes.length / this.uploadBytesPerMs)
     })
     server.on('data', bytes => {
       if (this.#forgotten.has(client)) return

@@ -214,6 +214,9 @@ export class QueueCore {
 
   /** @throws RingMQError  NOT_RESERVED */
   async finish (job: Job, outcome: Outcome, relations?: Relations): Promise<void> {
+    // The call may fail while it waits for its turn. A task must then repeat this outcome and not complete the job.
+    const hold = this.held.of(job)
+    if (hold?.hasHandler === true) hold.outcome ??= outcome
     if (!await this.call(() => this.store(job, outcome), relations)) throw this.#lost(job)
   }
 

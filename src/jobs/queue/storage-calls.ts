@@ -2,7 +2,9 @@
 import { Admission } from '../../client/admission.ts'
 
 export class StorageCalls {
-  readonly #admission = new Admission()
+  /** Calls with bodies are counted apart, so that a backlog of puts leaves room for renewals and completions. */
+  readonly #withBodies = new Admission()
+  readonly #others = new Admission()
   /** For each call, the function that rejects it. */
   readonly #calls = new Set<(error: unknown) => void>()
   #whenIdle: PromiseWithResolvers<void> | undefined
@@ -13,14 +15,15 @@ export class StorageCalls {
 
   /** @throws RingMQError  TOO_MANY_WAITING; any error of `call` */
   async run<T> (call: () => Promise<T>, bytes: number): Promise<T> {
-    this.#admission.enter(bytes)
+    const admission = bytes > 0 ? this.#withBodies : this.#others
+    admission.enter(bytes)
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     this.#calls.add(reject)
     try {
       call().then(resolve, reject)
       return await promise
     } finally {
-      this.#admission.leave(bytes)
+      admission.leave(bytes)
       this.#calls.delete(reject)
       if (this.isIdle) {
         this.#whenIdle?.resolve()

@@ -9,6 +9,7 @@ import { checkedProgress } from '../queue/feature-arguments.ts'
 import type { Hold } from '../queue/held-jobs.ts'
 import type { Job } from '../job.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
+import { reads } from '../queue/relations.ts'
 import type { StatusWatcher } from '../storage/status-polls.ts'
 import { reactMsMax } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
@@ -163,6 +164,9 @@ export class Reservation implements StatusWatcher {
    * @throws RingMQError  NOT_RESERVED; any error of the storage
    */
   async finish (outcome: Outcome): Promise<void> {
+    // The handler need not have awaited its own calls about the job.
+    const ownCalls = this.#queue.order.endOf(reads.job(this.id))
+    if (ownCalls !== undefined) await ownCalls
     for (let failures = 1; !this.#isOver && !this.#isFinished; failures++) {
       const earlier = this.#hold.outcome
       try {

@@ -18,6 +18,7 @@ import type { Job } from '../job.ts'
 import { warnIfJsonChanges } from './json-changes.ts'
 import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from '../queue/queue-core.ts'
+import { changes } from '../queue/relations.ts'
 import { Reservation } from './reservation.ts'
 import { retryDelayMs } from './retry-delay.ts'
 import { currentHandler, giveBackMsMax, givenBack, interrupted, reactMsMax, untilStopped, within } from '../stopping.ts'
@@ -272,7 +273,7 @@ export class TaskWorkers {
   #postpone (job: Job, delay: Duration | Date): Promise<void> {
     const delayMs = checkedDelay(delay)
     warnIfSeconds('postpone', delay)
-    const postponing = this.#core.finish(job, { to: 'ready', delayMs, postpone: true })
+    const postponing = this.#core.finish(job, { to: 'ready', delayMs, postpone: true }, changes.jobs([job]))
     postponing.catch(() => {})
     return postponing
   }

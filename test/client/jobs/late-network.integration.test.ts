@@ -95,6 +95,44 @@ for (const how of ['drop', 'reset'] as const) {
   })
 }
 
+t.test('many small puts get through a link that takes longer for all than a broker may be silent', async t => {
+  const { proxy, queue } = await start(t)
+  const { accepted } = proxy
+  proxy.uploadBytesPerMs = 80
+  await Promise.all(Array.from({ length: 240 }, () => queue.put('a', Buffer.alloc(4000))))
+  t.equal(proxy.accepted, accepted)
+})
+
+t.test('calls succeed again if every response takes half of the timeout', async t => {
+  const { proxy, queue: patient } = await start(t)
+  const queue = open(t, { brokers: proxy.address, timeout: 2000 }).jobs()
+  proxy.delay('responses', 1000)
+  await until(() => queue.put('a', 'slow', { idempotencyKey: 'key' }).then(() => true, () => false))
+  t.same(await bodiesOf(patient, 'a'), ['slow'])
+})
+
+t.test('the end of a handler does not overtake the calls that it has not awaited', async t => {
+  const { queue } = await start(t)
+  const ids = await queue.putBatch(
+    ['release', 'bury', 'postpone', 'touch'].map(how => ({ topic: 'a', body: `"${how}"` }))
+  )
+  const calls: Array<Promise<unknown>> = []
+  const task = new Task<'release' | 'bury' | 'postpone' | 'touch'>(queue, {
+    topic: 'a',
+    handler: (how, { job, postpone }) => {
+      const touches = [queue.touch(job), queue.touch(job)]
+      const last = how === 'postpone' ? postpone('1h') : queue[how](job, how === 'release' ? { delay: '1h' } : {})
+      calls.push(Promise.all([...touches, last]).then(() => 'ok', error => error.code))
+    }
+  })
+  task.start()
+  await until(() => calls.length === ids.length)
+  await task.close()
+  t.same(await Promise.all(calls), ids.map(() => 'ok'))
+  const jobs = await Promise.all(ids.map(id => queue.peek(id)))
+  t.same(jobs.map(job => job?.state), ['delayed', 'buried', 'delayed', undefined])
+})
+
 t.test('a silent first address does not use up the timeout', async t => {
   const { host, port } = await serve(t, socket => socket.resume())
   const queue = open(t, { brokers: [`${host}:${port}`, (await openBroker(t)).address], timeout: '10s' }).jobs()

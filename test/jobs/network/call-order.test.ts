@@ -5,6 +5,7 @@ import { RingMQError } from '../../../src/client/errors/error.ts'
 import { JobQueue } from '../../../src/jobs/job-queue.ts'
 import { CallOrder } from '../../../src/jobs/queue/call-order.ts'
 import { changes, reads } from '../../../src/jobs/queue/relations.ts'
+import { StorageCalls } from '../../../src/jobs/queue/storage-calls.ts'
 
 t.test('a call waits for related earlier calls, and for no others', async t => {
   const order = new CallOrder()
@@ -36,6 +37,13 @@ t.test('in an outage, the timeouts of related calls do not add up', async t => {
   await Promise.all(Array.from({ length: 20 }, () => t.rejects(order.run(changes.job(1), fail))))
   t.ok(sent < 5)
   t.equal(await order.run(changes.job(1), async () => 'sent'), 'sent')
+})
+
+t.test('a full backlog of puts leaves room for renewals and completions', async t => {
+  const calls = new StorageCalls()
+  calls.run(() => new Promise(() => {}), 256 * 2 ** 20)
+  await t.rejects(calls.run(async () => 'put', 1), { code: 'TOO_MANY_WAITING' })
+  t.equal(await calls.run(async () => 'renewed', 0), 'renewed')
 })
 
 t.test('calls that take several steps keep their order too', async t => {
