@@ -8,7 +8,7 @@
  */
 import { recogniseCopies } from '../../base/host/copies.ts'
 import type { Duration } from '../../client/arguments.ts'
-import { invalidArgument, type RingMQError } from '../../client/errors/error.ts'
+import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { LostClaims } from '../../client/jobs/lost-claims.ts'
 import { givenBack } from '../stopping.ts'
 import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.ts'
@@ -329,9 +329,21 @@ export class MySQLStorage implements JobStorage {
     return await this.#database.transact(async session => (jobs = await this.#claim(session, shares, token)))
       .catch(error => {
         const keys = jobs?.map(({ id, topic }) => ({ id, topic })) ?? []
-        this.#lostClaims.add(token, () => Promise.all(keys.map(key => this.finish(key, token, givenBack))))
+        if (keys.length > 0) this.#lostClaims.add(token, () => this.#giveBack(keys, token))
         throw error
       })
+  }
+
+  /** If the commit itself was lost, the rows stay locked for a minute. Waiting for them would hold up all calls. */
+  async #giveBack (keys: readonly JobKey[], token: string): Promise<void> {
+    const count = async (locking: string): Promise<number> => {
+      const sql = `SELECT id FROM ${this.#jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) ${locking}`
+      return (await this.#database.rows(sql, [keys.map(({ id }) => id)])).length
+    }
+    if (await this.#rounds.run('read', async () => await count('') > await count('FOR UPDATE SKIP LOCKED'))) {
+      throw new RingMQError('UNAVAILABLE', 'the jobs of a lost claim are still locked', { canRetry: true })
+    }
+    await Promise.all(keys.map(key => this.finish(key, token, givenBack)))
   }
 
   /**
