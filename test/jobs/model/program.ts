@@ -169,7 +169,8 @@ async function drain (clients: readonly Client[]): Promise<string | undefined> {
       if (!('ready' in counts)) continue
       await reserve(client, topic, 100)
       if (client.held.length === 0 && has(`pause ${topic}`)) await pause(client, topic, false)
-      if (client.held.length === 0 && has(`setLimits ${topic}`)) await setLimits(client, topic, {})
+      // A concurrency of 1 would take a round for each job.
+      if ((client.held.length === 0 || round >= 3) && has(`setLimits ${topic}`)) await setLimits(client, topic, {})
       await complete(client)
       // On a busy machine, a brief TTR may expire every time.
       if (round < 3) continue
