@@ -1,4 +1,5 @@
 /** Implements `admin.resetOffsets`. */
+import { derivedName, retrySuffix } from '../../domain/dead-letters.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
@@ -13,7 +14,10 @@ import { planReset, resetPartitionsOf, type Target } from './offset-reset.ts'
 export interface ResetOffsetsOptions {
   /** Where the group continues. An offset outside a partition is moved to that partition's start or end. */
   readonly to: ReadFrom
-  /** The topic to reset; by default all topics in which the group has offsets. */
+  /**
+   * The topic to reset; by default all topics in which the group has offsets. Its retry topics are then included only
+   * with `to: 'latest'`.
+   */
   readonly topic?: string | undefined
   /** The partitions of `topic` to reset; all by default. */
   readonly partitions?: readonly number[] | undefined
@@ -41,7 +45,7 @@ export async function resetGroup (
   const type = await admin.kindOf(group)
   const committed = await admin.offsets(group, type)
   const names = topic === undefined
-    ? (await cluster.existingTopics(topicsOf(committed))).map(({ name }) => name)
+    ? (await cluster.existingTopics(defaultTopics(group, topicsOf(committed), to))).map(({ name }) => name)
     : [topic]
   if (names.length === 0) throw new RingMQError('NOT_FOUND', `group ${group} has no committed offsets; name a topic`)
   const target = targetOf(to)
@@ -63,6 +67,12 @@ export async function resetGroup (
     throw new BrokerError(ErrorCode.NON_EMPTY_GROUP, `group ${group} has members; close its consumers first`)
   }
   return changes
+}
+
+/** Rewinding a retry topic too would deliver a message once more for each time that it has ever failed. */
+function defaultTopics (group: string, topics: readonly string[], to: number | Place): string[] {
+  const retries = new Set(topics.map(topic => derivedName({ topic, group }, retrySuffix)))
+  return topics.filter(topic => to === 'latest' || !retries.has(topic))
 }
 
 function targetOf (to: number | Place): Target {

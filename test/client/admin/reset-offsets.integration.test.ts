@@ -32,6 +32,19 @@ t.test('a consumer group', async t => {
   t.strictSame(await committedBy(raw, 2), [3, 2])
 })
 
+t.test('a rewind does not repeat old retries', async t => {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, numbers(1))
+  const consumer = client.retryingConsumer({ ...group, retry: { initialDelay: 1 } })
+  await new Promise(resolve =>
+    consumer.forEach(({ attempt }) => attempt === 1 ? Promise.reject(new Error('not yet')) : resolve(attempt))
+  )
+  await consumer.close()
+  const reset = async (to: 'earliest' | 'latest') =>
+    (await client.admin().resetOffsets(group.group, { to })).map(({ topic }) => topic)
+  t.strictSame([await reset('earliest'), await reset('latest')], [[topic], [topic, `${topic}.${group.group}.retry`]])
+})
+
 t.test('a share group', async t => {
   const { client, raw } = await openNumbers(t)
   await put(raw, numbers(3))
