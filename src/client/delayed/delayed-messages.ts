@@ -20,7 +20,7 @@ import { contentOf, type RowContent } from './delayed-content.ts'
 import { type DelayedMessage, type OwnName, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
-import { keyPartitionsOf, partitionOfKey } from './key-routes.ts'
+import { partitionOfKey } from './key-routes.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 const apis = {
@@ -71,9 +71,9 @@ export class DelayedMessages {
     try {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(action, name)
       if (topic === undefined) return unknown(name, undefined)
-      const message = await this.#requestIn(topic, action, name, dueMs)
+      const message = await this.#search(topic, action, name, dueMs)
       if (message.state !== 'unknown' || !('ownId' in name) || !await this.#hasMovedKeys(topic)) return message
-      return await this.#requestIn((await this.#findTopic(action, name))!, action, name, dueMs)
+      return await this.#search((await this.#findTopic(action, name))!, action, name, dueMs)
     } finally {
       this.#admission.leave(0)
     }
@@ -86,7 +86,20 @@ export class DelayedMessages {
       cluster.timeoutMs,
       async inTime => await inTime(cluster.existingTopics([cached.name]))
     )
-    return topic !== undefined && keyPartitionsOf(topic) !== keyPartitionsOf(cached)
+    if (topic === undefined) return false
+    return topic.keyPartitions !== cached.keyPartitions || topic.partitions.length !== cached.partitions.length
+  }
+
+  /** Kafka's clients and older SDKs ignore a pinned number of partitions, so a key may be in one of two. */
+  async #search (
+    topic: KnownTopic,
+    action: Action,
+    name: MessagePlace | OwnName,
+    dueMs: number
+  ): Promise<DelayedMessage> {
+    const message = await this.#requestIn(topic, action, name, dueMs)
+    if (message.state !== 'unknown' || !('ownId' in name) || topic.keyPartitions === undefined) return message
+    return await this.#requestIn({ ...topic, keyPartitions: topic.partitions.length }, action, name, dueMs)
   }
 
   async #requestIn (

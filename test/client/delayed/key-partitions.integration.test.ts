@@ -92,6 +92,14 @@ t.test('without waiting keys nothing is pinned, and clients with the old metadat
   t.equal(await pendingIn(asker, topic), 3 * keys.length)
 })
 
+t.test('a cancel by key also finds the messages of a client that ignores the pin', async t => {
+  const [topic, client] = ['mixed', connect(t, broker)]
+  await admin.createTopic({ name: topic, partitions: 4, config: { [keyPartitionsSetting]: '2' } })
+  await sendEach(client, topic, key => ({ key, headers: { 'ringmq-delay-id': key } }))
+  await Promise.all(keys.map(idempotencyKey => client.delayedProducer().cancel({ topic, idempotencyKey })))
+  t.equal(await pendingIn(client, topic), 0)
+})
+
 t.test('a waiting cancel, and a key in an open transaction, pin too', async t => {
   t.capture(process, 'emitWarning')
   const producer = connect(t, broker).producer()
