@@ -136,6 +136,7 @@ export class ReadingPass {
       await turns.next() // a batch that was just taken from the feed reaches the work first
       await this.#work.release(partitions)
     }
+    await Promise.allSettled([this.#parts.starts.lastCommit])
     if (over.aborted) return // `finish` makes the last commit, and the next pass gives the partitions up
     await this.#parts.handover.giveUp(partitions)
     for (const one of partitions) this.#started.delete(partitionName(one))

@@ -17,6 +17,8 @@ export interface StartOffset extends AssignedPartition {
 }
 
 export class StartOffsets {
+  /** The latest commit of the ends at which partitions start. They must not be given up before it has settled. */
+  lastCommit: Promise<unknown> | undefined
   readonly #cluster: Cluster
   readonly #assignment: Assignment
   readonly #startsAtEnd: boolean
@@ -88,7 +90,7 @@ export class StartOffsets {
     // These partitions have no committed offset, so reading starts at their current end. Commit that offset now, or a
     // consumer that takes over would start at a later end and miss the messages in between.
     const ends = (await untilAborted(this.#latest.find(partitions.filter(needsEnd)), over) ?? []).filter(isKept)
-    if (ends.length > 0) await untilAborted(member.commit(generation, ends), this.#until)
+    if (ends.length > 0) await (this.lastCommit = untilAborted(member.commit(generation, ends), this.#until))
     for (const next of ends) committed.set(partitionName(next), next)
     return partitions.filter(one => !needsEnd(one))
       .map(one => ({ ...one, next: committed.get(partitionName(one)) }))

@@ -126,6 +126,29 @@ t.test('faults of single groups', async t => {
     await first.sees('0a')
   })
 
+  t.test("with start: 'latest', a partition moves while the commit of its start is late", async t => {
+    const { name, send, start } = await openScene(t, address)
+    const [isCommitting, mayCommit] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    faults.set(name, async (api, request, send) => {
+      if (!/offsetCommit/i.test(api)) return await send(request)
+      faults.delete(name)
+      isCommitting.resolve()
+      await mayCommit.promise
+      return await send(request)
+    })
+    const first = start({ start: 'latest', retries: 0 })
+    await isCommitting.promise
+    await send('a')
+    const second = start({ start: 'latest' })
+    let heartbeats = 0
+    faults.set(name, async (api, request, send) => {
+      if (api === heartbeat && ++heartbeats === 20) mayCommit.resolve()
+      return await send(request)
+    })
+    await Promise.race([first.running, until(() => first.seen.length + second.seen.length === 2)])
+    t.same([[...first.seen, ...second.seen].sort(), first.errors, second.errors], [['0a', '1a'], [], []])
+  })
+
   t.test('a fenced member frees its partitions before it joins again', async t => {
     const { name, send, start } = await openScene(t, address, 2, { 'consumer.session.timeout.ms': '1800000' })
     const first = start()
