@@ -59,11 +59,8 @@ export async function consumeRetrying (
     marks: new StartMarks(loop.messagesMax),
     store: new FailureStore(router, writer, policy)
   }
-  let opened = new Set<string>()
-  const companions = async (matched: readonly string[]): Promise<string[]> => {
-    const added = matched.filter(topic => !opened.has(topic))
-    if (added.length > 0) await openRetryTopics(router, added.map(namesOf), false)
-    opened = new Set(matched)
+  const prepare = (matched: readonly string[]): Promise<void> => openRetryTopics(router, matched.map(namesOf), false)
+  const companions = (matched: readonly string[]): string[] => {
     const names = [...loop.topics, ...matched].map(namesOf)
     keepRecent(shared.names, names.flatMap(each => [[each.topic, each], [each.retries, each]] as const))
     loop.control.follow(names.map(({ retries, topic }) => [retries, topic]))
@@ -75,7 +72,7 @@ export async function consumeRetrying (
   }
   await consume(
     // The default assignor evens out only the totals, so it could give one member nothing but idle retry partitions.
-    { ...loop, companions, onRevoked, assignor: 'range' },
+    { ...loop, prepare, companions, onRevoked, assignor: 'range' },
     reading => new RetryingWork(reading, shared),
     signals
   )

@@ -259,3 +259,21 @@ t.test('submitter: a program cancels its job and waits for it, and a producer le
   await stage.grant('website', 'submitter', { tube: ['exports'] })
   t.match(await Promise.all([queue.waitFor(id), queue.cancel(id)]), [{ state: 'cancelled' }, true])
 })
+
+for (const kind of ['consumer', 'retryingConsumer'] as const) {
+  t.test(`${kind}: a matching topic without the needed rights holds up no other`, async t => {
+    const [group, own, foreign] = [kind, `${kind}-own`, `${kind}-foreign`]
+    for (const topic of [own, foreign]) await stage.addTopic(topic, ['a'])
+    const client = await stage.as(t, kind, 'retrying-consumer', { topic: [own], group: [group] })
+    const operation = kind === 'consumer' ? 'Write' : 'Read'
+    await stage.allow([{ principal: `User:${kind}`, operation, resourceType: 'Topic', resourceName: foreign }])
+    const [seen, errors] = [new Set<string>(), [] as unknown[]]
+    const options = { group, topics: [new RegExp(`^${kind}-`)], groupProtocol: 'consumer' as const }
+    const running = client[kind]({ ...options, onError: error => errors.push(error) })
+      .forEach(({ topic }) => seen.add(topic))
+    await Promise.race([running, until(() => seen.has(own))])
+    t.match(errors[0], { code: 'TOPIC_AUTHORIZATION_FAILED', message: `topic ${foreign} matches a pattern` })
+    await stage.grant(kind, 'retrying-consumer', { topic: [foreign], group: [group] })
+    await Promise.race([running, until(() => seen.has(foreign))])
+  })
+}

@@ -11,16 +11,16 @@ import { isDenial } from '../../errors/broker-error.ts'
 import { defaultDeadSuffix } from '../../retries/retry-policy.ts'
 import { sleep } from '../../timers.ts'
 import { matchesAny } from './topic-patterns.ts'
+import { UsableTopics, type UsableTopicsOptions } from './usable-topics.ts'
 
-export interface SubscriptionOptions {
+export interface SubscriptionOptions extends UsableTopicsOptions {
   readonly topics: readonly string[]
   readonly patterns: readonly RegExp[]
   /**
-   * Prepares and returns further topics to read, such as retry topics. They are read from their beginning.
+   * Returns further topics to read, such as retry topics. They are read from their beginning.
    * @param matched  all topics that only the patterns select
    */
-  readonly companions?: (matched: readonly string[]) => Promise<readonly string[]>
-  readonly onError: (error: unknown) => void
+  readonly companions?: (matched: readonly string[]) => readonly string[]
 }
 
 /** A search lists all partitions of the cluster, so it is repeated less often in a large one. */
@@ -29,6 +29,7 @@ const searchPause = { msMin: 2000, msAPartition: 5, msMax: 30_000 }
 export class Subscription {
   readonly #router: TopicRouter
   readonly #options: SubscriptionOptions
+  readonly #usable: UsableTopics
   #names: readonly string[] = []
   /** Whether each topic that matched in the last search holds failed messages, by its id. */
   #holdsFailures = new Map<string, boolean>()
@@ -38,6 +39,7 @@ export class Subscription {
   constructor (router: TopicRouter, options: SubscriptionOptions) {
     this.#router = router
     this.#options = options
+    this.#usable = new UsableTopics(router.cluster, options)
   }
 
   /** The topics to read. It is the same list until they change. */
@@ -72,8 +74,8 @@ export class Subscription {
 
   async #select (matched: readonly TopicInfo[]): Promise<void> {
     const { topics, companions } = this.#options
-    const found = matched.map(({ name }) => name).sort()
-    const names = [...new Set([...topics, ...found, ...await companions?.(found) ?? []])]
+    const found = (await this.#usable.among(matched)).map(({ name }) => name).sort()
+    const names = [...new Set([...topics, ...found, ...companions?.(found) ?? []])]
     if (names.join() !== this.#names.join()) this.#names = names
   }
 
