@@ -93,7 +93,7 @@ export interface ClusterOptions extends SecurityOptions {
 }
 
 /** The kinds of requests that have connections of their own, because a quota pauses a whole connection. */
-export type Lane = 'job outcomes' | 'job control'
+export type Lane = 'job outcomes' | 'job control' | 'groups'
 
 type TopicConfigs = ResponseToRead<typeof describeConfigs>['results'][number]
 type ListedOffset = ResponseToRead<typeof listOffsets>['topics'][number]['partitions'][number]

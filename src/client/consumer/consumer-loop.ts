@@ -9,7 +9,7 @@
  * ```
  */
 import { AssignmentOffsets } from './assignment-offsets.ts'
-import type { TopicInfo } from '../cluster/cluster.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { EventLoopTurns } from './event-loop-turns.ts'
 import { GroupMember } from './group-member.ts'
 import { Handover } from './handover.ts'
@@ -25,7 +25,8 @@ import { untilAborted } from '../timers.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
 export class ConsumerLoop {
-  readonly #router: TopicRouter
+  /** Apart from the client's sends, whose quota or backlog must not delay a commit or a rebalance. */
+  readonly #cluster: Cluster
   readonly #options: ConsumerLoopOptions
   readonly #begin: BeginWork
   readonly #signals: RunSignals
@@ -35,12 +36,12 @@ export class ConsumerLoop {
   readonly #turns = new EventLoopTurns()
 
   constructor (router: TopicRouter, options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) {
-    this.#router = router
+    this.#cluster = router.cluster.lane('groups')
     this.#options = options
     this.#begin = begin
     this.#signals = signals
     this.#subscription = new Subscription(router, options)
-    this.#member = new GroupMember(router.cluster, options, this.#subscription)
+    this.#member = new GroupMember(this.#cluster, options, this.#subscription)
     this.#failurePolicy = new FailurePolicy(options)
   }
 
@@ -67,8 +68,7 @@ export class ConsumerLoop {
   /** Consumes the partitions of one generation, until the member has to rejoin the group or stop. */
   async #serve (generation: Generation, known: readonly TopicInfo[]): Promise<void> {
     const { stop, expired } = this.#signals
-    const { cluster } = this.#router
-    const [options, member] = [this.#options, this.#member]
+    const [cluster, options, member] = [this.#cluster, this.#options, this.#member]
     const ended = AbortSignal.any([generation.over, stop])
     const offsets = new AssignmentOffsets(member, generation, options, AbortSignal.any([generation.lost, stop]))
     const handover = new Handover({ generation, member, offsets }, options, expired)

@@ -8,6 +8,7 @@
 import { realDelay } from '../../../base/host/real-timers.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { ResponseToRead } from '../../../protocol/api.ts'
+import { apiVersions, ownSoftware } from '../../../protocol/apis/api-versions.ts'
 import { joinGroup } from '../../../protocol/apis/join-group.ts'
 import { leaveGroup } from '../../../protocol/apis/leave-group.ts'
 import { syncGroup } from '../../../protocol/apis/sync-group.ts'
@@ -26,8 +27,8 @@ import type { Membership, Session, SessionOptions } from './session.ts'
 import type { Subscription } from './subscription.ts'
 
 const protocolType = 'consumer'
-/** How often a member that waits to join checks whether the coordinator has moved. */
-const moveCheckMs = 5000
+/** How often a member that waits to join checks whether the coordinator has moved or is cut off. */
+const checkMs = 5000
 const rejoinPauseMs = 100
 
 export class ClassicMembership implements Membership {
@@ -89,15 +90,19 @@ export class ClassicMembership implements Membership {
   /** Joins on a dedicated connection, because JoinGroup and SyncGroup block until the other members arrive. */
   async #joinAt (node: number, stop: AbortSignal): Promise<Joined> {
     const connection = await this.#cluster.openTo(node, this.#options.rebalanceMs + this.#cluster.responseTimeoutMs)
-    const moved = new AbortController()
+    const ended = new AbortController()
     const close = (): void => connection.close()
     stop.addEventListener('abort', close, { once: true })
     try {
       stop.throwIfAborted()
-      return await Promise.race([this.#joinOver(connection), this.#untilMoved(node, moved.signal)])
+      return await Promise.race([
+        this.#joinOver(connection),
+        this.#untilMoved(node, ended.signal),
+        this.#untilCut(node, ended.signal)
+      ])
     } finally {
       stop.removeEventListener('abort', close)
-      moved.abort()
+      ended.abort()
       close()
     }
   }
@@ -105,9 +110,21 @@ export class ClassicMembership implements Membership {
   /** Rejects when another broker has become the coordinator, for example because `node` is frozen. */
   async #untilMoved (node: number, signal: AbortSignal): Promise<never> {
     for (;;) {
-      await realDelay(moveCheckMs, { signal })
+      await realDelay(checkMs, { signal })
       const id = await coordinatorOf(this.#cluster, 'group', this.#options.group).then(({ id }) => id, () => node)
       if (id !== node) throw new BrokerError(ErrorCode.NOT_COORDINATOR)
+    }
+  }
+
+  /**
+   * Rejects when the shared connection to the coordinator fails. The join's own connection is silent anyway, so only
+   * that one can show that a gateway has forgotten both.
+   */
+  async #untilCut (node: number, signal: AbortSignal): Promise<never> {
+    const shared = await this.#cluster.to(node)
+    for (;;) {
+      await realDelay(checkMs, { signal })
+      await shared.request(apiVersions, 3, ownSoftware)
     }
   }
 
