@@ -1,84 +1,120 @@
 /**
- * `npx node bench/compare-sdk.ts [COMMIT --rounds N --rows send,run]`: the CPU that a message costs a program with this
- * checkout's SDK, divided by its cost with an earlier commit's. The method is that of `compare.ts`. A second process of
- * the earlier commit is the control: it shows how much identical code differs.
+ * `npm run bench compare-sdk -- [COMMIT --rounds N --turns N --rows send,run]`: the CPU that a message or job costs a
+ * program with this checkout's SDK, divided by its cost with an earlier commit's. The method is that of `compare.ts`. A
+ * second process of the earlier commit is the control: it shows how much identical code differs.
+ *
+ * Messages go to one broker of this checkout. In the rows `puts` (100 in flight) and `single-puts`, each program has a
+ * broker of its own commit, whose CPU is measured too.
  */
 import { RingMQ } from '../src/index.ts'
 import { checkOut } from './earlier-commit.ts'
-import { benchOptions, figure, median, projectRoot, wants } from './harness.ts'
+import { benchOptions, figure, median, projectRoot, takeCount, wants } from './harness.ts'
 import type { SdkTurns, TurnCost } from './loads/sdk-turns.ts'
-import { startRingmq } from './subjects.ts'
+import { ranSeconds } from './process-stats.ts'
+import { builtCommand } from './start-command.ts'
+import { dataFolder, startRingmq, type Subject } from './subjects.ts'
 import { startTurns } from './turn-process.ts'
 
+type Work = SdkTurns['work']
+/** `broker` includes the pause before the turn. */
+type Cost = TurnCost & { readonly broker: number }
+
+const givenTurns = takeCount('--turns') ?? 30
 const options = benchOptions()
 const [revision = 'HEAD'] = options.names
 const earlier = checkOut(revision)
 const roots = [earlier, earlier, projectRoot]
-const works = (['send', 'sendBatch', 'keyed', 'run', 'forEach', 'loop'] as const).filter(work =>
-  wants(options.rows, work)
-)
 const valueBytes = 100
-const messages = 20_000
-const warmupTurns = options.smoke ? 0 : 10
-/** A keyed turn takes several times as long as the others, so fewer of them cover the same time. */
-const turnsOf = (work: SdkTurns['work']): number => options.smoke ? 1 : work === 'keyed' ? 6 : 30
-const topicOf = (work: SdkTurns['work']): string =>
-  work.startsWith('send') ? 'written' : work === 'keyed' ? 'keyed' : 'read'
+const [warmupTurns, turns] = options.smoke ? [0, 1] : [10, givenTurns]
+const written = { topic: 'written', messages: 20_000, turns }
+const read = { ...written, topic: 'read' }
+const rows: Record<Work, typeof written> = {
+  send: written,
+  sendBatch: written,
+  // A keyed turn takes several times as long as the others, so fewer of them cover the same time.
+  keyed: { ...written, topic: 'keyed', turns: Math.ceil(turns / 5) },
+  run: read,
+  forEach: read,
+  loop: read,
+  puts: { topic: 'jobs', messages: 3000, turns },
+  'single-puts': { topic: 'jobs', messages: 200, turns }
+}
+const works = (Object.keys(rows) as Work[]).filter(work => wants(options.rows, work))
 
+const mean = (values: number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length
 const measures = {
   // A consumer fetches ahead, so its cheapest turns are those whose fetches fell into another one.
-  'CPU in the median turn': (costs: TurnCost[]) => median(costs.map(({ inTurn }) => inTurn)),
+  'CPU in the median turn': (costs: Cost[]) => median(costs.map(({ inTurn }) => inTurn)),
   // The median leaves out rare costs, and work that one commit does within its turns and the other between them.
-  'CPU in all turns and pauses': (costs: TurnCost[]) =>
-    costs.reduce((sum, { withPause }) => sum + withPause, 0) / costs.length,
-  'elapsed time of the median turn': (costs: TurnCost[]) => median(costs.map(({ elapsed }) => elapsed))
+  'CPU in all turns and pauses': (costs: Cost[]) => mean(costs.map(({ withPause }) => withPause)),
+  'elapsed time of the median turn': (costs: Cost[]) => median(costs.map(({ elapsed }) => elapsed))
+}
+const jobMeasures = {
+  ...measures,
+  "the broker's CPU in all turns and pauses": (costs: Cost[]) => mean(costs.map(({ broker }) => broker)),
+  'CPU of both in all turns and pauses': (costs: Cost[]) => mean(costs.map(cost => cost.withPause + cost.broker))
+}
+
+async function startBroker (root: string, name: string): Promise<Subject> {
+  const flags = ['--log-internal-flush', 'os', '--jobs-port', '0']
+  return await startRingmq({ flush: 'os', threads: 1, root, flags, dataDir: dataFolder(name) })
 }
 
 /** Returns the costs of each process's turns. */
-async function runRound (broker: string, work: SdkTurns['work'], round: number): Promise<TurnCost[][]> {
-  const children = await Promise.all(roots.map(async root => {
-    const load: SdkTurns = { root, broker, work, topic: topicOf(work), messages, valueBytes }
+async function runRound (brokers: readonly Subject[], work: Work, round: number): Promise<Cost[][]> {
+  const { topic, messages, turns } = rows[work]
+  const children = await Promise.all(roots.map(async (root, index) => {
+    const load: SdkTurns = { root, broker: `127.0.0.1:${brokers[index]!.port}`, work, topic, messages, valueBytes }
     return await startTurns<TurnCost>('sdk-turns.ts', load)
   }))
-  const costs = roots.map((): TurnCost[] => [])
-  for (let turn = 0; turn < warmupTurns + turnsOf(work); turn++) {
+  const costs = roots.map((): Cost[] => [])
+  const spentBy = ({ server }: Subject): number => ranSeconds(server.pid) * 1e6 / messages
+  const spent = brokers.map(spentBy)
+  for (let turn = 0; turn < warmupTurns + turns; turn++) {
     for (const place of roots.keys()) {
       const index = (place + turn + round) % roots.length
-      const cost = await children[index]!.turn()
-      if (turn >= warmupTurns) costs[index]!.push(cost)
+      const [before, cost] = [spent[index]!, await children[index]!.turn()]
+      spent[index] = spentBy(brokers[index]!)
+      if (turn >= warmupTurns) costs[index]!.push({ ...cost, broker: spent[index] - before })
     }
   }
   for (const child of children) child.stop()
   return costs
 }
 
-const { port, stop } = await startRingmq({ flush: 'os', threads: 1 })
-const broker = `127.0.0.1:${port}`
+async function runRow (shared: Subject, work: Work): Promise<void> {
+  const hasJobs = rows[work].topic === 'jobs'
+  const brokers = await Promise.all(
+    roots.map(async (root, i) => hasJobs ? await startBroker(root, `jobs-${i}`) : shared)
+  )
+  const runs: Cost[][][] = []
+  for (let round = 0; round < options.rounds; round++) runs.push(await runRound(brokers, work, round))
+  if (hasJobs) await Promise.all(brokers.map(async broker => await broker.stop('SIGKILL')))
+  for (const [name, measure] of Object.entries(hasJobs ? jobMeasures : measures)) {
+    const rounds = runs.map(processes => processes.map(measure))
+    const ratios = (index: number): string => {
+      const all = rounds.map(costs => costs[index]! / costs[0]!)
+      return `${median(all).toFixed(3)} (${all.map(ratio => ratio.toFixed(3)).join(' ')})`
+    }
+    const cost = figure(median(rounds.map(([cost]) => cost!)))
+    console.log(`${work}: ${cost} µs a ${hasJobs ? 'job' : 'message'} with ${revision}, ${name}`)
+    console.log(`  control        ${ratios(1)}\n  this checkout  ${ratios(2)}`)
+  }
+}
+
+builtCommand(earlier)
+const shared = await startBroker(projectRoot, 'messages')
 try {
-  await using client = new RingMQ({ brokers: broker })
+  await using client = new RingMQ({ brokers: `127.0.0.1:${shared.port}` })
   if (works.includes('keyed')) await client.admin().createTopic({ name: 'keyed', partitions: 64 })
-  const batch = Array(1000).fill({ topic: 'read', value: Buffer.alloc(valueBytes, 'ringmq ') })
-  if (works.some(work => topicOf(work) === 'read')) {
-    for (let sent = 0; sent <= (warmupTurns + turnsOf('run')) * messages; sent += batch.length) {
+  const batch = Array(1000).fill({ topic: read.topic, value: Buffer.alloc(valueBytes, 'ringmq ') })
+  if (works.some(work => rows[work] === read)) {
+    for (let sent = 0; sent <= (warmupTurns + turns) * read.messages; sent += batch.length) {
       await client.producer().sendBatch(batch)
     }
   }
-  for (const work of works) {
-    const runs: TurnCost[][][] = []
-    for (let round = 0; round < options.rounds; round++) runs.push(await runRound(broker, work, round))
-    for (const [name, measure] of Object.entries(measures)) {
-      const rounds = runs.map(processes => processes.map(measure))
-      const ratios = (index: number): string => {
-        const all = rounds.map(costs => costs[index]! / costs[0]!)
-        return `${median(all).toFixed(3)} (${all.map(ratio => ratio.toFixed(3)).join(' ')})`
-      }
-      console.log(
-        `${work}: ${figure(median(rounds.map(([cost]) => cost!)))} µs a message with ${revision}, ${name}`
-      )
-      console.log(`  control        ${ratios(1)}\n  this checkout  ${ratios(2)}`)
-    }
-  }
+  for (const work of works) await runRow(shared, work)
 } finally {
-  await stop()
+  await shared.stop()
 }
 process.exit(0)

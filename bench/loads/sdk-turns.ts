@@ -58,6 +58,14 @@ function reading (
   }
 }
 
+function putting (client: RingMQ, { topic, messages, valueBytes }: SdkTurns, inFlight: number): Turn {
+  const [queue, body] = [client.jobs(), Buffer.alloc(valueBytes, 'ringmq ')]
+  return async () =>
+    await Promise.all(Array.from({ length: inFlight }, async () => {
+      for (let put = 0; put < messages; put += inFlight) await queue.put(topic, body)
+    }))
+}
+
 const consumerOf = (client: RingMQ, { topic }: SdkTurns) =>
   client.consumer({ group: `g${process.pid}`, topics: [topic] })
 
@@ -72,6 +80,8 @@ const works = {
       async values =>
         await producer.sendBatch(values.map(value => ({ topic: load.topic, key: `user-${keys++}`, value })))
     ),
+  puts: (client: RingMQ, load: SdkTurns) => putting(client, load, 100),
+  'single-puts': (client: RingMQ, load: SdkTurns) => putting(client, load, 1),
   run: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await consumerOf(client, load).run(messages => took(messages.length))),
   forEach: (client: RingMQ, load: SdkTurns) =>
@@ -86,7 +96,7 @@ const works = {
 
 if (import.meta.main) {
   const load = JSON.parse(process.argv[2]!) as SdkTurns
-  const sdk = await import(pathToFileURL(join(load.root, 'src/index.ts')).href) as { RingMQ: typeof RingMQ }
+  const sdk = await import(pathToFileURL(join(load.root, 'dist/index.js')).href) as { RingMQ: typeof RingMQ }
   const turn = works[load.work](new sdk.RingMQ({ brokers: load.broker }), load)
   const spent = ({ user, system } = process.cpuUsage()): number => (user + system) / load.messages
   let paused = spent()

@@ -125,9 +125,9 @@ t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compar
     t.match(stdout, new RegExp(`^\\| ${row} \\| earlier \\| this \\| control \\|$`, 'm'))
   }
   t.equal(stdout.match(/^\| CPU ÷ earlier \| – (\| \d[^|]+){2}\|$/gm)?.length, 12, 'each row has both ratios')
-  const sdk = await runProgram(process.execPath, [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run'], {
-    withinMs: 300_000
-  })
+  const args = [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run,puts']
+  const sdk = await runProgram(process.execPath, args, { withinMs: 300_000 })
+  t.match(sdk.stdout, /^puts: [\d.,]+ µs a job with HEAD, the broker's CPU/m)
   t.match(sdk.stdout, /^(send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\n){3}run: /)
 })
 
