@@ -85,6 +85,10 @@ const trial: Choices = {
     about: 'stalls, freezes or cuts off one broker for good, and measures when four clients resume',
     command: 'test/clients/half-failures/run.ts'
   },
+  'late-network': {
+    about: 'runs jobs and messages through 200 late, silent, reset, frozen and throttled spells',
+    command: 'test/late-network/run.ts'
+  },
   racks: {
     about: 'grows a cluster to nine brokers in three racks, rebalances it, and kills each rack',
     command: 'test/cluster/racks/run.ts'

@@ -39,6 +39,17 @@ export const ways = {
     const consumer = client.consumer(options)
     return consuming(consumer, consumer.forEach(handle, { signal }))
   },
+  incremental (client, options, handle, signal) {
+    const consumer = client.consumer({ ...options, groupProtocol: 'consumer' })
+    const run = async (): Promise<void> => {
+      // With KIP-848, the session is a setting of the group.
+      const { group, sessionTimeout } = options
+      const settings = { 'consumer.session.timeout.ms': String(sessionTimeout) }
+      if (sessionTimeout !== undefined) await client.admin().alterGroup(group, settings)
+      await consumer.forEach(handle, { signal })
+    }
+    return consuming(consumer, run())
+  },
   loop (client, options, handle) {
     const consumer = client.consumer(options)
     return consuming(
@@ -110,7 +121,7 @@ export type WayName = keyof typeof ways
 export const allWays = Object.keys(ways) as WayName[]
 export const groupWays = allWays.filter(way => way !== 'reader')
 /** Those that call a handler, and so can give it signals and catch its errors. */
-export const handlerWays: readonly WayName[] = ['run', 'forEach', 'transactional', 'retrying', 'share']
+export const handlerWays: readonly WayName[] = ['run', 'forEach', 'incremental', 'transactional', 'retrying', 'share']
 
 /** A topic with messages, and a group that consumes it. By default any failure of a handler is final. */
 export class Scene {

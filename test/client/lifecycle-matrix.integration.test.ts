@@ -182,7 +182,7 @@ t.test('waits', async t => {
     t.same(scene.errors, [])
   })
 
-  const revoking = handlerWays.filter(way => way !== 'share')
+  const revoking = handlerWays.filter(way => way !== 'share' && way !== 'incremental')
   row(t, 'rebalance, and a handler that outlasts it: reported, and no failure', revoking, async (t, scene) => {
     scene.hold = async (_message, context) => {
       scene.hold = async () => {}

@@ -8,7 +8,7 @@ import { replaceFiles } from '../../src/cli/secret-files.ts'
 import { initSecurity, securityPaths } from '../../src/cli/security/security-folder.ts'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
 import { Brokers } from '../broker/brokers.ts'
-import { openBroker, temporaryFolder } from '../broker/kit.ts'
+import { openBroker, type Teardowns, temporaryFolder } from '../broker/kit.ts'
 
 export class SecurityFolder {
   readonly dir: string
@@ -69,7 +69,7 @@ export class SecurityFolder {
 }
 
 /** The brokers' certificate is valid for `hosts` and for loopback. Ask for the folder before a broker that uses it. */
-export async function securityFolder (t: Test, hosts: readonly string[] = ['127.0.0.1']): Promise<SecurityFolder> {
+export async function securityFolder (t: Teardowns, hosts: readonly string[] = ['127.0.0.1']): Promise<SecurityFolder> {
   const dir = await temporaryFolder(t)
   await initSecurity(dir, hosts)
   return new SecurityFolder(dir)
