@@ -36,7 +36,7 @@ const rows: Record<Work, typeof written> = {
   run: read,
   forEach: read,
   loop: read,
-  puts: { topic: 'jobs', messages: 3000, turns },
+  puts: { topic: 'jobs', messages: 1500, turns },
   'single-puts': { topic: 'jobs', messages: 200, turns }
 }
 const works = (Object.keys(rows) as Work[]).filter(work => wants(options.rows, work))
