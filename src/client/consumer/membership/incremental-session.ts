@@ -44,7 +44,7 @@ export const profileOf = ({ rebalanceMs, assignor }: SessionOptions, topics: rea
 
 export class IncrementalSession extends Session {
   readonly generation: Generation
-  /** The client's shared connections. Topics are looked up there, so that all parts of the consumer agree on ids. */
+  /** The consumer's other connections. Topics are looked up there, so that all its parts agree on ids. */
   readonly #shared: Cluster
   readonly #subscription: Subscription
   readonly #urges = new Changes()
