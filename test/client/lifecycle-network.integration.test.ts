@@ -81,8 +81,8 @@ async function runRows (t: Test, rows: Record<string, Trouble>, columns: Columns
       const prepare = () =>
         Promise.all(columns.map(async ([title, column]) => ({ title, ...await column(t, trouble) })))
       const preparation = lastPreparation.then(prepare)
-    lastPreparation = Promise.allSettled([preparation])
-    const cells = await preparation
+      lastPreparation = Promise.allSettled([preparation])
+      const cells = await preparation
       if (trouble.isFrozen === true) setTimeout(blockEventLoop, 100, 7000)
       await Promise.all(cells.map(async ({ title, network, client, work, read, expected }) => {
         const outcome = await Promise.all([trouble.strike?.(network), work()]).then(read).catch(String)
