@@ -148,5 +148,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'debounce, search, strict rates, stack traces and trace context of jobs; control of schedules; ' +
     'owners of schedules and of claims on dead letters; backups of a running cluster; KIP-848 consumer groups, ' +
     'share groups and group settings',
-  15: 'brokers that are unfit to lead; fewer heartbeats; rebalancing; three replicas by default in new clusters'
+  15: 'brokers that are unfit to lead; fewer heartbeats; rebalancing; three replicas by default in new clusters; ' +
+    'schedules whose runs wait; pinned partitions for the keys of delayed messages'
 }
