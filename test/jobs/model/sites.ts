@@ -54,7 +54,7 @@ export interface Site {
 type Start = (scope: Scope, library: Library, root: string) => Promise<Site>
 
 const timeout = '60s'
-const refusalMs = 1200
+export const refusalMs = 1200
 const smallBytes = 512 * 1024
 
 const memory: Start = async (_, { MemoryStorage }) => ({

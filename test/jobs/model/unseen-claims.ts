@@ -7,10 +7,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { JobStorage, RingMQError, StoredJob } from '../../../src/jobs/index.ts'
 import type { Process, Program } from './client.ts'
 import type { Dice } from './dice.ts'
+import { silenceMsOf } from '../../../src/client/deadlines.ts'
 import type { Call } from './history.ts'
 import type { Link } from './link.ts'
 import { briefTtrMs, type Model, type Named } from './model.ts'
 import { nameIn } from './plans.ts'
+import { refusalMs } from './sites.ts'
 
 /** A waiting claim closes its connection if the brokers do not respond for about this long after its end. */
 const giveUpMs = 1900
@@ -60,15 +62,26 @@ export function recordUnseenClaims (
       history.end(call, 'certain', seen)
       return { call, token }
     }
-    const jobs = await claim(topics, count, realToken, waiting).catch(error => failed(record(count).call, error))
-    const mayHaveGivenUp = waiting?.aborted === true && performance.now() - startMs >= giveUpMs
-    if (site.repeatsClaims === true && (link?.closes !== closes || mayHaveGivenUp)) {
+    // A request without a response may have reserved jobs, which the storage may give back at any later time.
+    const recordLost = (effect: Call['effect']): void => {
       const { call, token } = record(count)
       const step = (model: Model): void => {
         while (model.giveBack(model.held(token)) === 'ok');
       }
-      call.after = { ...call, effect: mayHaveGivenUp ? 'unknown' : 'optional' }
+      call.after = { ...call, effect }
       Object.assign(call, { text: `${call.text}, and give back`, effect: 'unknown', step })
+    }
+    const jobs = await claim(topics, count, realToken, waiting).catch((error: RingMQError) => {
+      if (error.code !== 'UNAVAILABLE') return failed(record(count).call, error)
+      recordLost(program.effectOfFailure)
+      throw error
+    })
+    const tookMs = performance.now() - startMs
+    const mayHaveGivenUp = waiting?.aborted === true && tookMs >= giveUpMs
+    // A queue without a proxy closes a silent connection unseen.
+    const mayHaveRepeated = link === undefined ? tookMs >= silenceMsOf(refusalMs) : link.closes !== closes
+    if (site.repeatsClaims === true && (mayHaveRepeated || mayHaveGivenUp)) {
+      recordLost(mayHaveGivenUp ? 'unknown' : 'optional')
     }
     for (const job of jobs) unseen.set(`${job.id} ${realToken}`, record(1, [claimedOf(job)]))
     const brief = jobs.filter(job => job.ttrMs === briefTtrMs)
