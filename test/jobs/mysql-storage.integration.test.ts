@@ -328,7 +328,7 @@ t.test('MariaDB', options, async t => {
         })
       }
     }
-    const work = storages.flatMap((storage, index) => [
+    const work = storages.flatMap(storage => [
       repeat(async () => {
         for (const id of await storage.put([newJob('a', { ttrMs: 3_600_000 }), newJob('a', { ttrMs: 3_600_000 })])) {
           put.add(id)
@@ -338,10 +338,12 @@ t.test('MariaDB', options, async t => {
         put.add((await storage.put([newJob('a', { ttrMs: 3_600_000 })]))[0]!)
       }),
       repeat(async () => {
-        for (const job of await storage.claim(['a'], 2, `token-${index}`)) {
+        // Each claim needs its own token, because the jobs of a failed claim are given back by token.
+        const token = crypto.randomUUID()
+        for (const job of await storage.claim(['a'], 2, token)) {
           got.push(job.id)
           deleting.add(job.id)
-          if (await storage.finish(job, `token-${index}`, { to: 'deleted' })) deleted.add(job.id)
+          if (await storage.finish(job, token, { to: 'deleted' })) deleted.add(job.id)
         }
       })
     ])
