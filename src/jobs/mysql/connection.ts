@@ -4,6 +4,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 
@@ -70,6 +71,11 @@ const trustMs = 100
 export class MySQLConnection implements Session {
   /** How long each further step may take. */
   timeoutMs: number
+  /**
+   * The session holds a lock with this name, by which others can find it. Its id would not do, because after a restart
+   * or failover that may belong to another program's session.
+   */
+  readonly #name = `ringmq-${uuidHex(cryptoRandom)}`
   readonly #driver: Driver
   #usedAtMs = 0
   #problem: Error | undefined
@@ -91,6 +97,19 @@ export class MySQLConnection implements Session {
   async prepare (): Promise<void> {
     await this.#step(done => this.#driver.connect(done))
     for (const sql of settings) await this.run(sql)
+    await this.#runIfAble(`DO GET_LOCK('${this.#name}', 0)`)
+  }
+
+  /** Makes the server end the session of a lost connection, and so free its locks. That needs no special right. */
+  async endSessionOf (lost: MySQLConnection): Promise<void> {
+    await this.#runIfAble(`KILL IS_USED_LOCK('${lost.#name}')`)
+  }
+
+  /** Ignores the server's refusal: a session may have ended already, and some clusters have no named locks. */
+  async #runIfAble (sql: string): Promise<void> {
+    await this.run(sql).catch((error: { errno?: number }) => {
+      if ((error.errno ?? 0) <= 0) throw error
+    })
   }
 
   /** Finds out whether a gateway has forgotten the connection, before a statement that cannot be repeated is lost. */

@@ -47,6 +47,8 @@ export class MySQLDatabase {
   readonly #options: ConnectionOptions
   readonly #busy = new Set<MySQLConnection>()
   readonly #idle: MySQLConnection[] = []
+  /** The connections in a transaction. Those that are lost stay here until the next attempt ends their sessions. */
+  readonly #inTransaction = new Set<MySQLConnection>()
   /** Undefined while the database is closed. */
   #mysql2: MySQL2 | undefined
 
@@ -102,6 +104,7 @@ export class MySQLDatabase {
   async transact<T> (work: (session: Session, isRetry: boolean) => Promise<T>): Promise<T> {
     return await this.#request(async (session, onCommit, isRetry) => {
       await session.run('START TRANSACTION')
+      this.#inTransaction.add(session)
       const result = await work(session, isRetry)
       onCommit()
       await session.run('COMMIT').catch(error => {
@@ -109,6 +112,7 @@ export class MySQLDatabase {
         // of `rejectionCodes`, the outcome is unknown.
         throw rejectionCodes.has(errnoOf(error)) || errnoOf(error) <= 0 ? error : failure(error, 'UNAVAILABLE')
       })
+      this.#inTransaction.delete(session)
       return result
     })
   }
@@ -159,6 +163,12 @@ export class MySQLDatabase {
     this.#busy.add(connection)
     try {
       if (idle === undefined) await inTime(connection.prepare())
+      // If the network has dropped a connection silently, the server would keep its row locks for a minute.
+      for (const other of this.#inTransaction) {
+        if (other.isOpen) continue
+        await connection.endSessionOf(other)
+        this.#inTransaction.delete(other)
+      }
       const result = await work(connection)
       this.#idle.push(connection)
       return result
@@ -167,6 +177,7 @@ export class MySQLDatabase {
       if (!connection.isOpen || readOnlyErrors.has(errnoOf(error))) {
         for (const other of this.#idle.splice(0)) other.end()
       }
+      if (connection.isOpen) this.#inTransaction.delete(connection)
       connection.destroy(error as Error)
       throw error
     } finally {

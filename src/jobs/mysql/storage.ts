@@ -334,7 +334,7 @@ export class MySQLStorage implements JobStorage {
       })
   }
 
-  /** If the commit itself was lost, the rows stay locked for a minute. Waiting for them would hold up all calls. */
+  /** If a lost session cannot be ended, its rows stay locked for a minute. Waiting would hold up all calls. */
   async #giveBack (keys: readonly JobKey[], token: string): Promise<void> {
     const count = async (locking: string): Promise<number> => {
       const sql = `SELECT id FROM ${this.#jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) ${locking}`

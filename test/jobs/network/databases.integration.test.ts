@@ -120,3 +120,24 @@ t.test('MySQL: a lost claim is given back, and a forgotten connection fails no p
   await server.database.rows('SELECT id FROM ringmq_jobs FOR UPDATE')
   await until(async () => (await direct.stats('a')).ready === 2)
 })
+
+t.test('MySQL: a transaction that the network drops leaves no locks', { skip: withoutMySQL ?? false }, async t => {
+  const server = await MySQLServer.start(t)
+  const direct = await open(t, new MySQLStorage({ url: server.url }))
+  const detour = await Detour.open(t, server)
+  const proxy = await OutageProxy.open(t, Number(new URL(detour.url).port))
+  const queue = await open(t, new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, timeout: '5s' }))
+  const repeat = async (call: () => Promise<unknown>): Promise<void> => {
+    await Promise.all([
+      detour.hold('COMMIT').then(() => proxy.forget('drop')),
+      t.rejects(call, { code: 'UNAVAILABLE' })
+    ])
+    await t.resolves(call)
+  }
+  const id = await direct.put('a', '', { keep: '1h', ttr: '1h' })
+  const job = (await direct.reserve('a'))!
+  await repeat(() => queue.complete(job, 'result'))
+  t.match(await direct.status(id), { state: 'done' })
+  await repeat(() => queue.putBatch(['x', 'y'].map(body => ({ topic: 'a', body, idempotencyKey: body }))))
+  t.same(await bodiesOf(direct), ['x', 'y'])
+})
