@@ -15,19 +15,36 @@ import { changesAsText, changesOf, type Setting, settingsOf, suggesting } from '
 const settingNames = topicSettings.map(({ name }) => name)
 
 export async function createTopic (session: Session, flags: TopicFlags): Promise<void> {
+  const settings = settingsOf(flags)
   try {
-    await create(session, flags)
+    await create(session, flags, settings)
   } catch (error) {
     if (flags.ifNotExists !== true || !(error instanceof BrokerError) || error.code !== 'TOPIC_ALREADY_EXISTS') {
       throw error
     }
     const { topic } = session.config
     printResult(flags, `topic ${topic} exists already`, { topic, created: false })
+    await warnOfOtherSettings(session, settings)
   }
 }
 
-async function create ({ config, given, cluster }: Session, flags: TopicFlags): Promise<void> {
-  const settings = settingsOf(flags)
+async function warnOfOtherSettings ({ config, cluster }: Session, wanted: readonly Setting[]): Promise<void> {
+  if (wanted.length === 0) return
+  const topic = requireTopic(config)
+  // The user may lack the right to read the settings, which must not fail the command.
+  const found = await cluster.topicSettings(topic).catch(() => undefined)
+  if (found === undefined) return printNote(`warning: --set was not applied, and ${topic} may have other settings`)
+  for (const { name, value } of wanted) {
+    const actual = found.find(setting => setting.name === name)?.value
+    if (actual === value) continue
+    printNote(
+      `warning: topic ${topic} keeps ${actual === undefined ? `the default of ${name}` : `${name}=${actual}`}; ` +
+        `change it with: ${commandLine(`topic alter ${topic} --set ${name}=${value}`, config)}`
+    )
+  }
+}
+
+async function create ({ config, given, cluster }: Session, flags: TopicFlags, settings: Setting[]): Promise<void> {
   const topic = requireTopic(config)
   const { partitions, replicas, isReduced } = await planTopic(cluster, topic, {
     partitions: given.has('partitions') ? config.partitions : byDefault,

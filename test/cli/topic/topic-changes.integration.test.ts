@@ -200,4 +200,11 @@ t.test('create says where it departs from the defaults, and can accept an existi
   t.match(await create('c', '--replicas', '3'), { stderr: /3 replicas need as many brokers/ })
   t.not((await create('a')).code, 0)
   t.hasStrict(await create('a', '--if-not-exists'), { code: 0, stdout: 'topic a exists already\n' })
+  await create('d', '--set', 'retention.ms=1h')
+  const cases = [
+    ['retention.ms=60m', /^$/],
+    ['retention.ms=2h', /keeps retention.ms=3600000/],
+    ['ringmq.dedup=id', /default of ringmq.dedup; .*topic alter d --set ringmq.dedup=id/]
+  ] as const
+  for (const [set, stderr] of cases) t.match(await create('d', '--set', set, '--if-not-exists'), { code: 0, stderr })
 })
