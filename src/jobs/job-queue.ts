@@ -5,8 +5,10 @@ import { searchBounds } from '../domain/job-search.ts'
 import { unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
+import { warnOnce } from '../client/warnings.ts'
 import {
   batchJobsMax,
+  batchOptionsProblem,
   checkBatch,
   checkedCount,
   checkedDelay,
@@ -21,6 +23,7 @@ import {
   checkOptions,
   idempotencyKeyOf,
   type JobToPut,
+  mapBatch,
   newJob,
   putOptionNames,
   type PutOptions
@@ -57,7 +60,7 @@ import type {
 import { changes, reads } from './queue/relations.ts'
 import { searchAll } from './storage/search-step.ts'
 import { currentHandler, untilStopped } from './stopping.ts'
-import type { JobCounts, JobState, Outcome, JobInfo } from './storage/storage.ts'
+import type { JobCounts, JobState, NewJob, Outcome, JobInfo } from './storage/storage.ts'
 import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
 import type { JobScheduleInfo } from './storage/storage-features.ts'
 import { withFeature } from './queue/support.ts'
@@ -172,7 +175,7 @@ export class JobQueue {
    */
   async put (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<number> {
     checkOptions(options, putOptionNames)
-    const [id] = await this.#put([{ ...options, topic, body }])
+    const [id] = await this.#put([newJob({ ...options, topic, body })])
     return id!
   }
 
@@ -196,9 +199,12 @@ export class JobQueue {
    * @example await queue.putBatch([{ topic: 'emails', body: 'anna' }, { topic: 'emails', body: 'ben', priority: 1 }])
    */
   async putBatch (jobs: readonly JobToPut[]): Promise<number[]> {
-    checkBatch(jobs)
-    for (const job of jobs) checkOptions(job, batchJobNames)
-    return jobs.length === 0 ? [] : await this.#put(jobs)
+    if (arguments.length === 2) warnOnce(batchOptionsProblem)
+    const checked = mapBatch(jobs, job => {
+      checkOptions(job, batchJobNames)
+      return newJob(job)
+    })
+    return checked.length === 0 ? [] : await this.#put(checked)
   }
 
   /**
@@ -633,7 +639,11 @@ export class JobQueue {
     await this.#setSchedulePaused(name, chosenTopic(name, options), true)
   }
 
-  /** Lets a schedule run again from now on. @throws RingMQError  NOT_FOUND */
+  /**
+   * Lets a schedule run again. With `overlap: 'wait'`, it first makes up the runs that are within its window.
+   *
+   * @throws RingMQError  NOT_FOUND
+   */
   async resumeSchedule (name: string, options: ScheduleChoice = {}): Promise<void> {
     await this.#setSchedulePaused(name, chosenTopic(name, options), false)
   }
@@ -666,8 +676,8 @@ export class JobQueue {
     this.#core.workers.wake()
   }
 
-  #put (jobs: readonly JobToPut[]): Promise<number[]> {
-    return this.#core.put(jobs.map(newJob), jobs => this.#core.storage.put(jobs))
+  #put (jobs: readonly NewJob[]): Promise<number[]> {
+    return this.#core.put(jobs, jobs => this.#core.storage.put(jobs))
   }
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {

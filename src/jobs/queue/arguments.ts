@@ -13,7 +13,7 @@ import {
   requireMoment,
   sizeBytes
 } from '../../client/arguments.ts'
-import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { Job } from '../job.ts'
 import type { NewJob } from '../storage/storage.ts'
@@ -81,8 +81,9 @@ export interface JobToPut extends PutOptions {
 const durationMsMax = 3650 * 86_400_000
 const topicLengthMax = 200
 const uniqueIdBytesMax = 255
+const timingAdvice = "it belongs in a schedule's timing, beside every or cron"
 /** Hints for the error message when a caller uses an option name from BullMQ or from the command line. */
-const advice = new Map([
+const advice = new Map<string, string>([
   ['jobId', 'to give a job a name of your own, use idempotencyKey'],
   ['ownId', 'to give a job a name of your own, use idempotencyKey'],
   ['tube', 'the library calls a tube a topic'],
@@ -92,6 +93,7 @@ const advice = new Map([
   ['removeOnFail', 'keepFailed says how long a buried job stays'],
   ['debounce', 'debounceId with a delay keeps the last put'],
   ['deduplication', 'idempotencyKey keeps the first put, and debounceId the last'],
+  ...['overlap', 'window', 'missed', 'timeZone'].map(name => [name, timingAdvice] as const),
   ['limiter', 'setLimits takes rate and per'],
   ['max', 'setLimits takes rate and per'],
   ['duration', 'setLimits takes rate and per']
@@ -236,7 +238,24 @@ export const batchJobsMax = 10_000
 
 export function checkBatch (jobs: unknown): void {
   if (Array.isArray(jobs) && jobs.length <= batchJobsMax) return
-  throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
+  const allowed = `a list of at most ${batchJobsMax} jobs`
+  if (Array.isArray(jobs)) throw rejection(`jobs: ${jobs.length} jobs are too many; allowed: ${allowed}`)
+  throw invalidArgument('jobs', jobs, allowed)
+}
+
+export const batchOptionsProblem = 'putBatch has no second argument; write options such as delay into each job'
+
+/** Converts each job of a batch. If that fails, the error names the job's index. */
+export function mapBatch<From, To> (jobs: readonly From[], convert: (job: From) => To): To[] {
+  checkBatch(jobs)
+  return Array.from(jobs, (job, index) => {
+    try {
+      return convert(job)
+    } catch (cause) {
+      const problem = (cause as Error | undefined)?.message ?? shown(cause)
+      throw new RingMQError('INVALID_ARGUMENT', `jobs[${index}]: ${problem}`, { cause })
+    }
+  })
 }
 
 /** Rejects unknown options, because a misspelt option would silently have no effect. */

@@ -1,10 +1,18 @@
 /** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
 import { recogniseCopies } from '../../base/host/copies.ts'
-import { isUint8Array } from '../../base/host/realms.ts'
-import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
+import { isPlainObject, isUint8Array } from '../../base/host/realms.ts'
+import { RingMQError, shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import { warnOnce } from '../../client/warnings.ts'
-import { checkBatch, checkedDuration, checkOptions, putOptionNames, type PutOptions } from '../queue/arguments.ts'
+import {
+  batchOptionsProblem,
+  checkedDuration,
+  checkOptions,
+  mapBatch,
+  putOptionNames,
+  type PutOptions,
+  rejection
+} from '../queue/arguments.ts'
 import { resultFormats } from './child-results.ts'
 import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
 import { cancelById, findJob } from '../queue/by-id.ts'
@@ -72,9 +80,12 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
    * @example await resize.putBatch([{ value: 'cat.png' }, { value: 'dog.png', priority: 1 }])
    */
   async putBatch (jobs: ReadonlyArray<ValueToPut<T>>): Promise<number[]> {
-    checkBatch(jobs)
-    return await this.#queue.putBatch(Array.from(jobs, (job, index) => {
-      if (!('value' in Object(job))) throw invalidArgument(`jobs[${index}]`, job, 'an object such as { value, delay }')
+    if (arguments.length === 2) throw rejection(batchOptionsProblem)
+    return await this.#queue.putBatch(mapBatch(jobs, job => {
+      if (!('value' in Object(job))) {
+        const given = isPlainObject(job) ? `{ ${Object.keys(job).slice(0, 5).join(', ')} }` : shown(job)
+        throw rejection(`${given} has no value; allowed: an object such as { value, delay }`)
+      }
       checkOptions(job, batchJobNames)
       const { value, ...options } = job
       return this.#jobOf(value, options)

@@ -132,7 +132,12 @@ t.test('invalid arguments are named', async t => {
     [() => task.setSchedule('s', 1, { every: '1h' }, { children }), /^delay: a scheduled flow/],
     [() => task.putBatch([{ value: 1 }, { data: 2 } as never]), /^jobs\[1]/],
     [() => task.putBatch([{ value: 1, topic: 'b' } as never]), /no option topic/],
-    [() => task.putBatch(Array(10_001)), /at most 10000/],
+    [() => task.putBatch(Array(10_001)), /10001 jobs .*at most 10000/],
+    [() => task.putBatch([{ name: 'a', data: 2 } as never]), /^jobs\[0]: { name, data } has no value/],
+    [() => task.putBatch([{ value: 1 }, { value: 2, delay: -1 }]), /^jobs\[1]: delay/],
+    [() => task.putBatch([{ value: 1 }, { value: 2n as never }]), /^jobs\[1]: .*BigInt/],
+    [() => Reflect.apply(task.putBatch, task, [[{ value: 1 }], { delay: '1h' }]), /no second argument/],
+    [() => task.setSchedule('s', 1, { every: '1h' }, { overlap: 'wait' } as never), /overlap; .* timing/],
     [() => queue.empty('a', { state: 'reserved' as never }), /^state/],
     [() => queue.empty(undefined as never), /^topic/]
   ]
