@@ -141,7 +141,9 @@ export function afterSet (
   }
   const { before } = previous
   if (hasSameTicks(previous.table.timing, table.timing)) return { ...before, position }
-  if (before.isPaused || before.position.dueMs > nowMs) return { ...before, position, ...noBacklog }
+  if (skipsRuns(previous.table, before.isPaused) || before.position.dueMs > nowMs) {
+    return { ...before, position, ...noBacklog }
+  }
   const { last: { dueMs }, count } = previous.table.lastUntil(before.position, nowMs)
   return {
     ...before,
@@ -152,16 +154,19 @@ export function afterSet (
   }
 }
 
-/** Pauses or resumes a schedule. The runs that are overdue when a pause begins count as dropped. */
+/** With `overlap: 'wait'`, a pause only holds runs back, as an outage does. */
+const skipsRuns = ({ timing }: Timetable, isPaused: boolean): boolean => isPaused && timing.overlap !== 'wait'
+
+/** Pauses or resumes a schedule. If the pause skips runs, those that are overdue when it begins count as dropped. */
 export function afterPause (table: Timetable, before: Progression, nowMs: number, isPaused: boolean): Progression {
   if (isPaused === before.isPaused) return before
-  if (isPaused) return { ...dropUntil(table, before, nowMs), isPaused }
+  if (skipsRuns(table, isPaused)) return { ...dropUntil(table, before, nowMs), isPaused }
   return { ...before, position: upcoming(table, before, nowMs), isPaused }
 }
 
 /** Returns the time of the next run. A paused schedule is treated as if it were resumed now. */
 export const upcoming = (table: Timetable, { position, isPaused }: Progression, nowMs: number): Position =>
-  isPaused && isDue(position, nowMs) ? table.after(nowMs, position.utcOffsetMs) : position
+  skipsRuns(table, isPaused) && isDue(position, nowMs) ? table.after(nowMs, position.utcOffsetMs) : position
 
 /** Skips the runs due up to `untilMs` (inclusive), counts them as dropped, and ends any catch-up after an outage. */
 export function dropUntil (table: Timetable, before: Progression, untilMs: number): Progression {

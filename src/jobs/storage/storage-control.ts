@@ -89,7 +89,8 @@ export interface ScheduleControlStorage {
   /**
    * Pauses or resumes a schedule. Runs that fall within a pause are neither made up later nor counted as dropped. A
    * schedule that is set again stays paused, so that a deployment does not undo an operator's decision. Runs that are
-   * overdue when the pause begins count as dropped.
+   * overdue when the pause begins count as dropped. With `overlap: 'wait'`, a pause drops nothing, and its runs are
+   * made up as after an outage.
    *
    * @returns false if there is no such schedule
    */

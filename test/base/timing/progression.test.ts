@@ -86,6 +86,19 @@ t.test('without workers, runs can wait within a window, and those that are dropp
   }
 })
 
+t.test('a pause holds waiting runs back within the window, and those beyond it are reported', async t => {
+  for (const [window, ran, lostTicks] of [['1h', [1, 2, 3, 4, 5, 6], 0], ['2m', [1, 4, 5, 6], 2]] as const) {
+    const subject = new Subject({ cron: '* * * * *', overlap: 'wait', window })
+    for (const minute of [1, 2, 3]) subject.sweep(minute, minute > 1)
+    subject.state = afterPause(subject.table, subject.state, at(3.5), true)
+    subject.sweep(5)
+    t.same(subject.ran, [1])
+    subject.state = afterPause(subject.table, subject.state, at(6.5), false)
+    for (let run = 0; run < 9; run++) subject.sweep(6.5)
+    t.same([subject.ran, subject.lostTicks], [ran, lostTicks])
+  }
+})
+
 t.test('overdue ticks merge when the timing changes, count at a pause, and wait for a trigger', async t => {
   const changed = new Subject({ every: '1m' })
   for (const timing of [{ cron: '*/10 * * * * *' }, { every: '1h' }] as const) {

@@ -304,6 +304,23 @@ export function schedules (check: Check): void {
     t.match(await storage.listSchedules(), [{ timing, droppedTicks: 0, nextTickMs: nextTickMs + 5 * hourMs }])
   })
 
+  check('a pause keeps the runs that wait, and those that fall into it', async (t, storage, subject) => {
+    const timing = await hourly(subject, { window: '1d', overlap: 'wait' })
+    await storage.setSchedule(scheduleOf('report', timing))
+    const { nextTickMs } = (await storage.findSchedule('report'))!
+    for (const isPaused of [true, false]) {
+      await subject.advance(2 * hourMs)
+      await storage.sweep(['a'])
+      await storage.setSchedule(scheduleOf('report', timing))
+      await storage.setSchedulePaused('report', undefined, isPaused)
+    }
+    for (let run = 0; run < 4; run++) {
+      const [job] = await takeSoon(storage, 'a')
+      t.equal(job!.schedule!.tickMs, nextTickMs + run * hourMs)
+      await end(storage, job, deleted)
+    }
+  })
+
   check('a buried run expires, whichever program has put it', async (t, storage, subject) => {
     const other = await subject.connect()
     await other.setSchedule!(scheduleOf('report', timingOf({ every: '3650d' }, 'jobs'), { keepFailedMs: hourMs }))

@@ -226,8 +226,9 @@ function problemOfSetting (
       ? undefined
       : `is set again, and moves from ${localOf(row)} to ${localOf(after)}`
   }
+  const keepsTicks = row !== undefined && (row.optional.isPaused !== 1 || timingOf(row).overlap === 'wait')
   // A leader with a later clock may have left `sinceMs`, so the tick must be overdue by the entry's date too.
-  if (row !== undefined && row.optional.isPaused !== 1 && row.due <= Math.min(after.optional.sinceMs!, entryMs)) {
+  if (keepsTicks && row.due <= Math.min(after.optional.sinceMs!, entryMs)) {
     const isKept = after.due >= row.due && after.due <= dateMs &&
       (after.due === row.due || isTick(timingOf(row), after.due))
     return isKept ? undefined : `is set at ${dateMs}, and loses its overdue tick ${row.due}`

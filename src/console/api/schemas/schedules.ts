@@ -212,7 +212,7 @@ export const pauseTubeSchedule = endpoint({
   ...changeInTube,
   path: '/tubes/:tube/schedules/:name/pause',
   summary: 'Pause a schedule of a tube',
-  description: pausing
+  description: `${pausing} If its overlap policy is \`wait\`, the runs are made up within its window instead.`
 })
 
 export const resumeTubeSchedule = endpoint({

@@ -68,7 +68,7 @@ export function SetSchedule (
 
 const controls = {
   pause: ['Pause', 'Paused', 'The schedule does not run until it is resumed, even if a program sets it again.'],
-  resume: ['Resume', 'Resumed', 'The schedule goes on with its next run. Runs that fell into the pause are skipped.'],
+  resume: ['Resume', 'Resumed', 'Runs that fell into the pause are skipped, unless the schedule lets its runs wait.'],
   trigger: [
     'Run',
     'Started a run of',
