@@ -44,3 +44,20 @@ export function derivedName ({ topic, group }: Claim, suffix: string): string {
 /** Whether `name` is the retry or dead-letter topic name for this topic and group, whatever its suffix. */
 export const isDerivedName = (name: string, claim: Claim): boolean =>
   name === derivedName(claim, name.slice(name.lastIndexOf('.')))
+
+/**
+ * Returns how many members a range assignor skips for each topic that a group reads together with its retry topic.
+ * Otherwise the first members would get all small topics. A topic and its retry topic stay with the same members.
+ * @param small  the partition counts of the topics that have more subscribers than partitions
+ */
+export function rangeShifts (group: string, small: ReadonlyMap<string, number>): Map<string, number> {
+  const shifts = new Map<string, number>()
+  let shift = 0
+  for (const topic of [...small.keys()].sort()) {
+    const retries = derivedName({ topic, group }, retrySuffix)
+    if (!small.has(retries)) continue
+    shifts.set(topic, shift).set(retries, shift)
+    shift += small.get(topic)!
+  }
+  return shifts
+}

@@ -54,7 +54,7 @@ export class AssignedGroup {
   constructor (groupId: string, type: AssignedType, context: AssignedContext, now: number) {
     this.groupId = groupId
     this.type = type
-    this.target = new Target(type, context.index)
+    this.target = new Target(groupId, type, context.index)
     this.sessions = new MemberSessions(groupId, context.deadlines)
     this.#context = context
     for (const after of this.roster.members.values()) this.follow({ before: [], after }, now)

@@ -3,6 +3,7 @@
  * assignment changes nothing, so a new coordinator leaves a balanced group alone.
  */
 import type { TopicId } from '../../../base/ids.ts'
+import { rangeShifts } from '../../../domain/dead-letters.ts'
 import type { RosterMember } from './entries.ts'
 import { merged, type NamedPartitions } from './partitions.ts'
 
@@ -28,24 +29,34 @@ export const consumerAssignors: readonly AssignorName[] = ['uniform', 'range']
 const comparisonsMax = 50_000_000
 
 /** Returns the partitions by member id. Members without partitions are omitted. */
-export function assign (assignor: AssignorName, topics: readonly SubscribedTopic[]): Map<string, NamedPartitions[]> {
-  const byMember = Map.groupBy(assignors[assignor](topics), ([, , { memberId }]) => memberId)
+export function assign (
+  assignor: AssignorName,
+  topics: readonly SubscribedTopic[],
+  group = ''
+): Map<string, NamedPartitions[]> {
+  const byMember = Map.groupBy(assignors[assignor](topics, group), ([, , { memberId }]) => memberId)
   return new Map(Array.from(byMember, ([memberId, pairs]) => [
     memberId,
     merged(pairs.map(([{ id, name }, partition]) => ({ id, name, partitions: [partition] })))
   ]))
 }
 
-/** Gives each member consecutive partitions, which are the same in topics of equal size and equal subscribers. */
-function* range (topics: readonly SubscribedTopic[]): Generator<Pair> {
+/**
+ * Gives each member consecutive partitions, which are the same in topics of equal size and equal subscribers. The small
+ * topics of retrying consumers are the exception.
+ */
+function* range (topics: readonly SubscribedTopic[], group: string): Generator<Pair> {
+  const small = topics.filter(({ partitionCount, subscribers }) => partitionCount < subscribers.length)
+  const shifts = rangeShifts(group, new Map(small.map(({ name, partitionCount }) => [name, partitionCount])))
   const keyOf = ({ instanceId, memberId }: Subscriber): string =>
     instanceId === null ? `1${memberId}` : `0${instanceId}`
   for (const [subscribers, same] of bySubscribers(topics)) {
     const members = subscribers.toSorted((a, b) => keyOf(a) < keyOf(b) ? -1 : 1)
     for (const topic of same) {
+      const shift = shifts.get(topic.name) ?? 0
       for (let partition = 0, index = 0; partition < topic.partitionCount; index++) {
         const end = partition + Math.ceil((topic.partitionCount - partition) / (members.length - index))
-        while (partition < end) yield [topic, partition++, members[index]!]
+        while (partition < end) yield [topic, partition++, members[(index + shift) % members.length]!]
       }
     }
   }

@@ -19,6 +19,7 @@ export const targetTimes = {
 }
 
 export class Target {
+  readonly #groupId: string
   readonly #type: AssignedType
   readonly #index: TopicIndex
   readonly #byMember = new Map<string, readonly NamedPartitions[]>()
@@ -30,7 +31,8 @@ export class Target {
   #version = -1
   #computedAt = -Infinity
 
-  constructor (type: AssignedType, index: TopicIndex) {
+  constructor (groupId: string, type: AssignedType, index: TopicIndex) {
+    this.#groupId = groupId
     this.#type = type
     this.#index = index
   }
@@ -81,7 +83,7 @@ export class Target {
     const isResolved = ({ pattern, caller }: RosterMember): boolean =>
       index.matching(pattern) !== undefined && (caller === null || index.catalog.canDecide(caller))
     if (!members.every(isResolved)) return
-    const assignment = assign(assignorOf(this.#type, members), this.#subscribedTopics(members))
+    const assignment = assign(assignorOf(this.#type, members), this.#subscribedTopics(members), this.#groupId)
     for (const member of members) {
       this.#byMember.set(member.memberId, assignment.get(member.memberId) ?? [])
       this.track(member)

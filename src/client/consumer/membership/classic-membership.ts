@@ -206,7 +206,8 @@ export class ClassicMembership implements Membership {
     const names = [...new Set(subscribers.flatMap(({ topics }) => topics))]
     const topics = await this.#cluster.existingTopics(names)
     const assign = assignors.get(protocolName!)!
-    const assigned = assign(subscribers, new Map(topics.map(({ name, partitions }) => [name, partitions.length])))
+    const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
+    const assigned = assign(subscribers, counts, this.#options.group)
     return {
       assignments: Array.from(assigned, ([memberId, topics]) => ({ memberId, assignment: assignmentBytes(topics) })),
       watched: { names, topics }

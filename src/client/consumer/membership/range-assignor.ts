@@ -1,7 +1,8 @@
 /**
  * Divides the partitions of each topic into ranges among its subscribers. It matches the `range` assignor of other
- * Kafka clients, so a group can mix clients.
+ * Kafka clients, so a group can mix clients. Only the small topics of retrying consumers are placed differently.
  */
+import { rangeShifts } from '../../../domain/dead-letters.ts'
 import type { AssignedTopic } from '../assignment.ts'
 
 export interface Subscriber {
@@ -14,12 +15,17 @@ export interface Subscriber {
 /** @param partitionCounts  the number of partitions of each existing topic */
 export function assignRanges (
   members: readonly Subscriber[],
-  partitionCounts: ReadonlyMap<string, number>
+  partitionCounts: ReadonlyMap<string, number>,
+  group = ''
 ): Map<string, AssignedTopic[]> {
   const assigned = new Map(members.map(({ id }): [string, AssignedTopic[]] => [id, []]))
   const sorted = [...members].sort(byName)
+  const readersOf = (topic: string): Subscriber[] => sorted.filter(({ topics }) => topics.includes(topic))
+  const small = [...partitionCounts].filter(([topic, count]) => count < readersOf(topic).length)
+  const shifts = rangeShifts(group, new Map(small))
   for (const [topic, count] of partitionCounts) {
-    const readers = sorted.filter(({ topics }) => topics.includes(topic))
+    const readers = readersOf(topic)
+    readers.push(...readers.splice(0, (shifts.get(topic) ?? 0) % readers.length))
     const share = Math.floor(count / readers.length)
     /** The number of members that get one extra partition. */
     const rest = count % readers.length
