@@ -57,7 +57,13 @@ const either = (fallback: string, other: string, doc: string): GroupSettingDefin
   doc
 })
 
-const sessionTimeout = integer(45_000, 1000, 1_800_000, 'How long a member stays in the group without a heartbeat.')
+export const groupSessionMs = { min: 1000, max: 1_800_000 }
+const sessionTimeout = integer(
+  45_000,
+  groupSessionMs.min,
+  groupSessionMs.max,
+  'How long a member stays in the group without a heartbeat.'
+)
 const heartbeatInterval = integer(5000, 100, 600_000, 'How often members send heartbeats.')
 const assignmentInterval = integer(1000, 0, 15_000, 'Accepted for compatibility, and ignored.')
 

@@ -104,6 +104,10 @@ export class Admin {
     const create = creationOf(topic)
     return await this.#admit(async ({ router: { cluster } }) => {
       let wasMissing = false
+      const explain = (error: Error): never => {
+        if (!wasMissing || !isRetriable(error)) throw error
+        throw withAdvice(error, `topic ${topic.name} may have been created, and it is safe to call ensureTopic again`)
+      }
       const isCreated = await retrying(cluster.timeoutMs, async inTime => {
         const [existing] = await inTime(cluster.existingTopics([topic.name]))
         if (existing !== undefined) {
@@ -115,7 +119,8 @@ export class Admin {
         await inTime(create(cluster))
         return true
       }, error => isRetriable(error) || (error instanceof BrokerError && error.code === 'TOPIC_ALREADY_EXISTS'))
-      if (wasMissing) await untilLed(cluster, topic.name)
+        .catch(explain)
+      if (wasMissing) await untilLed(cluster, topic.name).catch(explain)
       return isCreated
     })
   }
@@ -524,6 +529,12 @@ async function warnOfShortfall (cluster: Cluster, wanted: NewTopic, found: reado
 
 async function untilLed (cluster: Cluster, topic: string): Promise<void> {
   await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(topic)))
+}
+
+/** Returns a copy of the same class, because other calls may have failed with the same error object. */
+function withAdvice (error: Error, advice: string): Error {
+  const copy = new Error(`${error.message}; ${advice}`, { cause: error.cause })
+  return Object.assign(Object.setPrototypeOf(copy, Object.getPrototypeOf(error)), error)
 }
 
 function requireTopic (name: string): void {

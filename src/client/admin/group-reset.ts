@@ -16,7 +16,7 @@ export interface ResetOffsetsOptions {
   readonly to: ReadFrom
   /**
    * The topic to reset; by default all topics in which the group has offsets. Its retry topics are then included only
-   * with `to: 'latest'`.
+   * with `to: 'latest'`, which does not skip retries that are not due yet.
    */
   readonly topic?: string | undefined
   /** The partitions of `topic` to reset; all by default. */

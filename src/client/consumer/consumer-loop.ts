@@ -50,7 +50,7 @@ export class ConsumerLoop {
     const { stop } = this.#signals
     const ended = new AbortController()
     try {
-      const opening = outlastOutage(async () => await this.#subscription.open(), this.#options.onError, stop)
+      const opening = outlastOutage(async () => await this.#open(), this.#options.onError, stop)
       const known = await untilAborted(opening, stop) ?? []
       this.#subscription.follow(AbortSignal.any([stop, ended.signal]))
       while (!stop.aborted) {
@@ -63,6 +63,18 @@ export class ConsumerLoop {
       ended.abort()
       await this.#member.leave()
     }
+  }
+
+  /**
+   * Returns the topics that are not new to the group. Once a group has offsets, a pattern's topic without any is new.
+   * That is decided before the first join, so that members that start together do not count each other's commits.
+   */
+  async #open (): Promise<TopicInfo[]> {
+    const { start, topics, patterns } = this.#options
+    const found = await this.#subscription.open()
+    if (start !== 'latest' || patterns.length === 0) return found
+    const begun = await this.#member.topicsWithOffsets()
+    return found.filter(({ name }) => begun.size === 0 || begun.has(name) || topics.includes(name))
   }
 
   /** Consumes the partitions of one generation, until the member has to rejoin the group or stop. */

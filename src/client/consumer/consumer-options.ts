@@ -18,7 +18,7 @@ import type { Isolation } from '../cluster/isolation.ts'
 import { PartitionControl } from './partition-control.ts'
 import { type FailurePolicyOptions, UncommittedError } from './failure-policy.ts'
 import { portedOptions, portedToGroup } from '../ported-options.ts'
-import type { TransactionIdOptions } from '../producer/producer-options.ts'
+import type { Partitioner, PartitionFunction, TransactionIdOptions } from '../producer/producer-options.ts'
 
 // The listener below returns `any`. With any other return type, TypeScript cannot infer the type of a consumer variable
 // that is used inside its own listener.
@@ -41,7 +41,8 @@ export interface GroupOptions<Key = Buffer, Value = Buffer> extends Deserializer
   readonly groupProtocol?: 'classic' | 'consumer' | undefined
   /**
    * Where to start in a partition for which the group has no committed offset: at the first message (`earliest`, the
-   * default), or with new messages (`latest`).
+   * default), or with new messages (`latest`). A group that already has offsets reads a topic that a pattern adds from
+   * its beginning.
    */
   readonly start?: 'earliest' | 'latest' | undefined
   /** The maximum number of messages in one batch; 1,000 by default. */
@@ -99,6 +100,8 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
    * transaction that the crash left open.
    */
   readonly transactionalId?: string | undefined
+  /** Chooses the partition of each message that the handler sends, like a producer's `partitioner`. */
+  readonly partitioner?: Partitioner | PartitionFunction | undefined
 }
 
 export interface ConsumerLoopOptions extends GroupMemberOptions, SubscriptionOptions, FailurePolicyOptions {

@@ -2,6 +2,7 @@
  * Turns the keys and values of messages into a program's own types. Nothing is awaited unless a deserializer returns a
  * promise or asks to be called again. docs/internals/client.md says how each kind of consumer ends that wait.
  */
+import { realTimers } from '../../base/host/real-timers.ts'
 import { optionsProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { errorText } from '../errors/error-text.ts'
@@ -57,6 +58,7 @@ export function withContext<T> (deserialize: (bytes: Buffer, context: Deserializ
 
 const names = ['key', 'value'] as const
 const causeBytesMax = 2000
+const slowMs = 10_000
 
 type Name = typeof names[number]
 type Convert = (bytes: Buffer, message: ConsumedMessage) => unknown
@@ -78,6 +80,9 @@ export class Deserializer<Key, Value> {
   readonly #key: Convert | undefined
   readonly #value: Convert | undefined
   readonly #onError: (error: unknown) => void
+  /** The fields whose promises are awaited, the oldest first. */
+  readonly #pending = new Set<readonly [ConsumedMessage, Name]>()
+  #isWatching = false
 
   /**
    * @param onError  is told whenever a deserializer asks to be called again, and never throws
@@ -183,6 +188,17 @@ export class Deserializer<Key, Value> {
     }
   }
 
+  /** Warns of a promise that does not settle. A timer for each promise would triple the cost of awaiting it. */
+  #watchOldest (): void {
+    const [oldest] = this.#pending
+    this.#isWatching = oldest !== undefined
+    if (oldest === undefined) return
+    realTimers.setTimeout(() => {
+      if (this.#pending.has(oldest)) warnOfWait(...oldest)
+      this.#watchOldest()
+    }, slowMs).unref()
+  }
+
   /** Awaits a deserializer's result, and calls it again for as long as it asks for that. */
   async #settle (
     message: ConsumedMessage,
@@ -192,6 +208,9 @@ export class Deserializer<Key, Value> {
     until: AbortSignal
   ): Promise<unknown> {
     for (let failures = 1; isThenable(result); failures++) {
+      const field = [message, name] as const
+      this.#pending.add(field)
+      if (!this.#isWatching) this.#watchOldest()
       try {
         const value = await untilAborted(Promise.resolve(result), until)
         if (value !== undefined || until.aborted) return value
@@ -199,6 +218,8 @@ export class Deserializer<Key, Value> {
       } catch (cause) {
         if (!(cause instanceof TryAgainError)) throw failure(message, name, cause)
         this.#onError(failure(message, name, cause, true))
+      } finally {
+        this.#pending.delete(field)
       }
       await pauseAfter(failures, until)
       result = until.aborted ? undefined : again()
@@ -228,8 +249,20 @@ function attempt (message: ConsumedMessage, name: Name, bytes: Buffer | null, co
   }
 }
 
+const placeOf = ({ topic, partition, offset }: ConsumedMessage, name: Name): string =>
+  `the ${name} at offset ${offset} in partition ${partition} of ${topic}`
+
+function warnOfWait (message: ConsumedMessage, name: Name): void {
+  const text = `the deserializer's promise for ${placeOf(message, name)} has not settled for ${slowMs / 1000} s, ` +
+    'and holds up later messages; give the deserializer a timeout'
+  warnOnce(text, `slow deserializer of the ${name}`)
+}
+
 function failure (message: ConsumedMessage, name: Name, cause: unknown, canRetry = false): RingMQError {
-  const place = `the ${name} at offset ${message.offset} in partition ${message.partition} of ${message.topic}`
-  const text = `${place} cannot be deserialized${canRetry ? ' yet' : ''}: ${errorText(cause, causeBytesMax)}`
+  const place = placeOf(message, name)
+  const reason = errorText(cause, causeBytesMax)
+  const lacksContext = /^TypeError: .*'(topic|headers)'/.test(reason)
+  const hint = lacksContext ? ' (a deserializer gets the topic and headers only if you wrap it in withContext)' : ''
+  const text = `${place} cannot be deserialized${canRetry ? ' yet' : ''}: ${reason}${hint}`
   return new RingMQError('DESERIALIZER_FAILED', text, { canRetry, cause })
 }

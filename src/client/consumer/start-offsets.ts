@@ -27,8 +27,8 @@ export class StartOffsets {
   readonly #latest: LatestStarts
 
   /**
-   * @param known  the topics as they were when the consumer started. Topics and partitions that were added or recreated
-   *   since then hold only new messages, so they are read from the beginning
+   * @param known  the group's topics as they were when the consumer started. Other topics and partitions, and recreated
+   *   ones, hold only new messages, so they are read from the beginning
    */
   constructor (
     cluster: Cluster,

@@ -104,7 +104,10 @@ export function topicError (
   const { message } = new BrokerError(errorCode, detail)
   const isNamed = detail !== null &&
     (errorCode === ErrorCode.INVALID_CONFIG || detail.split(/[^\w.-]+/).includes(topic))
-  return new BrokerError(errorCode, isNamed ? detail : `${message} (topic ${shown(topic)})`)
+  const hint = errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION && /[*^$]/.test(topic)
+    ? "; only a consumer's topics take patterns, and each must be a RegExp such as /^orders-/, not a string"
+    : ''
+  return new BrokerError(errorCode, (isNamed ? detail : `${message} (topic ${shown(topic)})`) + hint)
 }
 
 /** Like {@link check}, for a response about one topic. See {@link topicError}. */

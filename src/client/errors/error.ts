@@ -140,6 +140,8 @@ const shownLength = 100
 export function shown (value: unknown): string {
   const text = typeof value === 'string'
     ? JSON.stringify(withoutSecrets(value))
+    : Array.isArray(value) && value.length === 0
+    ? 'an empty list'
     : typeof value === 'object' && value !== null
     ? `an object (${value.constructor?.name ?? 'without a class'})`
     : String(value)

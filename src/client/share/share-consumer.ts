@@ -1,4 +1,5 @@
 /** The public API of the consumer for share groups. The first call loads the implementation. */
+import { isRegExp } from '../../base/host/realms.ts'
 import {
   type CallOptions,
   type Duration,
@@ -140,6 +141,10 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
   requireObject('options', options, "{ group: 'billing', topics: ['orders'], orderBy: 'key' }")
   const problem = optionsProblem(options, optionNames, advice)
   if (problem !== undefined) throw problem
+  const pattern = [options.topics].flat().find(isRegExp)
+  if (pattern !== undefined) {
+    throw invalidArgument('topics', pattern, 'a list of names, because a share consumer takes no patterns')
+  }
   requireTopics(options.topics)
   const { group, topics, start, isolation, onError } = loopOptions(options, optionNames, options.isolation)
   const { orderBy, maxRetries, retryDelay } = options

@@ -14,7 +14,7 @@ import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
 import type { OpenClient } from '../open-client.ts'
 import { BatchSize } from '../consumer/batch-size.ts'
-import { transactionMsOf } from '../producer/producer-options.ts'
+import { type ProducerSettings, producerSettings, transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
 import type { Transaction } from './transaction.ts'
 import { generateTransactionalId } from './transactional-id.ts'
@@ -35,16 +35,18 @@ const rebalanceMarginMs = 10_000
 export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupConsumer {
   readonly #deserializer: Deserializer<Key, Value>
   readonly #transactionMs: number
+  readonly #settings: ProducerSettings
 
   /** Get an instance from `client.transactionalConsumer()`. @internal */
   constructor (options: TransactionalConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const { group, transactionalId, timeout } = options ?? {}
     const transactionMs = transactionMsOf({ transactionalId: transactionalId ?? String(group), timeout })
     const rebalanceMs = Math.min(Math.max(defaultRebalanceMs, transactionMs + rebalanceMarginMs), 2 ** 31 - 1)
-    const loop = loopOptions(options, ['transactionalId', 'timeout'], 'read-committed', rebalanceMs)
+    const loop = loopOptions(options, ['transactionalId', 'timeout', 'partitioner'], 'read-committed', rebalanceMs)
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
     this.#deserializer = new Deserializer(options, loop.onError)
     this.#transactionMs = transactionMs
+    this.#settings = producerSettings({ partitioner: options.partitioner })
   }
 
   /**
@@ -95,7 +97,7 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
       const transactions = runTransactions({
         transactionalId: instanceId ?? generateTransactionalId(group),
         transactionMs
-      })
+      }, this.#settings)
       const onAssigned = async (topics: readonly AssignedTopic[]): Promise<void> => {
         // A previous process with this id may have left a transaction open, which would block fetching the group's
         // offsets. Running an empty transaction aborts it.

@@ -4,6 +4,7 @@ import { Connection } from '../../../src/client/cluster/connection.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
+import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
 import { openScene } from './incremental-kit.ts'
@@ -37,6 +38,18 @@ t.test('a broker without the API ends the consumer with advice', async t => {
     return { ...response, apiKeys: response.apiKeys?.filter((one: any) => one.apiKey !== consumerGroupHeartbeat.key) }
   })
   await t.rejects(start().running, { code: 'UNSUPPORTED_VERSION', message: /groupProtocol.*'classic'/ })
+})
+
+t.test('ensureTopic says that the topic may exist if its creation times out', async t => {
+  injectFaults(t)
+  await using client = new RingMQ({ brokers: address, timeout: '2s' })
+  faults.set(undefined, async (_api, request, send) => {
+    if (request.topics?.[0]?.numPartitions !== undefined) throw timedOut
+    return await send(request)
+  })
+  const error = await client.admin().ensureTopic({ name: 'slow' }).catch(error => error)
+  t.type(error, BrokerError)
+  t.match(error, { code: 'REQUEST_TIMED_OUT', canRetry: true, message: /topic slow may have been created/ })
 })
 
 t.test('without the right to read settings, a pattern recognizes retry and dead-letter topics by name', async t => {

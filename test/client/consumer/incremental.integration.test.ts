@@ -184,7 +184,8 @@ t.test('a static member replaces its predecessor, which does not fight back', as
   const running = start(old)
   await old.owns(2)
   start(next)
-  await t.rejects(running, { code: 'FENCED_INSTANCE_ID' })
+  await t.rejects(running, { code: 'FENCED_INSTANCE_ID', message: /another consumer with the transactionalId/ })
+  t.match(String(old.errors), /possible causes: another consumer with the transactionalId/)
   await send('a')
   await next.sees('0a', '1a')
 })
@@ -214,4 +215,43 @@ t.test('a recreated topic is read from its beginning', async t => {
   await send('b')
   await Promise.all([first.sees('0b', '1b'), first.owns(3)])
   t.equal(first.seen.length, 4)
+})
+
+t.test("an ordered producer's message groups stay in order while partitions move", async t => {
+  const { name: topic, client, member } = await openScene(t, address, 4)
+  const [first, second, producer] = [member(), member(), client.orderedProducer()]
+  const seen = numbers(16).map((): string[] => [])
+  const start = ({ options, note }: typeof first) => {
+    const consumer = client.consumer(options)
+    consumer.forEach(async message => {
+      await note(message)
+      const [group, value] = String(message.value).split(' ')
+      seen[Number(group)]!.push(value!)
+    }, { concurrency: 4 })
+    return consumer
+  }
+  let sent = 0
+  const sendUntil = async (holds: () => boolean): Promise<void> =>
+    await until(async () => {
+      await Promise.all(seen.map((_, i) => producer.send({ topic, messageGroup: `g${i}`, value: `${i} ${sent}` })))
+      sent++
+      return holds()
+    })
+  const leaving = start(first)
+  await sendUntil(() => first.seen.length > 0)
+  start(second)
+  await sendUntil(() => second.seen.length > 0)
+  await Promise.all([leaving.close(), sendUntil(() => second.owned.size === 4)])
+  await until(() => seen.every(({ length }) => length >= sent))
+  t.same(seen, seen.map(() => numbers(sent)))
+})
+
+t.test('a transactional consumer sends with its partitioner', async t => {
+  const [input, output] = [await openScene(t, address, 1), await openScene(t, address, 4)]
+  input.client.transactionalConsumer({ ...input.member().options, partitioner: ({ key }) => Number(key) })
+    .forEach(({ key, value }, transaction) => transaction.send({ topic: output.name, key, value }))
+  for (const value of numbers(4)) await input.send(value)
+  const { seen } = output.start()
+  await until(() => seen.length === 4)
+  t.same(seen.sort(), ['00', '11', '22', '33'])
 })

@@ -36,6 +36,37 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
     await until(() => seen.includes('paused'))
   })
 
+  t.test(`${groupProtocol}: latest skips history, but not a topic created while the group is down`, async t => {
+    const [client, name] = [connect(t, broker), `${groupProtocol}-down`]
+    const send = async (end: string, value: string) => await client.producer().send({ topic: name + end, value })
+    const seen = new Set<string>()
+    const start = (...named: string[]) => {
+      const topics = [new RegExp(`^${name}\\d`), ...named]
+      const consumer = client.consumer({ ...options(name), topics, start: 'latest' })
+      consumer.forEach(({ value }) => seen.add(String(value)))
+      return consumer
+    }
+    const hasOffsets = (count: number) => async () =>
+      (await client.admin().resetOffsets(name, { to: 'latest', dryRun: true }).catch(() => [])).length === count
+    for (const end of ['1', '2', '-named']) await send(end, 'old')
+    const together = [start(), start()]
+    await until(hasOffsets(2))
+    await Promise.all(together.map(consumer => consumer.close()))
+    await send('3', 'new')
+    start(`${name}-named`)
+    await until(hasOffsets(4))
+    t.same([...seen], ['new'])
+  })
+
+  t.test(`${groupProtocol}: retrying consumers share topics of one partition`, async t => {
+    const [client, name] = [connect(t, broker), `${groupProtocol}-tenant`]
+    for (const i of [0, 1]) await client.admin().createTopic({ name: name + i, partitions: 1 })
+    const consumers = [0, 1].map(() => client.retryingConsumer({ ...options(name), topics: [new RegExp(`^${name}`)] }))
+    for (const consumer of consumers) consumer.forEach(() => {})
+    await until(() => consumers.every(consumer => topicsOf(consumer).length === 2))
+    t.same(consumers.map(one => topicsOf(one).sort()).sort(), [0, 1].map(i => [name + i, `${name}${i}.${name}.retry`]))
+  })
+
   t.test(`${groupProtocol}: a new topic gets retries, whose topics no pattern matches`, async t => {
     const [client, name] = [connect(t, broker), `${groupProtocol}-mail`]
     const topics = [new RegExp(`^${name}`)]
@@ -61,7 +92,7 @@ t.test('bad options are refused', async t => {
   const client = connect(t, broker)
   t.throws(() => client.consumer({ group: 'g', topics: /a/ as never }), /topics.*patterns/)
   t.throws(() => client.consumer({ group: 'g', topics: ['a'], groupProtocol: 'new' as never }), /classic or consumer/)
-  t.throws(() => client.shareConsumer({ group: 'g', topics: [/a/ as never] }), /topics.*a list of names/)
+  t.throws(() => client.shareConsumer({ group: 'g', topics: [/a/ as never] }), /topics.*takes no patterns/)
 })
 
 t.test('a consumer remembers a bounded number of former topics', async t => {

@@ -206,7 +206,7 @@ t.test('wrong values are refused in words, and nothing is sent', async t => {
   const options: ReadonlyArray<[options: unknown, message: RegExp]> = [
     [undefined, /^options: undefined /],
     [{ brokers: 9092 }, /^brokers: 9092 is not allowed; allowed: an address such as .* or a list/],
-    [{ brokers: [] }, /^brokers: an object \(Array\) /],
+    [{ brokers: [] }, /^brokers: an empty list /],
     [{ brokers: ['http://a'] }, /^brokers: "http:\/\/a" is not allowed; allowed: HOST or HOST:PORT/],
     [{ broker: ['a:1'] }, /^there is no option broker; did you mean brokers\?$/],
     [{ brokers: ['a'], timeoutMs: 'soon' }, /^timeoutMs: "soon" /]

@@ -5,6 +5,7 @@
 import { systemClock } from '../../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
+import { groupSessionMs } from '../../../domain/group-settings.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/apis/consumer-group-heartbeat.ts'
 import { leaveGroup } from '../../../protocol/apis/leave-group.ts'
 import { groupSettings } from '../../admin/group-settings.ts'
@@ -21,6 +22,7 @@ import type { Subscription } from './subscription.ts'
 
 const [joinEpoch, leaveEpoch] = [0, -1]
 const sessionSetting = 'consumer.session.timeout.ms'
+const intervalSetting = 'consumer.heartbeat.interval.ms'
 /** The responses to a leave which show that the member is not in the group anyway. */
 const absences: readonly number[] = [
   ErrorCode.UNKNOWN_MEMBER_ID,
@@ -78,11 +80,17 @@ export class IncrementalMembership implements Membership {
   async #sessionMs (): Promise<number> {
     const { group, sessionMs, isSessionChosen } = this.#options
     const settings = await groupSettings(this.#cluster, group).catch(() => [])
-    const groupMs = Number(settings.find(({ name }) => name === sessionSetting)?.value) || sessionMs
+    const msOf = (setting: string): number => Number(settings.find(({ name }) => name === setting)?.value)
+    const groupMs = msOf(sessionSetting) || sessionMs
     if (sessionMs !== groupMs && isSessionChosen) {
+      // The brokers refuse a session timeout that is not above the heartbeat interval.
+      const also = sessionMs <= msOf(intervalSetting) ? `, and ${intervalSetting} to ${Math.ceil(sessionMs / 3)}` : ''
+      const advice = sessionMs < groupSessionMs.min || sessionMs > groupSessionMs.max
+        ? `choose a value from ${groupSessionMs.min} to ${groupSessionMs.max} for both that and ${sessionSetting}`
+        : `change the group's setting ${sessionSetting} to ${sessionMs}${also}`
       warnOnce(
         `with groupProtocol 'consumer', group ${group} waits ${groupMs} ms for a silent member whatever its ` +
-          `sessionTimeout is: change the group's setting ${sessionSetting} to ${sessionMs}`
+          `sessionTimeout is: ${advice}`
       )
     }
     return Math.min(sessionMs, groupMs)
@@ -119,6 +127,11 @@ export class IncrementalMembership implements Membership {
     const members = [{ memberId: this.#hasJoined ? memberId : '', groupInstanceId }]
     const response = await connection.request(leaveGroup, 4, { groupId, members })
     for (const { errorCode } of [response, ...response.members]) {
+      if (errorCode === ErrorCode.FENCED_INSTANCE_ID) {
+        const message = `another consumer with the transactionalId ${groupInstanceId} has replaced this one in group ` +
+          `${groupId}; give each running process an id of its own`
+        throw new BrokerError(errorCode, message)
+      }
       if (errorCode !== ErrorCode.UNKNOWN_MEMBER_ID) this.#check(errorCode, null)
     }
   }

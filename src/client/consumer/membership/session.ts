@@ -61,13 +61,14 @@ export abstract class Session {
   /** Ends the session because the coordinator has rejected a request of this generation, or denies access. */
   lose (rejection: RingMQError): void {
     if (this.ended.aborted) return
-    const { group, sessionMs, rebalanceMs, onError } = this.options
+    const { group, instanceId, sessionMs, rebalanceMs, onError } = this.options
     const { code } = rejection
     this.end()
     this.#lost.abort()
+    const twin = instanceId === null ? '' : `another consumer with the transactionalId ${instanceId}, `
     const message = `group ${group} has rebalanced without this consumer, ` +
       'and its uncommitted messages will be redelivered; ' +
-      'possible causes: a blocked event loop or a network failure ' +
+      `possible causes: ${twin}a blocked event loop or a network failure ` +
       `for longer than the sessionTimeout (${sessionMs} ms), ` +
       `or a handler that took longer than the rebalanceTimeout (${rebalanceMs} ms)`
     onError(isShutOut(rejection) ? rejection : new RingMQError(code, message, { canRetry: true, cause: rejection }))

@@ -10,6 +10,7 @@ import { retrying } from '../../deadlines.ts'
 import { isDenial } from '../../errors/broker-error.ts'
 import { defaultDeadSuffix } from '../../retries/retry-policy.ts'
 import { sleep } from '../../timers.ts'
+import { warnOnce } from '../../warnings.ts'
 import { matchesAny } from './topic-patterns.ts'
 import { UsableTopics, type UsableTopicsOptions } from './usable-topics.ts'
 
@@ -53,7 +54,12 @@ export class Subscription {
     const named = await Promise.all(topics.map(async name => await this.#router.findFor('Read', name, true)))
     const matched = patterns.length === 0 ? [] : await this.#search()
     await this.#select(matched)
-    return [...named, ...matched]
+    const found = [...named, ...matched]
+    for (const pattern of patterns) {
+      if (found.some(({ name }) => matchesAny([pattern], name))) continue
+      warnOnce(`the pattern ${pattern} matches no topic yet; the consumer keeps looking for one`)
+    }
+    return found
   }
 
   /** Looks for new and deleted topics until the signal is aborted. */
