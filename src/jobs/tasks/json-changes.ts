@@ -42,8 +42,7 @@ function changeIn (value: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : ` (${value})`
   if (typeof value !== 'object') return ` (${typeof value})`
   if (Array.isArray(value)) return changeInList(value)
-  // The first test spares object literals the slower look at their prototypes.
-  if (value.constructor !== Object && hasMethods(value)) return ` (${value.constructor.name})`
+  if (hasMethods(value)) return ` (${value.constructor.name})`
   for (const name in value) {
     if (valuesLeft <= 0) break
     const change = changeIn(value[name as keyof object])
