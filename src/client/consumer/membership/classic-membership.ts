@@ -207,7 +207,7 @@ export class ClassicMembership implements Membership {
     const topics = await this.#cluster.existingTopics(names)
     const assign = assignors.get(protocolName!)!
     const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
-    const assigned = assign(subscribers, counts, this.#options.group)
+    const assigned = assign(subscribers, counts, this.#subscription.hasPatterns ? this.#options.group : undefined)
     return {
       assignments: Array.from(assigned, ([memberId, topics]) => ({ memberId, assignment: assignmentBytes(topics) })),
       watched: { names, topics }

@@ -12,20 +12,24 @@ export interface Subscriber {
   readonly topics: readonly string[]
 }
 
-/** @param partitionCounts  the number of partitions of each existing topic */
+/**
+ * @param partitionCounts  the number of partitions of each existing topic
+ * @param group  spreads the small topics of this group. It is unset for a list of names, because such a program may
+ *   rely on getting the same partitions of all its topics.
+ */
 export function assignRanges (
   members: readonly Subscriber[],
   partitionCounts: ReadonlyMap<string, number>,
-  group = ''
+  group?: string
 ): Map<string, AssignedTopic[]> {
   const assigned = new Map(members.map(({ id }): [string, AssignedTopic[]] => [id, []]))
   const sorted = [...members].sort(byName)
   const readersOf = (topic: string): Subscriber[] => sorted.filter(({ topics }) => topics.includes(topic))
   const small = [...partitionCounts].filter(([topic, count]) => count < readersOf(topic).length)
-  const shifts = rangeShifts(group, new Map(small))
+  const shifts = group === undefined ? undefined : rangeShifts(group, new Map(small))
   for (const [topic, count] of partitionCounts) {
     const readers = readersOf(topic)
-    readers.push(...readers.splice(0, (shifts.get(topic) ?? 0) % readers.length))
+    readers.push(...readers.splice(0, (shifts?.get(topic) ?? 0) % readers.length))
     const share = Math.floor(count / readers.length)
     /** The number of members that get one extra partition. */
     const rest = count % readers.length

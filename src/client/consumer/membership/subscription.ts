@@ -43,6 +43,10 @@ export class Subscription {
     this.#usable = new UsableTopics(router.cluster, options)
   }
 
+  get hasPatterns (): boolean {
+    return this.#options.patterns.length > 0
+  }
+
   /** The topics to read. It is the same list until they change. */
   get names (): readonly string[] {
     return this.#names
