@@ -16,6 +16,7 @@ import { refusalMs } from './sites.ts'
 
 /** A waiting claim closes its connection if the brokers do not respond for about this long after its end. */
 const giveUpMs = 1900
+const lostAttemptsMax = 3
 
 export const claimedOf = ({ id, body, attempts, crashes }: StoredJob): Named & Partial<StoredJob> => ({
   id,
@@ -82,6 +83,9 @@ export function recordUnseenClaims (
     const mayHaveRepeated = link === undefined ? tookMs >= silenceMsOf(refusalMs) : link.closes !== closes
     if (site.repeatsClaims === true && (mayHaveRepeated || mayHaveGivenUp)) {
       recordLost(mayHaveGivenUp ? 'unknown' : 'optional')
+      // A retry finds the jobs of its token again. Only if they have expired meanwhile can it reserve and lose others.
+      const attempts = Math.min((link?.closes ?? 0) - (closes ?? 0), Math.ceil(tookMs / briefTtrMs), lostAttemptsMax)
+      for (let attempt = 2; attempt <= attempts; attempt++) recordLost('optional')
     }
     for (const job of jobs) unseen.set(`${job.id} ${realToken}`, record(1, [claimedOf(job)]))
     const brief = jobs.filter(job => job.ttrMs === briefTtrMs)
