@@ -72,21 +72,21 @@ export function recordUnseenClaims (
       call.after = { ...call, effect }
       Object.assign(call, { text: `${call.text}, and give back`, effect: 'unknown', step })
     }
+    // A retry finds the jobs of its token again. Only if they have expired meanwhile can it reserve and lose others.
+    const lostAttempts = (): number => {
+      const tookMs = performance.now() - startMs
+      // A queue without a proxy closes a silent connection unseen.
+      const lost = link === undefined ? Math.floor(tookMs / silenceMsOf(refusalMs)) : link.closes - closes!
+      return site.repeatsClaims === true ? Math.min(lost, Math.ceil(tookMs / briefTtrMs), lostAttemptsMax) : 0
+    }
     const jobs = await claim(topics, count, realToken, waiting).catch((error: RingMQError) => {
       if (error.code !== 'UNAVAILABLE') return failed(record(count).call, error)
-      recordLost(program.effectOfFailure)
+      for (let left = Math.max(1, lostAttempts()); left > 0; left--) recordLost(program.effectOfFailure)
       throw error
     })
-    const tookMs = performance.now() - startMs
-    const mayHaveGivenUp = waiting?.aborted === true && tookMs >= giveUpMs
-    // A queue without a proxy closes a silent connection unseen.
-    const mayHaveRepeated = link === undefined ? tookMs >= silenceMsOf(refusalMs) : link.closes !== closes
-    if (site.repeatsClaims === true && (mayHaveRepeated || mayHaveGivenUp)) {
-      recordLost(mayHaveGivenUp ? 'unknown' : 'optional')
-      // A retry finds the jobs of its token again. Only if they have expired meanwhile can it reserve and lose others.
-      const attempts = Math.min((link?.closes ?? 0) - (closes ?? 0), Math.ceil(tookMs / briefTtrMs), lostAttemptsMax)
-      for (let attempt = 2; attempt <= attempts; attempt++) recordLost('optional')
-    }
+    const mayHaveGivenUp = waiting?.aborted === true && performance.now() - startMs >= giveUpMs
+    if (site.repeatsClaims === true && mayHaveGivenUp) recordLost('unknown')
+    for (let left = lostAttempts(); left > 0; left--) recordLost('optional')
     for (const job of jobs) unseen.set(`${job.id} ${realToken}`, record(1, [claimedOf(job)]))
     const brief = jobs.filter(job => job.ttrMs === briefTtrMs)
     if (brief.length > 0 && dice.chance(0.2)) {
