@@ -90,5 +90,5 @@ t.test('without workers, the alert counts the runs that are dropped despite a wi
   t.match(JSON.parse((await run('list --json')).stdout), [3, 0, 3].map(droppedTicks => ({ droppedTicks })))
   t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 3$/m)
   await run('pause keeps')
-  t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 6$/m, 'a pause drops the waiting runs')
+  t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 3$/m, 'a pause keeps the waiting runs')
 })
