@@ -79,6 +79,7 @@ export class WaitEnded extends Error {
 export class Deserializer<Key, Value> {
   readonly #key: Convert | undefined
   readonly #value: Convert | undefined
+  readonly #isNeeded: boolean
   readonly #onError: (error: unknown) => void
   /** The fields whose promises are awaited, the oldest first. */
   readonly #pending = new Set<readonly [ConsumedMessage, Name]>()
@@ -100,10 +101,7 @@ export class Deserializer<Key, Value> {
     this.#key = deserializers.key && converterOf(deserializers.key)
     this.#value = deserializers.value && converterOf(deserializers.value)
     this.#onError = onError
-  }
-
-  get #isNeeded (): boolean {
-    return this.#key !== undefined || this.#value !== undefined
+    this.#isNeeded = this.#key !== undefined || this.#value !== undefined
   }
 
   /** Converts a message, at once if it can. @throws RingMQError  DESERIALIZER_FAILED */
@@ -150,6 +148,7 @@ export class Deserializer<Key, Value> {
     work: (message: Typed<M, Key, Value>, context: Context) => unknown,
     untilOf = (context: Context): AbortSignal => context.signal
   ): (message: M, context: Context) => unknown {
+    if (!this.#isNeeded) return work as never
     const later = async (deferred: Deferred<Typed<M, Key, Value>>, context: Context): Promise<unknown> => {
       const typed = await deferred(untilOf(context))
       if (typed === undefined) throw new WaitEnded('the consumer no longer waits for the deserializer')
