@@ -60,6 +60,8 @@ for (const call of ['write', 'writev', 'writeSync', 'writevSync', 'fsync', 'fdat
     for (const name of files[fd]?.[operation] ?? []) add(others, name)
     return original(fd, ...rest)
   }
+  // `promisify` finds the names of the results under a symbol. Without them, the logger repeats its line for ever.
+  for (const symbol of Object.getOwnPropertySymbols(original)) fs[call][symbol] = original[symbol]
 }
 
 let server
