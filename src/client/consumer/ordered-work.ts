@@ -73,9 +73,10 @@ export class OrderedWork implements ReadingWork {
   }
 
   async process (batch: MessageBatch): Promise<void> {
+    let sequence: Sequence | undefined
     for (const tracked of this.#progress.add(batch)) {
       const name = this.#nameOf(tracked)
-      const sequence = this.#sequences.get(name)
+      if (sequence?.name !== name) sequence = this.#sequences.get(name)
       if (sequence !== undefined) sequence.last = sequence.last.nextInSequence = tracked
       else {
         const added = { name, first: tracked, last: tracked }
@@ -108,17 +109,18 @@ export class OrderedWork implements ReadingWork {
         sequence = this.#ready.shift()
         continue
       }
+      let isDone = true
       handlers.enter()
       try {
         await this.#work(tracked.message, handlers.context)
       } catch (error) {
         this.#stalls.failed(tracked)
-        if (!await this.#retry(tracked, error)) {
-          if (handlers.isReleased) continue
-          break // the reading is ending
-        }
-      } finally {
-        handlers.leave()
+        isDone = await this.#retry(tracked, error)
+      }
+      handlers.leave()
+      if (!isDone) {
+        if (handlers.isReleased) continue
+        break // the reading is ending
       }
       this.#progress.done(tracked)
       sequence = this.#nextAfter(sequence)

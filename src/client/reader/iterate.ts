@@ -30,13 +30,14 @@ export function iterate<T, R extends object> (
     await leave()
     return end
   }
-  const step = async (): Promise<IteratorResult<R, undefined>> => {
+  /** @param converted  the conversion of `raw`, if the caller has begun it */
+  const step = async (raw?: T, converted?: R | Deferred<R>): Promise<IteratorResult<R, undefined>> => {
     try {
-      for (;;) {
-        const raw = isClosed ? undefined : ready() ?? await next()
+      for (;; raw = converted = undefined) {
+        raw ??= isClosed ? undefined : ready() ?? await next()
         if (raw === undefined) return end
         try {
-          const converted = convert(raw)
+          converted ??= convert(raw)
           const value = typeof converted === 'function' ? await hold(raw, converted as Deferred<R>) : converted
           if (value !== undefined) return { done: false, value }
         } catch (error) {
@@ -48,9 +49,24 @@ export function iterate<T, R extends object> (
       calls--
     }
   }
+  const stepLater = (): typeof last => step()
   return {
-    // Concurrent calls take turns, because asking for a value marks the previous one as done.
-    next: () => (last = calls++ === 0 ? step() : last.then(step, step)),
+    next: () => {
+      // Concurrent calls take turns, because asking for a value marks the previous one as done.
+      if (calls++ > 0) return (last = last.then(stepLater, stepLater))
+      // A buffered value skips the async function, whose frame would be allocated for each message.
+      let raw: T | undefined
+      try {
+        raw = isClosed ? undefined : ready()
+        const converted = raw === undefined ? undefined : convert(raw)
+        if (typeof converted !== 'object') return (last = step(raw, converted))
+        calls--
+        return Promise.resolve({ done: false, value: converted })
+      } catch (error) {
+        const closing = raw === undefined ? Promise.resolve(end) : close()
+        return (last = closing.then(() => Promise.reject<never>(error)).finally(() => calls--))
+      }
+    },
     return: close,
     [Symbol.asyncIterator] () {
       return this
