@@ -42,4 +42,5 @@ export interface SharePorts extends ShareServices {
   readonly visible: VisibleLog
   /** The network actor of this thread, which routes requests to group coordinators. */
   readonly leaders: ActorId
+  readonly featureLevel: () => number
 }

@@ -2,9 +2,10 @@
  * Encodes a window for the group's coordinator, as MessagePack:
  *
  * ```
- *  [form, start, term, members, states, runs]
+ *  [form, start, term, members, states, runs, extras]
  *  states   four numbers each: delivery count, lapses, index of the member or -1, remaining ms
  *  runs     the states of the offsets from `start` on; see runs.ts
+ *  extras   only in form 2, which needs feature level 15
  * ```
  * A whole state has no unchanged runs. In a save of changes, they refer to the last whole state.
  */
@@ -22,8 +23,13 @@ import {
 import { encodeRuns, fixedStates, readRuns, unchanged } from './runs.ts'
 import { Window } from './window.ts'
 
-const form = 1
-type Encoded = [form: number, start: number, term: number, members: string[], states: number[], runs: Uint8Array]
+/** A state without any of these is saved in form 1. */
+interface Extras {
+  parked?: Uint8Array
+}
+
+type Fields = [start: number, term: number, members: string[], states: number[], runs: Uint8Array]
+type Encoded = [form: number, ...Fields, extras?: Extras]
 
 export interface SavedState {
   /** Offsets from here on are undelivered. */
@@ -34,8 +40,12 @@ export interface SavedState {
   readonly records: ReadonlyMap<number, RecordState>
 }
 
-/** Encodes the whole window, or its changes since {@link Window.trackChanges}. */
-export function encodeState (window: Window, isWhole: boolean, term: number, now: number): Uint8Array {
+/**
+ * Encodes the whole window, or its changes since {@link Window.trackChanges}.
+ * @param allowsExtras  whether every broker can read form 2
+ */
+export function encodeState (window: Window, isWhole: boolean, term: number, now: number, allowsExtras = false) {
+  const extras: Extras = {}
   const runs = encodeRuns(window, isWhole ? -1 : window.trackedEnd)
   const members = new Map<string, number>()
   const states: number[] = []
@@ -44,7 +54,8 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
     const remainingMs = until === 0 ? 0 : Math.max(1, Math.ceil(until - now))
     states.push(deliveryCount, lapses, memberId === null ? -1 : members.get(memberId)!, remainingMs)
   }
-  return encode([form, window.start, term, [...members.keys()], states, runs.bytes] satisfies Encoded)
+  const fields: Fields = [window.start, term, [...members.keys()], states, runs.bytes]
+  return encode(allowsExtras && Object.keys(extras).length > 0 ? [2, ...fields, extras] : [1, ...fields])
 }
 
 /** Decodes a whole state and the changes to it, which may be empty. Remaining times count from `now`. */
@@ -54,8 +65,8 @@ export function decodeState (whole: Uint8Array, changes: Uint8Array, now: number
 }
 
 function apply (bytes: Uint8Array, before: ReadonlyArray<[number, RecordState]>, now: number): SavedState {
-  const [savedForm, start, term, members, numbers, runs] = decode<Encoded>(bytes)
-  assert(savedForm === form, 'a share state has a known form')
+  const [form, start, term, members, numbers, runs] = decode<Encoded>(bytes)
+  assert(form === 1 || form === 2, 'a share state has a known form')
   const states = [...fixedStates]
   for (let at = 0; at < numbers.length; at += 4) states.push(decodeRecord(numbers.slice(at, at + 4), members, now))
   const records = new Map<number, RecordState>()

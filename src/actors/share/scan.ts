@@ -58,15 +58,20 @@ export class Scan {
     return true
   }
 
-  /** Finishes the records below the log start. A locked one stays until its lock ends, so that its key waits. */
-  dropDeleted (logStart: number): void {
+  /**
+   * Finishes the records below the log start. A locked one stays until its lock ends, so that its key waits.
+   * @returns how many unfinished offsets were dropped. Those that were never scanned may have had no record
+   */
+  dropDeleted (logStart: number): number {
     const window = this.#window
-    if (window.start >= logStart) return
+    if (window.start >= logStart) return 0
+    const { count, end: scannedEnd } = window
     for (let row = window.firstRow, end = window.rowFrom(logStart); row < end; row++) {
       const state = window.stateAt(row)
       if (state !== finished && state.memberId === null) window.set(row, finished)
     }
     this.skipTo(Math.min(logStart, this.#reader.readableEnd()))
+    return count - window.count + window.end - scannedEnd
   }
 
   /** Finishes the unscanned offsets below `end`, which have no records. Returns false if a lock is in the way. */

@@ -8,6 +8,7 @@
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Offset, Term } from '../../base/ids.ts'
+import { parkedKeysLevel } from '../../base/versions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { defaultGroupSettings } from '../../domain/group-settings.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
@@ -139,7 +140,7 @@ export class StateStore implements GroupFacts {
     // After a failure, it is unknown which whole state the coordinator has.
     const isWhole = this.#changeBytesLeft <= 0 || window.trackedEnd < 0 || this.#failures > 0 || this.isCoordinatorFull
     const term = this.#ports.replica.log.termAt(window.progressEnd - 1 as Offset) ?? -1
-    const bytes = encodeState(window, isWhole, term, now)
+    const bytes = encodeState(window, isWhole, term, now, this.#ports.featureLevel() >= parkedKeysLevel)
     const sequence = ++this.#sequence
     window.isUnsaved = false
     if (isWhole) {

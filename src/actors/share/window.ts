@@ -27,6 +27,8 @@ export class Window {
   /** The number of unfinished records, and of the scanned ones among them. */
   count = 0
   scannedCount = 0
+  /** The number of unfinished records below {@link end} that have no row. */
+  parkedCount = 0
   /** The rows in use, of which the first is unfinished. */
   firstRow = 0
   rowEnd = 0
@@ -91,6 +93,11 @@ export class Window {
 
   isHead (row: number): boolean {
     return row < this.#unscannedRow && this.states[row] !== finished && this.chains.isHead(row)
+  }
+
+  /** Returns how many records wait behind a head. */
+  countBehind (head: number): number {
+    return this.chains.countBehind(head)
   }
 
   /** Adds the record that the scan found at {@link scanOffset}. */

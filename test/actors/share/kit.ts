@@ -37,6 +37,7 @@ export class Leader {
   settings: ShareSettings
   members = 1
   stateEpoch = 0
+  featureLevel = 15
   /** A slow coordinator replies once it is up again, and requests to an absent one fail at once. */
   coordinator: 'up' | 'slow' | 'absent' = 'up'
   hasStalePlans = false
@@ -98,7 +99,8 @@ export class Leader {
       else done(undefined, unpooledLease(Buffer.concat(batches)), 0)
     }
     const { replica, visible, memory } = this
-    this.groups = new ShareGroups({ replica, visible, memory, events, read } as unknown as SharePorts)
+    const featureLevel = (): number => this.featureLevel
+    this.groups = new ShareGroups({ replica, visible, memory, events, read, featureLevel } as unknown as SharePorts)
   }
 
   /** Appends batches. In a string, each character is the key of a record, and `-` is no key. */
