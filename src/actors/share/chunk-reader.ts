@@ -32,8 +32,9 @@ export class ChunkReader {
   retryAt = 0
   /** When to continue after the reads of one event loop turn are used up. */
   resumeAt = 0
+  hashesKeys: boolean
   readonly #ports: SharePorts
-  readonly #settings: Pick<ShareSettings, 'committedOnly' | 'isOrdered'>
+  readonly #settings: Pick<ShareSettings, 'committedOnly'>
   /** Ascending by offset. */
   readonly #chunks: Chunk[] = []
   #failures = 0
@@ -44,6 +45,11 @@ export class ChunkReader {
   constructor (ports: SharePorts, settings: ShareSettings) {
     this.#ports = ports
     this.#settings = settings
+    this.hashesKeys = settings.isOrdered
+  }
+
+  get isReading (): boolean {
+    return this.#status === 'reading'
   }
 
   /** Returns the end of what the group may read. */
@@ -127,7 +133,7 @@ export class ChunkReader {
 
   #open (offset: number, end: number, batches: Uint8Array): Chunk | undefined {
     try {
-      return new Chunk(offset, end, this.#ports.memory.buffers, batches, this.#settings.isOrdered)
+      return new Chunk(offset, end, this.#ports.memory.buffers, batches, this.hashesKeys)
     } catch {
       // Memory is short, or a codec's package is missing. That must not restart the partition under its other clients.
       return undefined

@@ -94,7 +94,10 @@ export class Chunk {
     return this.isOpaque ? this.end - this.count + index : this.#offsets[index]!
   }
 
-  /** Returns 31 bits of the key's hash, which V8 passes unboxed. The records of opaque batches count as one key. */
+  /**
+   * Returns 31 bits of the key's hash, which V8 passes unboxed. The records of opaque batches count as one key. Parked
+   * keys are saved under this hash, so it must never change.
+   */
   keyAt (index: number): number {
     return this.#keys === undefined ? noKey : this.isOpaque ? 0 : this.#keys[index]!
   }

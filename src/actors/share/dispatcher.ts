@@ -24,7 +24,7 @@ export class Dispatcher {
   constructor (window: Window, group: GroupFacts, ports: SharePorts) {
     this.window = window
     this.reader = new ChunkReader(ports, group.settings)
-    this.scan = new Scan(window, this.reader, group.settings.isOrdered)
+    this.scan = new Scan(window, this.reader, group.settings.isOrdered, ports)
     this.locks = new Locks(window, group, ports.events)
     this.#group = group
   }

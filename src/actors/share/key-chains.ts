@@ -38,6 +38,17 @@ export class KeyChains {
     return count
   }
 
+  /** Returns the row that follows at this distance in the same chain, or {@link noRow}. */
+  rowBehind (row: number, distance: number): number {
+    for (; distance > 0 && row !== noRow; distance--) row = this.#next[row]!
+    return row
+  }
+
+  /** Notes the key of a row that has moved. The chains must then be built again. */
+  setKey (row: number, key: number): void {
+    this.#keys[row] = key
+  }
+
   /** @param key  a hash, whose low bits choose the slot */
   add (row: number, key: number): void {
     this.#keys[row] = key

@@ -7,6 +7,11 @@ export const shareLimits = {
   /** The unfinished records in a window, normally and while the thread or the coordinator is short of memory. */
   windowMax: 10_000,
   smallWindowMax: 100,
+  parkedKeysMax: 1000,
+  /** Healthy keys are parked if a full window needs longer than this to advance by half of its size. */
+  parkAfterMs: 500,
+  /** How fast the first scans of a thread pass over parked records, and its second scans over other records. */
+  passedBytesPerSecond: 128 * mib,
   /**
    * The memory of a thread's windows from which they are kept small, and from which no state opens. The difference
    * keeps one group's backlog from shutting out other groups and partitions.

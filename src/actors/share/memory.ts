@@ -1,7 +1,8 @@
-/** Bounds the memory that the share states of one thread use for their windows and for cached batches. */
+/** Bounds what the share states of one thread use: memory for windows and cached batches, and time for scans. */
 import { BufferPool } from './buffer-pool.ts'
 import type { Chunk } from './chunk.ts'
 import { shareLimits } from './limits.ts'
+import type { PaceQueue } from './parking/pace.ts'
 
 interface ChunkOwner {
   /** Drops the chunk, and calls {@link ShareMemory.forget}. */
@@ -12,6 +13,8 @@ export class ShareMemory {
   windowBytes = 0
   cacheBytes = 0
   readonly buffers = new BufferPool()
+  readonly scanQueue: PaceQueue = { endsAt: 0 }
+  readonly refillQueue: PaceQueue = { endsAt: 0 }
   /** The least recently used chunk comes first. */
   readonly #cached = new Map<Chunk, ChunkOwner>()
 

@@ -66,7 +66,7 @@ class RunWriter {
 /** Below `trackedEnd`, the runs describe only the rows that have changed. */
 export function encodeRuns (window: Window, trackedEnd: number): { bytes: Uint8Array, states: RecordState[] } {
   const { changed, firstRow, touchedEnd, offsets, states } = window
-  const runs = new RunWriter(window.start)
+  const runs = new RunWriter(window.rowStart)
   const untracked = window.rowFrom(trackedEnd)
   for (let row = changed.next(firstRow); row !== noRow && row < untracked; row = changed.next(row + 1)) {
     runs.extend(offsets[row]!, unchanged)

@@ -7,10 +7,12 @@
  *  runs     the states of the offsets from `start` on; see runs.ts
  *  extras   only in form 2, which needs feature level 15
  * ```
- * A whole state has no unchanged runs. In a save of changes, they refer to the last whole state.
+ * A whole state has no unchanged runs. In a save of changes, they refer to the last whole state, and only the parked
+ * keys that have changed are listed. Parked records count as finished in the runs, and may lie before `start`.
  */
 import { assert } from '../../base/assert.ts'
 import { decode, encode } from '../../base/encoding/msgpack.ts'
+import type { ParkedRange } from './parking/parked-keys.ts'
 import {
   finished,
   givenBack,
@@ -25,7 +27,8 @@ import { Window } from './window.ts'
 
 /** A state without any of these is saved in form 1. */
 interface Extras {
-  parked?: Uint8Array
+  /** Four numbers for each parked key: hash, first offset, length of the range, count. */
+  parked?: number[]
 }
 
 type Fields = [start: number, term: number, members: string[], states: number[], runs: Uint8Array]
@@ -38,6 +41,8 @@ export interface SavedState {
   readonly term: number
   /** The unfinished records below `end`, by ascending offset. */
   readonly records: ReadonlyMap<number, RecordState>
+  /** Further unfinished records below `end`, by the hash of their key. */
+  readonly parked: ReadonlyMap<number, ParkedRange>
 }
 
 /**
@@ -54,18 +59,40 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
     const remainingMs = until === 0 ? 0 : Math.max(1, Math.ceil(until - now))
     states.push(deliveryCount, lapses, memberId === null ? -1 : members.get(memberId)!, remainingMs)
   }
-  const fields: Fields = [window.start, term, [...members.keys()], states, runs.bytes]
-  return encode(allowsExtras && Object.keys(extras).length > 0 ? [2, ...fields, extras] : [1, ...fields])
+  const fields: Fields = [window.rowStart, term, [...members.keys()], states, runs.bytes]
+  if (window.parked.size > 0) extras.parked = encodeParked(window, isWhole)
+  // Parked keys prove the feature level, even to a new leader whose metadata lags.
+  const hasExtras = extras.parked !== undefined || (allowsExtras && Object.keys(extras).length > 0)
+  return encode(hasExtras ? [2, ...fields, extras] : [1, ...fields])
+}
+
+function encodeParked ({ parked }: Window, isWhole: boolean): number[] {
+  const numbers: number[] = []
+  for (const { hash, first, end, count, isChanged } of parked.values()) {
+    if (isWhole || isChanged) numbers.push(hash, first, end - first, count)
+  }
+  return numbers
+}
+
+function decodeParked (numbers: readonly number[] = []): Map<number, ParkedRange> {
+  const parked = new Map<number, ParkedRange>()
+  for (let at = 0; at < numbers.length; at += 4) {
+    const [hash, first, length, count] = numbers.slice(at, at + 4) as [number, number, number, number]
+    parked.set(hash, { hash, first, end: first + length, count })
+  }
+  return parked
 }
 
 /** Decodes a whole state and the changes to it, which may be empty. Remaining times count from `now`. */
 export function decodeState (whole: Uint8Array, changes: Uint8Array, now: number): SavedState {
   const state = apply(whole, [], now)
-  return changes.length === 0 ? state : apply(changes, [...state.records], now)
+  if (changes.length === 0) return state
+  const changed = apply(changes, [...state.records], now)
+  return { ...changed, parked: new Map([...state.parked, ...changed.parked]) }
 }
 
 function apply (bytes: Uint8Array, before: ReadonlyArray<[number, RecordState]>, now: number): SavedState {
-  const [form, start, term, members, numbers, runs] = decode<Encoded>(bytes)
+  const [form, start, term, members, numbers, runs, extras] = decode<Encoded>(bytes)
   assert(form === 1 || form === 2, 'a share state has a known form')
   const states = [...fixedStates]
   for (let at = 0; at < numbers.length; at += 4) states.push(decodeRecord(numbers.slice(at, at + 4), members, now))
@@ -82,7 +109,7 @@ function apply (bytes: Uint8Array, before: ReadonlyArray<[number, RecordState]>,
     if (state === unchanged || state === finished) continue
     for (let offset = first; offset < end; offset++) records.set(offset, state)
   }
-  return { end, term, records }
+  return { end, term, records, parked: decodeParked(extras?.parked) }
 }
 
 function decodeRecord (numbers: readonly number[], members: readonly string[], now: number): RecordState {
@@ -100,10 +127,11 @@ function decodeRecord (numbers: readonly number[], members: readonly string[], n
 }
 
 /** Builds the window of a saved state, without its progress from `endMax` on. */
-export function windowOf ({ end, records }: SavedState, endMax: number, change: Transition): Window {
+export function windowOf ({ end, records, parked }: SavedState, endMax: number, change: Transition): Window {
   const kept = new Map<number, RecordState>()
   for (const [offset, state] of records) if (offset < endMax) kept.set(offset, change(state))
-  return new Window(Math.min(end, endMax), kept)
+  const ranges = Array.from(parked.values(), range => ({ ...range, end: Math.min(range.end, endMax) }))
+  return new Window(Math.min(end, endMax), kept, ranges)
 }
 
 /**

@@ -87,6 +87,7 @@ export class ShareState {
     consider(this.#acquiring[0]?.deadline)
     consider(dispatcher?.locks.dueAt)
     consider(dispatcher?.reader.resumeAt)
+    consider(dispatcher?.scan.dueAt(now))
     if (watchers.count === 0) return dueAt
     consider(store.checkAt)
     consider(watchers.dueAt)
@@ -179,6 +180,7 @@ export class ShareState {
     while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
     locks.expire(now)
     scan.dropDeleted(visible.logStart)
+    scan.advance(out, now)
     while (this.#acquiring.length > 0 && this.#canAcquire) if (!this.#acquireNext(dispatcher, out, now)) break
     dispatcher.countFree(now)
     this.#held.sendSaved(this.store.savedSequence, memory.buffers, out)

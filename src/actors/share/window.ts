@@ -1,6 +1,6 @@
 /**
  * The unfinished records of one share group in one partition, without their bodies. Each has a row, and rows ascend by
- * offset. An offset below {@link Window.end} without a row is finished, so the span of offsets costs nothing.
+ * offset. An offset below {@link Window.end} without a row is finished or parked, so the span of offsets costs nothing.
  *
  * ```
  *  offsets   3   4   9   10  11  12       a finished row (x) stays until the columns are full
@@ -8,15 +8,17 @@
  *                ^ start     ^ progressEnd    ^ end
  * ```
  * Rows that come from a saved state have no keys. They are *unscanned*, and not offered until the scan has found them.
- * Row numbers are valid until the next {@link Window.add} or {@link Window.shrink}.
+ * Row numbers are valid until rows are added or parked, or the window shrinks.
  */
 import { KeyChains } from './key-chains.ts'
+import { ParkedKeys, type ParkedRange } from './parking/parked-keys.ts'
 import { finished, type RecordState, undelivered } from './record-state.ts'
 import { lowerBound, noRow, RowSet } from './rows.ts'
 
 const capacityMin = 64
 /** The size of a row in all columns, those of the chains included. */
 const rowBytes = 36
+const parkedKeyBytes = 160
 
 /** Leaves at least a third of the rows free, so that the cost of compacting them is constant per record. */
 const capacityFor = (count: number): number => Math.max(capacityMin, 2 ** Math.ceil(Math.log2(1.5 * count + 1)))
@@ -24,15 +26,14 @@ const capacityFor = (count: number): number => Math.max(capacityMin, 2 ** Math.c
 export class Window {
   /** The first offset that has never been scanned. */
   end = 0
-  /** The number of unfinished records, and of the scanned ones among them. */
+  /** The number of unfinished rows, and of the scanned ones among them. */
   count = 0
   scannedCount = 0
-  /** The number of unfinished records below {@link end} that have no row. */
-  parkedCount = 0
+  readonly parked = new ParkedKeys()
   /** The rows in use, of which the first is unfinished. */
   firstRow = 0
   rowEnd = 0
-  /** From this row on, no record has changed its state. */
+  /** From this row on, no record has changed its state, and none is parked. */
   touchedEnd = 0
   /** Whether there is progress that no save contains. */
   isUnsaved = false
@@ -48,15 +49,26 @@ export class Window {
   #unscannedRow = 0
 
   /** @param records  the unfinished records below `end`, by ascending offset */
-  constructor (end: number, records: ReadonlyMap<number, RecordState>) {
+  constructor (end: number, records: ReadonlyMap<number, RecordState>, parked: readonly ParkedRange[] = []) {
     this.end = end
+    for (const range of parked) this.parked.add(range)
+    this.parked.settle()
     this.#allocate(capacityFor(records.size))
     for (const [offset, state] of records) this.#append(offset, state)
     this.touchedEnd = this.rowEnd
   }
 
+  /** The lowest offset that may be unfinished. */
   get start (): number {
+    return Math.min(this.rowStart, this.parked.start)
+  }
+
+  get rowStart (): number {
     return this.offsetAt(this.firstRow)
+  }
+
+  get parkedCount (): number {
+    return this.parked.count
   }
 
   /** The end of what a save must describe. A new leader finds all later records by scanning. */
@@ -66,7 +78,8 @@ export class Window {
 
   /** The number of finished offsets from {@link start} to {@link progressEnd}. */
   get finishedCount (): number {
-    return this.progressEnd - this.start - this.count + this.rowEnd - this.touchedEnd
+    const unfinished = this.count - (this.rowEnd - this.touchedEnd) + this.parked.count
+    return Math.max(0, this.progressEnd - this.start - unfinished)
   }
 
   /** The offset that the scan must look at next. */
@@ -75,7 +88,7 @@ export class Window {
   }
 
   get bytes (): number {
-    return this.offsets.length * rowBytes
+    return this.offsets.length * rowBytes + this.parked.size * parkedKeyBytes
   }
 
   offsetAt (row: number): number {
@@ -97,20 +110,72 @@ export class Window {
 
   /** Returns how many records wait behind a head. */
   countBehind (head: number): number {
-    return this.chains.countBehind(head)
+    return this.chains.countBehind(head) + (this.parked.get(this.chains.keyAt(head))?.count ?? 0)
   }
 
   /** Adds the record that the scan found at {@link scanOffset}. */
   add (key: number): void {
     if (this.#unscannedRow === this.rowEnd) {
+      if (this.parked.size > 0 && this.parked.append(key, this.end)) {
+        this.end++
+        this.touchedEnd = this.rowEnd
+        return
+      }
       if (this.rowEnd === this.offsets.length) this.#compact(Math.max(this.rowEnd, capacityFor(this.count)))
       this.#append(this.end++, undelivered)
     }
     const row = this.#unscannedRow
     this.#unscannedRow = this.#unfinishedFrom(row + 1)
     this.scannedCount++
-    this.chains.add(row, key)
-    this.#offer(row)
+    this.#link(row, key)
+  }
+
+  /** Parks each of these rows with the rest of its chain. All rows must have been scanned. */
+  park (firstRows: readonly number[]): void {
+    const { chains, offsets, states } = this
+    for (let row of firstRows) {
+      const range = { hash: chains.keyAt(row), first: offsets[row]!, end: 0, count: 0 }
+      for (; row !== noRow; row = chains.rowBehind(row, 1)) {
+        states[row] = finished
+        range.end = offsets[row]! + 1
+        range.count++
+      }
+      this.scannedCount -= range.count
+      this.parked.add(range)
+    }
+    this.#settleParked()
+    this.#compact(offsets.length)
+  }
+
+  /**
+   * Inserts rows for the records that have just left their parked ranges. All rows must have been scanned.
+   * @param keys  the records' keys by offset
+   */
+  unpark (keys: ReadonlyMap<number, number>): void {
+    if (keys.size === 0) return this.#settleParked()
+    const capacity = this.offsets.length
+    if (this.rowEnd + keys.size > capacity) this.#compact(Math.max(capacity, capacityFor(this.count + keys.size)))
+    const { chains, offsets, states, firstRow } = this
+    const added = Float64Array.from(keys.keys()).sort()
+    for (let left = added.length, from = this.rowEnd - 1; left > 0;) {
+      const row = from + left
+      const isNew = from < firstRow || offsets[from]! < added[left - 1]!
+      offsets[row] = isNew ? added[--left]! : offsets[from]!
+      states[row] = isNew ? undelivered : states[from]!
+      chains.setKey(row, isNew ? keys.get(offsets[row])! : chains.keyAt(from--))
+    }
+    this.rowEnd += added.length
+    this.scannedCount += added.length
+    this.#settleParked()
+    this.#compact(offsets.length)
+  }
+
+  /** Finishes the parked records below an offset, and returns about how many there were. */
+  dropParked (end: number): number {
+    if (this.parked.start >= end) return 0
+    const count = this.parked.dropBelow(end)
+    this.#settleParked()
+    return count
   }
 
   /** Moves {@link end} over offsets that have no record. */
@@ -133,6 +198,7 @@ export class Window {
   /** Starts to collect the rows that change from now on. */
   trackChanges (): void {
     this.changed.clear()
+    if (this.parked.size > 0) { for (const key of this.parked.values()) key.isChanged = false }
     this.trackedEnd = this.progressEnd
   }
 
@@ -148,6 +214,21 @@ export class Window {
     this.count++
   }
 
+  #settleParked (): void {
+    const { size } = this.parked
+    this.parked.settle()
+    // A save of changes cannot say that a key is no longer parked.
+    if (this.parked.size < size) this.trackedEnd = -1
+    this.touchedEnd = this.rowEnd
+    this.isUnsaved = true
+  }
+
+  #link (row: number, key: number): void {
+    this.chains.add(row, key)
+    if (this.parked.size > 0) this.parked.rowAdded(key, this.states[row]!.failedAt !== Infinity)
+    this.#offer(row)
+  }
+
   #offer (row: number): void {
     this.available.put(row, this.states[row]!.until === 0 && this.chains.isHead(row))
   }
@@ -159,6 +240,7 @@ export class Window {
     else if (row < this.#unscannedRow) {
       this.scannedCount--
       this.available.put(row, false)
+      if (this.parked.size > 0) this.parked.rowRemoved(this.chains.keyAt(row))
       const next = this.chains.remove(row)
       if (next !== noRow) this.#offer(next)
     }
@@ -183,14 +265,13 @@ export class Window {
     if (capacity !== offsets.length) this.#allocate(capacity)
     this.chains.clear()
     this.available.clear()
+    for (const key of this.parked.values()) key.rows = 0
     this.firstRow = this.rowEnd = this.count = 0
     for (let from = firstRow; from < rowEnd; from++) {
       if (states[from] === finished) continue
       const row = this.rowEnd
       this.#append(offsets[from]!, states[from]!)
-      if (row >= this.scannedCount) continue
-      this.chains.add(row, chains.keyAt(from))
-      this.#offer(row)
+      if (row < this.scannedCount) this.#link(row, chains.keyAt(from))
     }
     this.#unscannedRow = this.scannedCount
     this.touchedEnd = this.rowEnd - (rowEnd - touchedEnd)

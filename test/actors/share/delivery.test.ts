@@ -67,9 +67,10 @@ t.test('a failed head backs off, and blocks only its key', async t => {
   ])
 })
 
-t.test('other keys pass a failing one until its backlog fills the window, and saves stay small', async t => {
+t.test('at level 14, other keys pass a failing one until it fills the window, and saves stay small', async t => {
   lowerLimits(t, { windowMax: 1000, saveBytesPerSecond: Infinity })
   const leader = new Leader('key').append(...Array(11).fill('ab'.repeat(100)))
+  leader.featureLevel = 14
   leader.take('A', 1)
   leader.acknowledge('B', 'accept', leader.take('B'))
   t.match(leader.describe(), { waitReason: null }, 'a healthy backlog is no reason for an alert')
