@@ -8,7 +8,7 @@ export const countedAfterMs = 2500
  * Reads the page once. The function that it returns gives a metric's values by its name, one for each set of labels.
  * @throws for a name that is not there
  */
-export async function metricsOf ({ port }: Subject): Promise<(name: string) => number[]> {
+export async function metricsOf ({ port }: Pick<Subject, 'port'>): Promise<(name: string) => number[]> {
   const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
   return name => {
     const values = Array.from(
@@ -21,7 +21,7 @@ export async function metricsOf ({ port }: Subject): Promise<(name: string) => n
 }
 
 /** As {@link metricsOf}, with the sum of each metric's values. */
-export async function countersOf (broker: Subject): Promise<(name: string) => number> {
+export async function countersOf (broker: Pick<Subject, 'port'>): Promise<(name: string) => number> {
   const valuesOf = await metricsOf(broker)
   return name => valuesOf(name).reduce((sum, value) => sum + value)
 }

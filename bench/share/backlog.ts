@@ -13,6 +13,9 @@ export interface Backlog {
   readonly compression?: 'none' | 'lz4'
 }
 
+/** The flags that size a part. */
+export type Counts = Readonly<Record<'records' | 'changes' | 'valueBytes', number | undefined>>
+
 /** Draws each key at random, so that a key sometimes follows itself closely, as it does in real traffic. */
 export function randomKeys (count: number): () => string {
   const random = seededRandom(seed)
