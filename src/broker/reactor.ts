@@ -517,7 +517,7 @@ class Reactor {
     const { clock } = this.#ports
     this.#draining = true
     this.#monitor?.stop()
-    const given = this.#context.init.raftAddress === undefined ? 0 : await this.#leave()
+    const given = await this.#leave()
     const end = clock.monotonicMs() + drainMs
     if (given > 0) await this.#linger()
     for (const listener of this.#listeners) listener.close()
@@ -531,14 +531,16 @@ class Reactor {
   }
 
   /**
-   * Hands this broker's leaderships to other brokers, while clients are still served.
+   * Lets share consumers acknowledge, and hands this broker's leaderships to others, while clients are still served.
    * @returns how many partitions were handed over
    */
   async #leave (): Promise<number> {
+    const drains = this.#total(metrics.shareAcquired) > 0 && this.#total(metrics.connections) > 0
+    if (this.#context.init.raftAddress === undefined && !drains) return 0
     const gateway = this.#gateway
     const reply = await gateway?.callAsync(
       gateway.controller,
-      { kind: 'broker-leaving', timeoutMs: leaveMs },
+      { kind: 'broker-leaving', timeoutMs: leaveMs, drains },
       leaveMsMax + drainMs
     )
     return reply?.kind === 'broker-left' ? (reply as BrokerLeft).partitionsGiven : 0

@@ -85,6 +85,7 @@ export class Membership {
     if (next === undefined) this.#reached = present
     if (next === undefined || !this.#isReady(present, next)) return
     if (this.#leader.hasCommitted) {
+      if (!next.voters.includes(self) && port.mayLeave?.() === false) return
       configurations.append(port.appendConfiguration(next), next)
       this.#leader.configured()
     } else if (log.endOffset === this.#leader.termStart) {

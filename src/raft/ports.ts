@@ -129,6 +129,8 @@ export interface RaftPort {
    * would stop the member from voting, even if the member has caught up by now.
    */
   isAmnesiaNoted(): boolean
+  /** Whether the leader may now begin to remove itself from the voters. If not, it asks again at each heartbeat. */
+  mayLeave?(): boolean
   /** Whether a member's broker should lead only if no other can. This is a hint, and safety does not depend on it. */
   readonly isUnfit?: ((member: MemberId) => boolean) | undefined
   /** Returns a uniformly distributed number in [0, 1). */

@@ -4,10 +4,10 @@
  * transfer.
  *
  * ```
- *              partition-assigned, transfer-leader, take-lead, announce-leader
+ *              partition-assigned, transfer-leader, take-lead, announce-leader, …
  *   controller ---------------------------------------------------------------> PlacedReplica
  *              <---------------------------------------------------------------
- *                    partition-started, leader-elected, leader-resigned
+ *                    partition-started, leader-elected, leader-resigned, …
  * ```
  * The actor owns the {@link Replica} and is its {@link PlacedOwner}:
  *
@@ -28,10 +28,13 @@
  */
 import type { Message } from '../base/effect.ts'
 import type { MemberId } from '../base/ids.ts'
+import type { Target } from '../raft/membership.ts'
 import type { Actor, Outbox, Request } from '../runtime/actor.ts'
 import { Announcements, type AnnouncementsOptions } from './announcements.ts'
+import { Drain, type DrainDue } from './drain.ts'
 import { HeldRequests } from './held-requests.ts'
-import type { PartitionAssigned, PartitionStarted, PlacementMessage, TransferLeader } from './placement-messages.ts'
+import type { PeerStatus } from './link-messages.ts'
+import type { PartitionAssigned, PartitionDrained, PartitionStarted, PlacementMessage } from './placement-messages.ts'
 import type { Replica } from './replica.ts'
 
 /** The actor that serves requests while its replica leads. Requests that waited for a leader reach it in order. */
@@ -48,6 +51,8 @@ export interface PlacedOwner extends Actor {
   advanced(out: Outbox, now: number, isRoutine: boolean): void
   /** Whether any request in flight cannot be retried by its client. If so, a leadership transfer waits up to 1 s. */
   hasUnrepeatable?(): boolean
+  /** Whether clients hold records that they can acknowledge only here. If so, a planned change begins with a drain. */
+  awaitsAcknowledgements?(): boolean
 }
 
 export interface PlacedReplicaOptions extends AnnouncementsOptions {
@@ -65,6 +70,10 @@ export class PlacedReplica {
   readonly #replica: Replica
   readonly #held: HeldRequests
   readonly #announcements: Announcements
+  readonly #drain = new Drain(() => this.#awaitsAcknowledgements())
+  /** What waits for the drain: a transfer, this leader's removal from the voters, and the broker's stop. */
+  #planned: { to?: MemberId | undefined, isRemoved?: boolean, stops?: boolean } = {}
+  #target: Target | undefined
   #leads = false
   #commitStamp = -1
   #isStuck = false
@@ -80,6 +89,10 @@ export class PlacedReplica {
     this.#replica = options.replica
     this.#held = new HeldRequests(options.replica.electsItself)
     this.#announcements = new Announcements(options)
+    this.#replica.mayLeave = () => {
+      this.#planned.isRemoved = !this.#drain.request()
+      return !this.#planned.isRemoved
+    }
   }
 
   /** Whether this replica is the leader, according to what the actor that owns it was last told. */
@@ -96,6 +109,10 @@ export class PlacedReplica {
    */
   get isConfirmed (): boolean {
     return this.#isConfirmed
+  }
+  /** Whether the owner must grant no locks, because the leader is about to change. */
+  get isDraining (): boolean {
+    return this.#drain.isActive
   }
   /** The number of in-sync voters at the last check, the leader included. */
   get inSyncCount (): number {
@@ -119,14 +136,28 @@ export class PlacedReplica {
       this.#held.add(message as Request, now)
       return true
     }
-    const placement = message as PlacementMessage
+    const placement = message as PlacementMessage | DrainDue | PeerStatus
     switch (placement.kind) {
       case 'partition-assigned':
         this.#assign(placement, out, now)
         return true
       case 'transfer-leader':
-        this.#handOver(placement, out, now)
+        if (this.#replica.role !== 'leader') return true
+        this.#planned.to = placement.to
+        this.#beginDrain(out, now)
         return true
+      case 'drain-partition':
+        this.#drain.isFinal = this.#planned.stops = true
+        this.#beginDrain(out, now)
+        return true
+      case 'drain-due':
+        return true
+      case 'cancel-transfer':
+        this.#cancelTransfer(placement.to)
+        return true
+      case 'peer-status':
+        if (!placement.up) this.#cancelTransfer(placement.member)
+        return false
       case 'take-lead':
         this.#replica.takeLead(placement.term, out)
         this.follow(out, now)
@@ -151,14 +182,17 @@ export class PlacedReplica {
   }
 
   /**
-   * A leadership transfer is postponed while requests that clients cannot retry are in flight. This starts it once they
-   * are done or the wait has timed out. Call it after any message that may have completed such a request.
+   * A leadership transfer waits for the drain, and then for the requests in flight that clients cannot retry. This takes
+   * the next step once a wait is done or has timed out. Call it after any message that may have completed a request.
    */
   resumeHandOver (out: Outbox, now: number): void {
+    if (this.#drain.isActive && !this.#drain.waits(out, now)) this.#followDrain(out, now)
     const to = this.#successor
     if (to === undefined || (this.#mustFinish() && !this.#held.isOver(now))) return
     this.#successor = undefined
-    if (!this.#replica.transfer(to, out)) this.#release(out, now)
+    if (this.#replica.transfer(to, out)) return
+    this.#drain.maybeEnd(false, now)
+    this.#release(out, now)
   }
 
   /**
@@ -203,15 +237,44 @@ export class PlacedReplica {
     this.#replica.setCertainVoters(settled && certain ? voters : [])
     if (generation === this.#announcements.generation) return
     this.#announcements.generation = generation
-    this.#replica.setTarget({ voters, learners: [], generation, settled }, out)
+    this.#replica.setTarget(this.#target = { voters, learners: [], generation, settled }, out)
     this.follow(out, now, true)
+    this.resumeHandOver(out, now)
+  }
+
+  #beginDrain (out: Outbox, now: number): void {
+    if (!this.#drain.request()) this.follow(out, now)
+    this.resumeHandOver(out, now)
+  }
+
+  /** An unfit broker may be unable to serve the acknowledgements, and all its other clients would wait with it. */
+  #awaitsAcknowledgements (): boolean {
+    const { role, isUnfit } = this.#replica
+    return role === 'leader' && !isUnfit && this.#options.owner.awaitsAcknowledgements?.() === true
+  }
+
+  #cancelTransfer (to: MemberId): void {
+    if (this.#planned.to === to) this.#planned.to = undefined
+  }
+
+  /** Starts the changes that waited for the drain, and resumes the grants once none is in progress. */
+  #followDrain (out: Outbox, now: number): void {
+    const { controller, topicId, partition, replica } = this.#options
+    const { to, isRemoved, stops } = this.#planned
+    this.#planned = {}
+    if (stops === true) out.tell<PartitionDrained>(controller, { kind: 'partition-drained', topicId, partition })
+    if (to !== undefined) this.#handOver(to, out, now)
+    if (isRemoved === true) replica.setTarget(this.#target!, out)
+    const isChanging = replica.role === 'leader' &&
+      (this.#held.holds || replica.undecided || !replica.configuration.voters.includes(replica.self))
+    if (this.#drain.maybeEnd(isChanging, now)) this.follow(out, now)
   }
 
   /**
    * Starts a leadership transfer, and queues requests until it ends. Rejecting them would send clients looking for a
    * new leader before there is one.
    */
-  #handOver ({ to }: TransferLeader, out: Outbox, now: number): void {
+  #handOver (to: MemberId, out: Outbox, now: number): void {
     if (this.#mustFinish()) this.#successor = to
     else if (!this.#replica.transfer(to, out)) return
     this.#held.begin(now)

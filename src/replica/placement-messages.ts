@@ -42,6 +42,24 @@ export interface TransferLeader extends Message {
   readonly to: MemberId
 }
 
+/** From this broker's controller: `to` has begun to stop, so drop a transfer to it that still waits for a drain. */
+export interface CancelTransfer extends Message {
+  readonly kind: 'cancel-transfer'
+  readonly to: MemberId
+}
+
+/** From the controller of a stopping broker: grant no more locks, and send {@link PartitionDrained}. */
+export interface DrainPartition extends Message {
+  readonly kind: 'drain-partition'
+}
+
+/** From a replica that waits for no more acknowledgements to the controller of its stopping broker. */
+export interface PartitionDrained extends Message {
+  readonly kind: 'partition-drained'
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+}
+
 /**
  * From this broker's controller: take over leadership, because the leader of `term` is unreachable. A replica in
  * another term ignores it.
@@ -92,7 +110,14 @@ export interface LeaderResigned extends Message {
 }
 
 /** The messages with which the controller directs a replica's membership and leadership. */
-export type PlacementMessage = PartitionAssigned | TransferLeader | TakeLead | AnnounceLeader | InSyncAnnounced
+export type PlacementMessage =
+  PartitionAssigned |
+  TransferLeader |
+  CancelTransfer |
+  DrainPartition |
+  TakeLead |
+  AnnounceLeader |
+  InSyncAnnounced
 
 /** Tells the receiver to drop its state for a deleted topic. There is no reply. */
 export interface ForgetTopic extends Message {

@@ -1,5 +1,5 @@
 /** A state machine that is placed as a partition is: assigned, elected, asked to hand over. */
-import t from 'tap'
+import t, { type Test } from 'tap'
 import type { MemberId, PartitionIndex, TopicId } from '../../src/base/ids.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { PlacedReplica, type PlacedOwner } from '../../src/replica/placed-replica.ts'
@@ -32,6 +32,7 @@ interface Say extends Request {
 
 class Placed implements PlacedOwner {
   readonly calls: string[] = []
+  hasLocks = false
   readonly #host: StateMachineHost<string, Words>
   readonly #placed: PlacedReplica
 
@@ -62,6 +63,12 @@ class Placed implements PlacedOwner {
     }
   }
 
+  get isDraining (): boolean {
+    return this.#placed.isDraining
+  }
+  awaitsAcknowledgements (): boolean {
+    return this.hasLocks
+  }
   deposed (): void {
     this.calls.push('deposed')
   }
@@ -155,4 +162,105 @@ t.test('a hand-over that comes to nothing: what waited is decided', async t => {
   t.same(actors.get(leader)!.calls, ['leads'])
   await cluster.close()
   t.same(cluster.crashes, [])
+})
+
+/** A leader whose clients have yet to acknowledge. */
+async function setUpDrain (t: Test) {
+  const parts = await setUp()
+  const { cluster, actors, leader } = parts
+  const actor = actors.get(leader)!
+  actor.hasLocks = true
+  await cluster.even()
+  t.teardown(async () => await cluster.close())
+  const acknowledge = async (): Promise<void> => {
+    actor.hasLocks = false
+    say(leader, 'acknowledged')
+    await cluster.run(1500)
+  }
+  const assign = (nodes: ReadonlyArray<Node<State>>, generation: number): void =>
+    leader.tell({
+      kind: 'partition-assigned',
+      voters: nodes.map(({ member }) => member),
+      generation,
+      settled: false,
+      certain: true
+    })
+  const transfer = (): void => leader.tell({ kind: 'transfer-leader', to: parts.next.member })
+  const state = (): string => `${leader.replica.role}${actor.isDraining ? ', draining' : ''}`
+  return { ...parts, acknowledge, assign, transfer, state }
+}
+type DrainParts = Awaited<ReturnType<typeof setUpDrain>>
+
+const changes: Record<string, (parts: DrainParts) => void> = {
+  'a transfer': ({ transfer }) => transfer(),
+  'a removal': ({ assign, cluster }) => assign(cluster.followers, 1)
+}
+for (const [name, change] of Object.entries(changes)) {
+  t.test(`${name} waits for acknowledgements, and requests are served meanwhile`, async t => {
+    const parts = await setUpDrain(t)
+    change(parts)
+    say(parts.leader, 'a')
+    await parts.cluster.run(900)
+    t.match(parts.leader.replies, [{ said: true }])
+    t.equal(parts.state(), 'leader, draining')
+    await parts.acknowledge()
+    t.equal(parts.state(), 'follower')
+  })
+
+  t.test(`${name} waits at most four seconds, even if it is ordered again`, async t => {
+    const parts = await setUpDrain(t)
+    change(parts)
+    await parts.cluster.run(3800)
+    change(parts)
+    t.equal(parts.state(), 'leader, draining')
+    await parts.cluster.run(600)
+    t.equal(parts.state(), 'follower')
+  })
+}
+
+const failures: Record<string, (parts: DrainParts) => unknown> = {
+  'is cut off': ({ cluster, next }) => cluster.links.apart.add(next.member),
+  'is reported down': ({ leader, next }) => leader.tell({ kind: 'peer-status', member: next.member, up: false }),
+  'begins to stop': ({ leader, next }) => leader.tell({ kind: 'cancel-transfer', to: next.member })
+}
+for (const [name, fail] of Object.entries(failures)) {
+  t.test(`grants resume if the successor ${name}`, async t => {
+    const parts = await setUpDrain(t)
+    parts.transfer()
+    fail(parts)
+    await parts.acknowledge()
+    t.equal(parts.state(), 'leader')
+  })
+}
+
+t.test('a removal drains only once the new replica has caught up, and can be cancelled', async t => {
+  const { cluster, leader, assign, acknowledge, state } = await setUpDrain(t)
+  const { followers } = cluster
+  const added = cluster.add(4)
+  assign([...followers, added], 1)
+  await cluster.run(1000)
+  t.equal(state(), 'leader')
+  added.start()
+  await cluster.until(() => state() === 'leader, draining', 'the drain begins')
+  assign([leader, ...followers], 2)
+  await acknowledge()
+  t.equal(state(), 'leader')
+})
+
+t.test('an unfit leader does not wait', async t => {
+  const { cluster, leader, transfer, state } = await setUpDrain(t)
+  Object.defineProperty(leader.replica, 'isUnfit', { value: true })
+  transfer()
+  await cluster.run(500)
+  t.equal(state(), 'follower')
+})
+
+t.test('the leader on a stopping broker reports the end of its drain, and never grants again', async t => {
+  const { cluster, leader, acknowledge, state } = await setUpDrain(t)
+  const reports = (): number => leader.told.filter(({ kind }) => kind === 'partition-drained').length
+  leader.tell({ kind: 'drain-partition' })
+  await cluster.run(1000)
+  t.equal(reports(), 0)
+  await acknowledge()
+  t.same([reports(), state()], [1, 'leader, draining'])
 })

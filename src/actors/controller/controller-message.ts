@@ -2,7 +2,12 @@
 import type { Message } from '../../base/effect.ts'
 import type { BackupMessage } from '../backup/messages.ts'
 import type { CheckTopics, GroupsHandedOver, NameTopics } from '../groups/messages.ts'
-import type { LeaderElected, LeaderResigned, PartitionStarted } from '../../replica/placement-messages.ts'
+import type {
+  LeaderElected,
+  LeaderResigned,
+  PartitionDrained,
+  PartitionStarted
+} from '../../replica/placement-messages.ts'
 import type { ControllerIn, MemberPaused, MemberStatus } from '../../replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replica/replica.ts'
 import type { ClaimExpired } from './degraded/own-claims.ts'
@@ -50,5 +55,6 @@ export type ControllerMessage =
   CreateExpired |
   JoinAttempted |
   ShutdownHandoverStep |
+  PartitionDrained |
   ControllerTick |
   ReplicaMessage

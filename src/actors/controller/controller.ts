@@ -283,6 +283,8 @@ export class Controller implements Actor<ControllerMessage> {
       case 'join-attempted':
         this.#onJoinAttempted(message)
         break
+      case 'partition-drained':
+        return this.#shutdownHandover.drained(message)
       case 'shutdown-handover-step':
         this.#shutdownHandover.step(out, now)
         break
@@ -564,7 +566,7 @@ export class Controller implements Actor<ControllerMessage> {
    * been replaced or unregistered.
    */
   #onBeat (from: MemberId, beat: BrokerBeat): void {
-    if (beat.leaving) this.#present.delete(from)
+    if (beat.leaving && this.#present.delete(from)) this.#shutdownHandover.cancelTransfers(from, this.#out)
     const nodeId = this.#state.nodeOf(from)
     if (nodeId !== undefined && !this.#state.isRetired(from)) this.#active?.beat(nodeId, beat, this.#out, this.#now)
   }

@@ -469,6 +469,8 @@ export interface SubscribePeers extends Message {
 export interface BrokerLeaving extends Request {
   readonly kind: 'broker-leaving'
   readonly timeoutMs: number
+  /** Whether share consumers may hold locks here, so that the partitions must drain first. */
+  readonly drains?: boolean
 }
 
 export interface BrokerLeft extends Reply {

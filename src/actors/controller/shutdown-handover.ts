@@ -3,8 +3,10 @@
  * timeout. It transfers some partitions in each step, until none is left that another broker could lead. The broker
  * stops regardless when the transfers make no progress. A broker that is unfit to lead hands over in the same way, and
  * keeps running.
+ *
+ * If share consumers hold locks, all partitions drain at once, and each is transferred as soon as it has drained.
  */
-import { leaveMsMax } from '../../domain/stop-times.ts'
+import { drainMsMax, leaveMsMax } from '../../domain/stop-times.ts'
 import type { UnfitCause } from '../../domain/unfitness.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -12,7 +14,12 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { LeadersTable, LeaderReport } from './leaders-table.ts'
 import { noActor, type BrokerLeaving, type BrokerLeft } from './messages.ts'
 import type { LocalReplicas } from './local-replicas.ts'
-import type { TransferLeader } from '../../replica/placement-messages.ts'
+import type {
+  CancelTransfer,
+  DrainPartition,
+  PartitionDrained,
+  TransferLeader
+} from '../../replica/placement-messages.ts'
 import type { Replica } from '../../replica/replica.ts'
 
 const stepMs = 100
@@ -27,6 +34,8 @@ const beatPartitionsMax = 500
 const transferRetryMs = 1500
 /** The key that stands for the metadata Raft group in the map of leadership transfer times (`#requestedAt`). */
 const metadataKey = ''
+
+const keyOf = ({ topicId, partition }: LeaderReport | PartitionDrained): string => `${topicId}-${partition}`
 
 export interface ShutdownHandoverStep extends Message {
   readonly kind: 'shutdown-handover-step'
@@ -52,7 +61,9 @@ export class ShutdownHandover {
   #begun = false
   #over = false
   #ledAtFirst = 0
-  #isDiskUnfit = false
+  #unfitCause: UnfitCause | undefined
+  #drainEndsAt: number | undefined
+  readonly #drained = new Set<string>()
   /** When each partition was last asked to transfer its leadership, so that retries can be spaced out. */
   readonly #requestedAt = new Map<string, number>()
 
@@ -62,6 +73,7 @@ export class ShutdownHandover {
 
   ask (request: BrokerLeaving, out: Outbox, now: number): void {
     this.#requests.push(request)
+    if (request.drains === true && this.#drainEndsAt === undefined) this.#beginDrain(out, now)
     if (this.#begun && !this.#over) return
     this.#begunAt = this.#progressedAt = now
     if (!this.#begun) this.#ledAtFirst = this.#led
@@ -75,8 +87,11 @@ export class ShutdownHandover {
     const left = this.#handOver(stepPartitionsMax, out, now)
     const leads = this.#handOverMetadata(out, now)
     if (left < this.#leftMin) [this.#leftMin, this.#progressedAt] = [left, now]
+    const { self, leaders } = this.#parts
+    const isDraining = leaders.ledBy(self).some(report => this.#isDraining(keyOf(report), now))
+    if (isDraining) this.#progressedAt = now
     const deadline = Math.min(this.#progressedAt + this.#requests[0]!.timeoutMs, this.#begunAt + leaveMsMax)
-    if ((left === 0 && !leads) || now >= deadline) {
+    if ((left === 0 && !leads && !isDraining) || now >= deadline) {
       this.#over = true
       const partitionsGiven = Math.max(0, this.#ledAtFirst - this.#led)
       for (const { replyTo, correlation } of this.#requests.splice(0)) {
@@ -87,18 +102,43 @@ export class ShutdownHandover {
     out.timer(stepMs, handoverStep)
   }
 
+  drained (message: PartitionDrained): void {
+    this.#drained.add(keyOf(message))
+  }
+
+  /** Call it when another broker begins to stop. A transfer that was ordered seconds ago may still wait for a drain. */
+  cancelTransfers (to: MemberId, out: Outbox): void {
+    const { self, leaders, replicas } = this.#parts
+    for (const { topicId, partition, voters } of leaders.ledBy(self)) {
+      const actor = replicas.actorOf(topicId, partition)
+      if (actor !== noActor && voters.includes(to)) out.tell<CancelTransfer>(actor, { kind: 'cancel-transfer', to })
+    }
+  }
+
   /** Hands over what this broker leads if it is unfit. Call it at every beat. */
   resign (cause: UnfitCause | undefined, out: Outbox, now: number): void {
-    this.#isDiskUnfit = cause === 'disk'
+    this.#unfitCause = cause
     if (this.#begun) return
     if (cause === undefined) return this.#requestedAt.clear()
     this.#handOver(beatPartitionsMax, out, now)
     this.#handOverMetadata(out, now)
   }
 
+  /** The followers are told too, because they may yet be elected. */
+  #beginDrain (out: Outbox, now: number): void {
+    this.#drainEndsAt = now + drainMsMax
+    for (const { actor } of this.#parts.replicas.raftGroups()) {
+      out.tell<DrainPartition>(actor, { kind: 'drain-partition' })
+    }
+  }
+
+  #isDraining (key: string, now: number): boolean {
+    return now < (this.#drainEndsAt ?? now) && this.#unfitCause === undefined && !this.#drained.has(key)
+  }
+
   /** A stalled disk cannot save a vote. If a successor needed that vote, the group would be left without a leader. */
   #canElect (voters: readonly MemberId[]): boolean {
-    return !this.#isDiskUnfit || 2 * voters.filter(this.#parts.mayLead).length > voters.length
+    return this.#unfitCause !== 'disk' || 2 * voters.filter(this.#parts.mayLead).length > voters.length
   }
 
   get #led (): number {
@@ -112,7 +152,7 @@ export class ShutdownHandover {
     const given = new Map<MemberId, number>()
     let left = 0
     const led = Array.from(leaders.ledBy(self), report => {
-      const key = `${report.topicId}-${report.partition}`
+      const key = keyOf(report)
       return { report, key, askedAt: this.#requestedAt.get(key) ?? -transferRetryMs }
     })
     let requested = led.filter(({ askedAt }) => now - askedAt < transferRetryMs).length
@@ -122,7 +162,7 @@ export class ShutdownHandover {
       const actor = replicas.actorOf(report.topicId, report.partition)
       if (to === undefined || actor === noActor) continue
       left++
-      if (requested >= partitionsMax || !this.#mayRequest(key, now)) continue
+      if (requested >= partitionsMax || this.#isDraining(key, now) || !this.#mayRequest(key, now)) continue
       requested++
       given.set(to, (given.get(to) ?? 0) + 1)
       out.tell<TransferLeader>(actor, { kind: 'transfer-leader', to })

@@ -33,6 +33,8 @@ export class Locks {
   count = 0
   /** When {@link expire} has work next, or earlier. */
   dueAt = 0
+  /** Whether no record may be locked, because the leader is about to change. */
+  isDraining = false
   readonly #window: Window
   readonly #group: GroupFacts
   readonly #events: ShareEvents
@@ -46,7 +48,7 @@ export class Locks {
 
   /** How many more records may be locked. */
   get freeCount (): number {
-    return Math.max(0, this.#group.settings.locksMax - this.count)
+    return this.isDraining ? 0 : Math.max(0, this.#group.settings.locksMax - this.count)
   }
 
   countOf (memberId: string): number {

@@ -43,6 +43,10 @@ export class ShareGroups {
     return this.#states.values().some(state => state.isBusy)
   }
 
+  get awaitsAcknowledgements (): boolean {
+    return this.#states.values().some(state => state.awaitsAcknowledgements)
+  }
+
   *measure (now: number): Generator<Blockage> {
     for (const { dispatcher } of this.#states.values()) {
       if (dispatcher !== undefined) yield measureBlockage(dispatcher, now)

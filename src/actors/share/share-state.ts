@@ -51,6 +51,13 @@ export class ShareState {
     return this.#requestCount > this.watchers.count
   }
 
+  /** Whether a lock that this leader granted has yet to end, or an acknowledgement has yet to be saved. */
+  get awaitsAcknowledgements (): boolean {
+    const { dispatcher, store } = this
+    if (dispatcher === undefined) return this.#acknowledging.length > 0
+    return dispatcher.locks.count > 0 || store.savedSequence < store.sequenceFor(dispatcher.window)
+  }
+
   get #requestCount (): number {
     return this.#held.count + this.#acknowledging.length + this.#acquiring.length + this.watchers.count
   }
@@ -70,7 +77,7 @@ export class ShareState {
     if (store.errorCode !== ErrorCode.NONE) return 'coordinator'
     if (now < dispatcher.reader.retryAt) return 'unreadable'
     if (dispatcher.scan.awaitsMissingLock) return 'inherited-lock'
-    if (dispatcher.locks.freeCount === 0) return 'lock-limit'
+    if (dispatcher.locks.freeCount === 0 && !dispatcher.locks.isDraining) return 'lock-limit'
     return dispatcher.scan.isFull && dispatcher.scan.windowMax < shareLimits.windowMax ? 'memory' : null
   }
 
@@ -175,6 +182,7 @@ export class ShareState {
     const { scan, locks } = dispatcher
     const { memory, visible } = this.#ports
     memory.buffers.beginTurn(now)
+    locks.isDraining = this.#ports.isDraining()
     const { windowMax, smallWindowMax } = shareLimits
     scan.windowMax = memory.isShort || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
     while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)

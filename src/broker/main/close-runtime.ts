@@ -1,7 +1,7 @@
 /** Stops a broker's threads, and allows for the time that many partitions need to find new leaders. */
 import { realTimers } from '../../base/host/real-timers.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { leaveMsMax } from '../../domain/stop-times.ts'
+import { drainMsMax, leaveMsMax } from '../../domain/stop-times.ts'
 
 const transferMsMax = 30
 const checkMs = 500
@@ -19,7 +19,8 @@ export async function closeRuntime (
     if (led < fewest) onProgress?.()
     fewest = Math.min(fewest, led)
   }, checkMs)
-  return await runtime.close(Math.min(fewest * transferMsMax, leaveMsMax)).finally(() =>
+  const drainMs = rows.some(row => row.at(metrics.shareAcquired) > 0) ? drainMsMax : 0
+  return await runtime.close(Math.min(drainMs + fewest * transferMsMax, leaveMsMax)).finally(() =>
     realTimers.clearInterval(watch)
   )
 }

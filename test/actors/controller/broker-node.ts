@@ -49,6 +49,7 @@ export class BrokerNode {
   unheard: Array<() => void> | undefined
   readonly groups = new Map<string, ActorId>()
   readonly replies: AnyMessage[] = []
+  readonly draining: Array<{ readonly topicId: string, readonly partition: number }> = []
   readonly forgotten: string[] = []
   /** The handover requests that the in-memory group coordinator has received. */
   readonly handovers: AnyMessage[] = []
@@ -330,6 +331,12 @@ export class BrokerNode {
         break
       case 'transfer-leader':
         if (partition.group.leader === this.member) partition.group.transferTo = message.to
+        break
+      case 'cancel-transfer':
+        if (partition.group.transferTo === message.to) partition.group.transferTo = 0 as MemberId
+        break
+      case 'drain-partition':
+        this.draining.push(partition.group)
         break
       case 'in-sync-announced':
         break

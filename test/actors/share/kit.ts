@@ -40,6 +40,7 @@ export class Leader {
   featureLevel = 15
   /** A slow coordinator replies once it is up again, and requests to an absent one fail at once. */
   coordinator: 'up' | 'slow' | 'absent' = 'up'
+  isDraining = false
   hasStalePlans = false
   termEnd = Infinity
   batches: Uint8Array[] = []
@@ -100,7 +101,10 @@ export class Leader {
     }
     const { replica, visible, memory } = this
     const featureLevel = (): number => this.featureLevel
-    this.groups = new ShareGroups({ replica, visible, memory, events, read, featureLevel } as unknown as SharePorts)
+    const isDraining = (): boolean => this.isDraining
+    this.groups = new ShareGroups(
+      { replica, visible, memory, events, read, isDraining, featureLevel } as unknown as SharePorts
+    )
   }
 
   /** Appends batches. In a string, each character is the key of a record, and `-` is no key. */
