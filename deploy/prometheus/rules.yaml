@@ -186,8 +186,7 @@ groups:
           severity: warning
         annotations:
           summary: A key of a share group is blocked at offset {{ $value | printf "%.0f" }}
-          description: '"ringmq group keys" shows the key. Fix its handler, or skip the message with the group setting
-            share.delivery.count.limit, which applies to all keys.'
+          description: '"ringmq group keys" shows the key. Fix its handler, or skip the message with "ringmq group skip".'
       - alert: RingMQJobsWaiting
         expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0 unless ringmq_tube_limited
           == 1)

@@ -127,6 +127,9 @@ export const keyPartitionsLevel = 15
 /** From this feature level on, a share state may have form 2. An older leader would take parked records as finished. */
 export const parkedKeysLevel = 15
 
+/** From this level on, an operator can skip a record of a share group. */
+export const shareSkipLevel = 15
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -152,5 +155,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'owners of schedules and of claims on dead letters; backups of a running cluster; KIP-848 consumer groups, ' +
     'share groups and group settings',
   15: 'brokers that are unfit to lead; fewer heartbeats; rebalancing; three replicas by default in new clusters; ' +
-    'schedules whose runs wait; pinned partitions for the keys of delayed messages; parked keys of share groups'
+    'schedules whose runs wait; pinned partitions for the keys of delayed messages; ' +
+    'parked keys and skips in share groups'
 }

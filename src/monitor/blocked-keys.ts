@@ -3,7 +3,7 @@
  *
  * A leader reports a full window as soon as a busy key has failed once, so the watch also requires that the heads stay
  * the same. It times them itself, because a new leader knows nothing of earlier failures, and a handler that hangs
- * while its lock is renewed never fails.
+ * while its lock is renewed never fails. A window that leaves members without work counts although its heads move.
  */
 import type { MonitorConfig } from '../config/monitor-settings.ts'
 
@@ -14,6 +14,15 @@ interface Head {
   readonly deliveryCount: number
   readonly memberId: string | null
   readonly failingMs: number
+  readonly runningMs?: number | undefined
+}
+
+interface Window {
+  readonly isWindowFull: boolean
+  readonly isStarved?: boolean | undefined
+  readonly lockCount?: number
+  readonly availableOffset?: number | undefined
+  readonly keys: readonly Head[]
 }
 
 export interface KeyReading {
@@ -23,7 +32,7 @@ export interface KeyReading {
   /** The group's first unfinished offset. */
   readonly start: number
   /** Undefined if the leader did not respond, or has not loaded the group's state. */
-  readonly window: { readonly isWindowFull: boolean, readonly keys: readonly Head[] } | undefined
+  readonly window: Window | undefined
 }
 
 /** The head that blocks a group. Alerts are built from this, so it must hold no message data. */
@@ -32,16 +41,24 @@ export interface Blockage {
   readonly partition: number
   readonly offset: number
   readonly ageMs: number
-  readonly fillsWindow: boolean
+  /** What waits: its key, the keys that find no free member, or all keys behind a stuck or a moving head. */
+  readonly effect: 'key' | 'members' | 'window' | 'backlog'
 }
 
 interface Watched {
   /** Since when each delivered head has been unfinished, by offset. */
   readonly sinceMs: ReadonlyMap<number, number>
+  readonly starvedSinceMs: number
+  readonly availableOffset: number
   readonly blockage: Blockage | undefined
 }
 
+type AgedHead = Head & { readonly ageMs: number }
+type Cause = Omit<Blockage, 'topic' | 'partition'>
 type Limits = Pick<MonitorConfig, 'alertsForMs' | 'alertsKeyBlockedMs'>
+
+/** This many hung handlers count as all, because a leader lists only some of its locks. */
+const hungLocksMin = 50
 
 export class KeyWatch {
   readonly #limits: Limits
@@ -70,29 +87,63 @@ export class KeyWatch {
   #judge ({ topic, partition, start, window }: KeyReading, before: Watched | undefined, nowMs: number) {
     // An election must neither resolve the alert nor restart its time.
     if (window === undefined) return start > (before?.blockage?.offset ?? Infinity) ? undefined : before
-    const { alertsForMs, alertsKeyBlockedMs } = this.#limits
+    const { isStarved = false, availableOffset = -1 } = window
     const heads = window.keys.filter(key => key.deliveryCount > 0).map(key => ({
       ...key,
-      ageMs: Math.max(key.failingMs, nowMs - (before?.sinceMs.get(key.offset) ?? nowMs))
+      ageMs: Math.max(key.failingMs, key.runningMs ?? 0, nowMs - (before?.sinceMs.get(key.offset) ?? nowMs))
     }))
+    const starvedSinceMs = isStarved ? Math.min(nowMs, before?.starvedSinceMs ?? nowMs) : Infinity
+    const lacksMembers = availableOffset >= 0 && availableOffset === before?.availableOffset
+    const cause = this.#causeOf(window, heads, nowMs - starvedSinceMs, lacksMembers)
+    return {
+      sinceMs: new Map(heads.map(({ offset, ageMs }) => [offset, nowMs - ageMs])),
+      starvedSinceMs,
+      availableOffset,
+      blockage: cause && { topic, partition, offset: cause.offset, ageMs: cause.ageMs, effect: cause.effect }
+    }
+  }
+
+  #causeOf (window: Window, heads: readonly AgedHead[], starvedMs: number, lacksMembers: boolean): Cause | undefined {
+    const { alertsForMs, alertsKeyBlockedMs } = this.#limits
     const stuck = heads.filter(head =>
       head.ageMs >= alertsKeyBlockedMs || (hasFailed(head) && head.ageMs >= alertsForMs)
     )
-    const fillsWindow = window.isWindowFull && 2 * recordsOf(stuck) >= recordsOf(heads)
-    const [head] = fillsWindow
-      ? stuck.sort((a, b) => b.waitingCount - a.waitingCount)
-      : stuck.filter(head => hasFailed(head) && head.ageMs >= alertsKeyBlockedMs).sort((a, b) => a.offset - b.offset)
-    return {
-      sinceMs: new Map(heads.map(({ offset, ageMs }) => [offset, nowMs - ageMs])),
-      blockage: head && { topic, partition, offset: head.offset, ageMs: head.ageMs, fillsWindow }
+    if (window.isWindowFull && stuck.length > 0 && 2 * recordsOf(stuck) >= recordsOf(heads)) {
+      return { ...longestOf(stuck), effect: 'window' }
     }
+    const overdue = stuck.filter(head => head.ageMs >= alertsKeyBlockedMs).sort((a, b) => a.offset - b.offset)
+    const blocking = overdue.find(head => hasFailed(head) || head.waitingCount > 0)
+    if (blocking !== undefined) return { ...blocking, effect: 'key' }
+    const areAllHung = overdue.length > 0 && overdue.length >= Math.min(window.lockCount ?? Infinity, hungLocksMin)
+    if (lacksMembers && areAllHung) return { ...overdue[0]!, effect: 'members' }
+    if (starvedMs < alertsForMs || window.keys.length === 0) return undefined
+    return { ...longestOf(window.keys), ageMs: starvedMs, effect: 'backlog' }
   }
 }
+
+const longestOf = <Key extends Head>(keys: readonly Key[]): Key =>
+  keys.reduce((longest, key) => key.waitingCount > longest.waitingCount ? key : longest)
 
 const recordsOf = (keys: readonly Head[]): number => keys.reduce((sum, key) => sum + 1 + key.waitingCount, 0)
 
 /** Whether a delivery has ended without finishing the record. Unlike `failingMs`, the count survives an election. */
 const hasFailed = ({ deliveryCount, memberId }: Head): boolean => deliveryCount > (memberId === null ? 0 : 1)
 
+/** A head that does not move is worse than a backlog, which ends by itself. */
+const ranks = { backlog: 0, key: 1, members: 2, window: 3 }
+
 const isWorse = (one: Blockage, other: Blockage | undefined): boolean =>
-  other === undefined || (one.fillsWindow === other.fillsWindow ? one.ageMs > other.ageMs : one.fillsWindow)
+  other === undefined || (ranks[one.effect] - ranks[other.effect] || one.ageMs - other.ageMs) > 0
+
+const effects = {
+  key: 'which blocks its key',
+  members: 'and no handler is free for the other keys',
+  window: 'which blocks its key, and holds up the others while the window is full'
+}
+
+export function blockageAsText (group: string, { topic, partition, offset, effect }: Blockage, age: string): string {
+  const place = `offset ${offset} of ${topic}/${partition}`
+  return effect === 'backlog'
+    ? `Group ${group} has had idle members for ${age}, because the window is full; its longest backlog is at ${place}`
+    : `Group ${group} has not finished ${place} for ${age}, ${effects[effect]}`
+}

@@ -6,6 +6,7 @@ import { diskStalledSeconds, unfitCauses, unfitReasons } from '../domain/unfitne
 import type { MonitorConfig } from '../config/monitor-settings.ts'
 import type { RuleName } from '../domain/alert.ts'
 import { exactDuration } from '../base/text/units.ts'
+import { blockageAsText } from './blocked-keys.ts'
 import type { Sample, Signal, Values } from './sample.ts'
 
 export interface Rule {
@@ -294,19 +295,14 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'group',
       reporter: 'leader',
-      condition: `A key of an ordered share group has failed for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
-        'or is stuck and holds up all other keys',
-      remedy: '"ringmq group keys" shows the key. Fix its handler, or skip the message with the group setting ' +
-        'share.delivery.count.limit, which applies to all keys.',
+      condition: `A key of an ordered share group has failed or hung for ${span(config.alertsKeyBlockedMs / 1000)}, ` +
+        'or a full window holds up all other keys',
+      remedy: '"ringmq group keys" shows the key. Fix its handler, or skip the message with "ringmq group skip".',
       forMs: 0,
       promql: 'max by (job, consumergroup, topic, partition) (ringmq_consumergroup_blocked_offset)',
       template: 'A key of a share group is blocked at offset {{ $value | printf "%.0f" }}',
       check: ({ blockages }) => blockages && new Map(blockages.entries().map(([group, { ageMs }]) => [group, ageMs])),
-      summary: (group, ageMs, { blockages }, key) => {
-        const { topic, partition, offset, fillsWindow } = blockages!.get(key)!
-        return `Group ${group} has not finished offset ${offset} of ${topic}/${partition} for ${span(ageMs / 1000)}, ` +
-          `which blocks ${fillsWindow ? 'its key, and holds up the others while the window is full' : 'its key'}`
-      }
+      summary: (group, ageMs, { blockages }, key) => blockageAsText(group, blockages!.get(key)!, span(ageMs / 1000))
     },
     JobsWaiting: {
       severity: 'warning',

@@ -95,6 +95,7 @@ import { shareAcknowledge } from './apis/share-acknowledge.ts'
 import { shareFetch } from './apis/share-fetch.ts'
 import { shareGroupDescribe } from './apis/share-group-describe.ts'
 import { shareGroupHeartbeat } from './apis/share-group-heartbeat.ts'
+import { skipShareRecord } from './apis/skip-share-record.ts'
 import { syncGroup } from './apis/sync-group.ts'
 import { testWebhooks } from './apis/test-webhooks.ts'
 import { txnOffsetCommit } from './apis/txn-offset-commit.ts'
@@ -203,6 +204,7 @@ export const apis = {
   securityStatus,
   explainAccess,
   describeShareKeys,
+  skipShareRecord,
   rebalance,
   ...jobApis
 } as const

@@ -81,6 +81,10 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
   [/^group keys /, async () => {
     await run('group reset-offsets mailers --share --topic orders --to-earliest --execute')
   }],
+  [/^group skip /, async () => {
+    await run('produce --topic orders --partition 0 --message hello --count 20')
+    await run('group reset-offsets mailers --share --topic orders --to-earliest --execute')
+  }],
   [/^ordered release /, async () => {
     await sdk.orderedProducer().sendMessageGroupBatch('events', 'anna', [{ value: 'hello' }])
     await run('group reset-offsets --group audit --topic events --to-latest --execute')

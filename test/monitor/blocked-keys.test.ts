@@ -38,7 +38,7 @@ t.test('a healthy group raises no alert', async t => {
   t.same(alertsOf(offset => holding(full, { offset, waitingCount: 9999 })), [], 'a backlog of one key')
   t.same(alertsOf(offset => holding(full, { ...failed, offset, waitingCount: 9999 })), [], 'failures that pass')
   t.same(alertsOf(minute => holding(full, { offset: minute >> 2, waitingCount: 9999 })), [], 'a slow handler')
-  t.same(alertsOf(() => holding(free, { waitingCount: 5 })), [], 'one long task within a backlog')
+  t.same(alertsOf(() => holding(free, {})), [], 'a long task for which nothing waits')
   t.same(
     alertsOf(() => holding(full, { deliveryCount: 0, memberId: null, waitingCount: 9999 })),
     [],
@@ -59,6 +59,27 @@ t.test('a blocked key raises the alert until it moves', async t => {
     '3 resolved'
   ])
   t.same(alertsOf(() => holding(full, { waitingCount: 9999 })), [allKeys(5, '5 min')], 'a handler that hangs')
+})
+
+t.test('a hung handler raises the alert if messages wait', async t => {
+  const hung = { waitingCount: 5 }
+  t.same(alertsOf(() => holding(free, hung)), [ownKey])
+  t.same(alertsOf(minute => minute % 4 === 3 ? {} : holding(free, hung)), [ownKey], 'through elections')
+  t.match(alertsOf(() => holding(free, { ...hung, runningMs: 9 * minuteMs })), [/^0 .* 9 min/], 'at a new coordinator')
+  const others = (availableOffset: number, lockCount: number) => ({
+    window: { ...holding(free, {}).window!, availableOffset, lockCount }
+  })
+  t.match(alertsOf(() => others(8, 1)), [/^5 .* no handler is free/])
+  t.same(alertsOf(() => others(8, 2)), [], 'another handler works')
+  t.same(alertsOf(minute => others(8 + minute, 1)), [], 'other keys move')
+})
+
+t.test('a full window that keeps members idle raises the alert although its key moves', async t => {
+  const burst = (offset: number, isStarved: boolean) => ({
+    window: { ...holding(full, { offset, waitingCount: 9999 }).window!, isStarved }
+  })
+  t.match(alertsOf(minute => burst(minute, minute < 4)), [/^1 .* idle members .* offset 1 of t\/2/, '4 resolved'])
+  t.same(alertsOf(minute => burst(minute, minute % 2 === 0)), [])
 })
 
 t.test('an election neither delays nor resolves the alert', async t => {

@@ -20,6 +20,8 @@ export const shareLimits = {
   windowBytesMax: 80 * mib,
   /** The memory of a thread's cached batches. */
   cacheBytesMax: 32 * mib,
+  /** The records of one state whose last errors are kept. */
+  errorsMax: 1000,
   responseBytesMax: 8 * mib,
   /** The size of one state's responses that wait for a save. */
   unsavedBytesMax: 16 * mib,

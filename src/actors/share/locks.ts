@@ -138,6 +138,15 @@ export class Locks {
     this.#apply(memberId, rows, AcknowledgeType.release, shared(state => this.#failed(state, true, now)))
   }
 
+  /** Sets a record's state for an operator, whichever member holds it. */
+  replace (row: number, state: RecordState): void {
+    const before = this.#window.stateAt(row)
+    if (before.memberId !== null && !before.isInherited) this.#add(before.memberId, -1)
+    if (state.memberId !== null && !state.isInherited) this.#add(state.memberId, 1)
+    if (state.until > 0) this.#deadline(state.until)
+    this.#window.set(row, state)
+  }
+
   /** Ends the locks and back-offs whose time is over. */
   expire (now: number): void {
     if (now < this.dueAt) return

@@ -10,6 +10,7 @@
  * acknowledgements before it acquires. A replica that does not lead replies NOT_LEADER_OR_FOLLOWER.
  */
 import type { ActorId } from '../../base/ids.ts'
+import type { SkipRefusal, SkipStep } from '../../domain/share-skip.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 
 /** The leader replies to every request but {@link ShareWatch} within this time. franz-go gives up after 5 s. */
@@ -88,17 +89,46 @@ export interface ShareAcquired extends Reply {
   readonly records: Uint8Array
 }
 
+/** Says why records have failed, just before the {@link ShareAcknowledge} that releases them. It has no reply. */
+export interface ShareFailed extends Message {
+  readonly kind: 'share-failed'
+  readonly groupId: string
+  readonly memberId: string
+  readonly failures: ReadonlyArray<{ readonly offset: number, readonly error: string }>
+}
+
+/** One step of an operator's skip, which has a member id of its own. The reply is {@link ShareSkipped}. */
+export interface ShareSkip extends MemberRequest {
+  readonly kind: 'share-skip'
+  readonly offset: number
+  readonly step: SkipStep
+}
+
+export interface ShareSkipped extends Reply {
+  readonly kind: 'share-skipped'
+  readonly errorCode: number
+  readonly refusal: SkipRefusal | null
+  /** The offset of the key's head if that is another record, or -1. */
+  readonly headOffset: number
+  readonly deliveryCount: number
+  /** Whether an earlier holder vanished, which may have written a dead letter. */
+  readonly hasLapsed: boolean
+  readonly lastError: string | null
+}
+
 /** Lists the keys that hold up records. The reply is {@link ShareKeysDescribed}, and empty if no member fetches. */
 export interface DescribeShareKeys extends Request {
   readonly kind: 'share-describe-keys'
   readonly groupId: string
   readonly keysMax: number
+  /** The monitor gets no error texts, and its request prepares the state for its next one. */
+  readonly isMonitor?: boolean | undefined
 }
 
 /** A key, identified by its head: the oldest of its unfinished records. */
 export interface BlockedKey {
   readonly offset: number
-  /** The number of records in the window that wait behind the head. */
+  /** The number of scanned records that wait behind the head, parked ones included. */
   readonly waitingCount: number
   readonly deliveryCount: number
   /** The member that holds the head's lock, if it is locked. */
@@ -107,33 +137,55 @@ export interface BlockedKey {
   readonly failingMs: number
   /** The time until the head's lock or back-off ends, or 0 if it is available. */
   readonly remainingMs: number
+  /** For how long descriptions have found the head locked. */
+  readonly runningMs?: number | undefined
+  readonly lastError?: string | null | undefined
 }
 
 /** Why a leader holds back the records of all keys. */
 export type WaitReason = 'window-full' | 'lock-limit' | 'inherited-lock' | 'unreadable' | 'coordinator' | 'memory'
 
+/** Brokers that do not know feature level 15 omit the optional fields, also those of the keys. */
 export interface ShareKeysDescribed extends Reply {
   readonly kind: 'share-keys-described'
   readonly errorCode: number
   /** The number of unfinished records that the leader tracks, and the limit on it. */
   readonly windowCount: number
   readonly windowMax: number
-  /** Whether failing or stuck keys fill the window. A backlog of healthy keys does not count. */
+  /** Whether failing or stuck keys fill the window, or it is starved. */
   readonly isWindowFull: boolean
+  /** Whether members lack work because the window is full, while further records wait in the log. */
+  readonly isStarved?: boolean | undefined
+  /** Whether keys may be missing, because the rows of a saved state are not all scanned. */
+  readonly isLoading?: boolean | undefined
   readonly lockCount: number
+  /** The first record that waits only for a member, or -1. */
+  readonly availableOffset?: number | undefined
+  /** The number of keys before the list was cut. */
+  readonly keyCount?: number | undefined
+  readonly parkedKeyCount?: number | undefined
+  readonly parkedCount?: number | undefined
   /** A {@link WaitReason}, or null if the leader holds nothing back. */
   readonly waitReason: string | null
-  /** Failing keys come first, and among equals those with the most waiting records. The oldest failure is included. */
+  /** Failing keys come first, then slow ones, and among equals those with the most waiting records. */
   readonly keys: readonly BlockedKey[]
 }
 
-export type ShareRequest = ShareAcknowledge | ShareWatch | ShareAcquire | DescribeShareKeys
+export type ShareRequest = ShareAcknowledge | ShareWatch | ShareAcquire | ShareSkip | DescribeShareKeys
 
 /** The reply fields, besides the error code, for each kind of request that fails or finds nothing. */
 export const emptyShareReplies = {
   'share-acknowledge': { kind: 'share-acknowledged', lockMs: 0 },
   'share-watch': { kind: 'share-ready', count: 0 },
   'share-acquire': { kind: 'share-acquired', lockMs: 0, ranges: [], lapses: [], records: new Uint8Array(0) },
+  'share-skip': {
+    kind: 'share-skipped',
+    refusal: null,
+    headOffset: -1,
+    deliveryCount: 0,
+    hasLapsed: false,
+    lastError: null
+  },
   'share-describe-keys': {
     kind: 'share-keys-described',
     windowCount: 0,

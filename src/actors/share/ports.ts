@@ -24,8 +24,8 @@ export interface ShareEvents {
   acquired(count: number): void
   acknowledged(type: AcknowledgeType, count: number): void
   expired(count: number): void
-  /** Reports a record that the group gives up, because a member rejected it or its last attempt failed. */
-  skipped(groupId: string, offset: number, reason: 'rejected' | 'exhausted'): void
+  /** Reports a record that the group gives up for a member's rejection, its last failure, or an operator. */
+  skipped(groupId: string, offset: number, reason: 'rejected' | 'exhausted' | 'operator'): void
 }
 
 export interface ShareServices {

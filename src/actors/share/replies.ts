@@ -10,21 +10,25 @@ import {
   type ShareAcknowledged,
   type ShareAcquire,
   type ShareAcquired,
-  type ShareRequest
+  type ShareRequest,
+  type ShareSkip,
+  type ShareSkipped
 } from './messages.ts'
 
 export function replyEmpty ({ kind, replyTo, correlation }: ShareRequest, errorCode: number, out: Outbox): void {
   out.tell<Reply & { errorCode: number }>(replyTo, { ...emptyShareReplies[kind], correlation, errorCode })
 }
 
+export const isFetch = ({ kind }: ShareRequest): boolean => kind === 'share-acquire' || kind === 'share-watch'
+
 /** Replies that the coordinator is away. Fetches are merely empty, because Java's consumer throws on such errors. */
 export function replyLate (request: ShareRequest, out: Outbox): void {
-  replyEmpty(request, request.kind === 'share-acknowledge' ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE, out)
+  replyEmpty(request, isFetch(request) ? ErrorCode.NONE : ErrorCode.REQUEST_TIMED_OUT, out)
 }
 
 interface Held {
-  readonly request: ShareAcknowledge | ShareAcquire
-  readonly reply: ShareAcknowledged | ShareAcquired
+  readonly request: ShareAcknowledge | ShareAcquire | ShareSkip
+  readonly reply: ShareAcknowledged | ShareAcquired | ShareSkipped
   /** The save that the reply waits for. */
   readonly sequence: number
   readonly deadline: number

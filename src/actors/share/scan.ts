@@ -40,6 +40,10 @@ export class Scan {
     this.#pace = new Pace(memory.scanQueue)
   }
 
+  get isOrdered (): boolean {
+    return this.#isOrdered
+  }
+
   /** Whether the window can take no new record. */
   get isFull (): boolean {
     return this.#window.count >= this.windowMax && this.#window.scanOffset === this.#window.end

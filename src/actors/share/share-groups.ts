@@ -4,17 +4,18 @@
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Message, Outbox, TimerId } from '../../runtime/actor.ts'
-import { type Blockage, describeKeys, measureBlockage } from './blocked-keys.ts'
 import type { ChunkRead } from './chunk-reader.ts'
 import {
   type DescribeShareKeys,
   emptyShareReplies,
+  type ShareFailed,
   type ShareKeysDescribed,
   type ShareRequest,
   type ShareUnwatch
 } from './messages.ts'
+import type { Blockage } from './operator/blocked-keys.ts'
 import type { SharePorts } from './ports.ts'
-import { replyEmpty } from './replies.ts'
+import { isFetch, replyEmpty } from './replies.ts'
 import { ShareState } from './share-state.ts'
 import type { CoordinatorReply } from './state-store.ts'
 
@@ -48,17 +49,21 @@ export class ShareGroups {
   }
 
   *measure (now: number): Generator<Blockage> {
-    for (const { dispatcher } of this.#states.values()) {
-      if (dispatcher !== undefined) yield measureBlockage(dispatcher, now)
+    for (const { dispatcher, blockedKeys } of this.#states.values()) {
+      if (dispatcher !== undefined) yield blockedKeys.measure(dispatcher, now)
     }
   }
 
-  request (request: ShareRequest | ShareUnwatch, out: Outbox, now: number): void {
+  request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
     const { groupId } = request
     let state = this.#states.get(groupId)
     if (request.kind === 'share-unwatch') return state?.watchers.remove(request)
+    if (request.kind === 'share-failed') return state?.noteFailures(request)
     if (this.#ports.replica.role !== 'leader') return replyEmpty(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
-    if (request.kind === 'share-describe-keys') return this.#describe(request, state, out, now)
+    if (request.kind === 'share-describe-keys') {
+      this.#describe(request, state, out, now)
+      if (request.isMonitor !== true) return
+    }
     if (state === undefined) this.#states.set(groupId, state = new ShareState(groupId, this.#ports))
     state.receive(request, out, now)
     this.#advance(state, out, now)
@@ -116,17 +121,18 @@ export class ShareGroups {
   #close (state: ShareState, fetchErrorCode: number, out: Outbox): void {
     this.#states.delete(state.store.groupId)
     for (const request of state.close()) {
-      replyEmpty(request, request.kind === 'share-acknowledge' ? ErrorCode.NOT_LEADER_OR_FOLLOWER : fetchErrorCode, out)
+      replyEmpty(request, isFetch(request) ? fetchErrorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     }
   }
 
   #describe (request: DescribeShareKeys, state: ShareState | undefined, out: Outbox, now: number): void {
+    const errors = request.isMonitor === true ? undefined : state?.errors
     out.tell<ShareKeysDescribed>(request.replyTo, {
       ...emptyShareReplies[request.kind],
       correlation: request.correlation,
       errorCode: ErrorCode.NONE,
       waitReason: state?.waitReason(now) ?? null,
-      ...state?.dispatcher && describeKeys(state.dispatcher, request.keysMax, now)
+      ...state?.dispatcher && state.blockedKeys.describe(state.dispatcher, request.keysMax, errors, now)
     })
   }
 }

@@ -10,10 +10,20 @@
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import { measureBlockage } from './blocked-keys.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { shareLimits } from './limits.ts'
-import type { ShareAcknowledge, ShareAcquire, ShareAcquired, ShareWatch, WaitReason } from './messages.ts'
+import type {
+  ShareAcknowledge,
+  ShareAcquire,
+  ShareAcquired,
+  ShareFailed,
+  ShareRequest,
+  ShareSkip,
+  WaitReason
+} from './messages.ts'
+import { BlockedKeys } from './operator/blocked-keys.ts'
+import { LastErrors } from './operator/last-errors.ts'
+import { Skips } from './operator/skips.ts'
 import type { SharePorts } from './ports.ts'
 import { HeldReplies, replyEmpty, replyLate } from './replies.ts'
 import { StateStore } from './state-store.ts'
@@ -30,6 +40,8 @@ interface Queued<Request> {
 export class ShareState {
   readonly store: StateStore
   readonly watchers = new Watchers()
+  readonly blockedKeys = new BlockedKeys()
+  readonly errors = new LastErrors()
   /** Set once the state is open. */
   dispatcher: Dispatcher | undefined
   readonly #ports: SharePorts
@@ -37,6 +49,8 @@ export class ShareState {
   /** Acknowledgements wait here only for the open, and acquisitions also for reads. */
   readonly #acknowledging: Array<Queued<ShareAcknowledge>> = []
   #acquiring: Array<Queued<ShareAcquire> & { readEnd?: number }> = []
+  readonly #skipping: Array<Queued<ShareSkip>> = []
+  readonly #skips: Skips
   #usedAt = 0
   #shrinkAt = 0
   #bytes = 0
@@ -44,6 +58,7 @@ export class ShareState {
   constructor (groupId: string, ports: SharePorts) {
     this.store = new StateStore(groupId, ports)
     this.#ports = ports
+    this.#skips = new Skips(ports.events, this.errors)
   }
 
   /** Whether a reply waits for the coordinator or the disk. */
@@ -59,7 +74,8 @@ export class ShareState {
   }
 
   get #requestCount (): number {
-    return this.#held.count + this.#acknowledging.length + this.#acquiring.length + this.watchers.count
+    return this.#held.count + this.#acknowledging.length + this.#acquiring.length + this.#skipping.length +
+      this.watchers.count
   }
 
   /** When the state may be closed, unless a request arrives first. */
@@ -73,7 +89,7 @@ export class ShareState {
   waitReason (now: number): WaitReason | null {
     const { dispatcher, store } = this
     if (dispatcher === undefined) return this.#ports.memory.isFull ? 'memory' : 'coordinator'
-    if (measureBlockage(dispatcher, now).isWindowFull) return 'window-full'
+    if (this.blockedKeys.measure(dispatcher, now).isWindowFull) return 'window-full'
     if (store.errorCode !== ErrorCode.NONE) return 'coordinator'
     if (now < dispatcher.reader.retryAt) return 'unreadable'
     if (dispatcher.scan.awaitsMissingLock) return 'inherited-lock'
@@ -95,6 +111,7 @@ export class ShareState {
     consider(dispatcher?.locks.dueAt)
     consider(dispatcher?.reader.resumeAt)
     consider(dispatcher?.scan.dueAt(now))
+    consider(this.#skipping[0]?.deadline)
     if (watchers.count === 0) return dueAt
     consider(store.checkAt)
     consider(watchers.dueAt)
@@ -104,16 +121,22 @@ export class ShareState {
     return dueAt
   }
 
-  receive (request: ShareAcknowledge | ShareAcquire | ShareWatch, out: Outbox, now: number): void {
+  receive (request: ShareRequest, out: Outbox, now: number): void {
     const deadline = now + shareLimits.replyMs
     this.#usedAt = now
-    if (this.#requestCount >= shareLimits.requestsMax) replyLate(request, out)
+    if (request.kind === 'share-describe-keys') this.blockedKeys.noteMonitor(this.dispatcher)
+    else if (this.#requestCount >= shareLimits.requestsMax) replyLate(request, out)
     else if (request.kind === 'share-acknowledge') this.#acknowledging.push({ request, deadline })
+    else if (request.kind === 'share-skip') this.#skipping.push({ request, deadline })
     else {
       if (request.kind === 'share-acquire') this.#acquiring.push({ request, deadline })
       else this.watchers.add(request, now)
       this.store.noteMember(request.memberId)
     }
+  }
+
+  noteFailures (message: ShareFailed): void {
+    if (this.dispatcher !== undefined && !this.#ports.memory.isShort) this.errors.add(message, this.dispatcher.window)
   }
 
   advance (out: Outbox, now: number): void {
@@ -124,6 +147,7 @@ export class ShareState {
     if (dispatcher !== undefined) {
       const isFetched = watchers.count + this.#acquiring.length > 0
       this.#serve(dispatcher, out, now)
+      if (isFetched) this.blockedKeys.noteFetch(dispatcher, store.settings.lockMs, now)
       this.#account(dispatcher, now)
       if (store.canSave(dispatcher.window, now)) out.turnEnd()
       else if (isFetched) store.maybeCheck(out, now)
@@ -138,12 +162,12 @@ export class ShareState {
   }
 
   /** Frees the state's memory, and returns the requests that have no reply yet. */
-  close (): Array<ShareAcknowledge | ShareAcquire | ShareWatch> {
+  close (): ShareRequest[] {
     this.dispatcher?.reader.close()
     const { memory } = this.#ports
     memory.windowBytes -= this.#bytes
     if (memory.windowBytes === 0) memory.buffers.clear()
-    const waiting = [...this.#held.take(() => true), ...this.#acknowledging, ...this.#acquiring]
+    const waiting = [...this.#held.take(() => true), ...this.#acknowledging, ...this.#acquiring, ...this.#skipping]
     return [...waiting.map(({ request }) => request), ...this.watchers.takeAll()]
   }
 
@@ -153,8 +177,11 @@ export class ShareState {
     if (replica.role !== 'leader' || !replica.established) return undefined
     const window = store.takeWindow()
     if (window !== undefined) return new Dispatcher(window, store, this.#ports)
-    if (this.#requestCount > 0 && !memory.isFull) store.maybeOpen(out, now)
+    const isMonitored = this.blockedKeys.looksAhead && store.errorCode === ErrorCode.NONE
+    if ((this.#requestCount > 0 || isMonitored) && !memory.isFull) store.maybeOpen(out, now, this.#skipping.length > 0)
     if (store.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && !store.isOpening) {
+      const skips = store.isForSkip ? this.#skipping.splice(0) : []
+      for (const { request } of skips) replyEmpty(request, store.errorCode, out)
       for (const { request } of this.#acknowledging.splice(0)) {
         replyEmpty(request, request.ranges.length > 0 ? ErrorCode.INVALID_RECORD_STATE : ErrorCode.NONE, out)
       }
@@ -175,6 +202,9 @@ export class ShareState {
     while (this.#acquiring.length > 0 && (this.#acquiring[0]!.deadline <= now || !this.#canAcquire)) {
       replyLate(this.#acquiring.shift()!.request, out)
     }
+    while (this.#skipping.length > 0 && this.#skipping[0]!.deadline <= now) {
+      replyLate(this.#skipping.shift()!.request, out)
+    }
     if (this.#held.dueAt <= now) this.#held.cancel(held => held.deadline <= now, this.dispatcher!.locks, out, now)
   }
 
@@ -189,7 +219,9 @@ export class ShareState {
     locks.expire(now)
     scan.dropDeleted(visible.logStart)
     scan.advance(out, now)
+    while (this.#skipping.length > 0) if (!this.#skipNext(dispatcher, out, now)) break
     while (this.#acquiring.length > 0 && this.#canAcquire) if (!this.#acquireNext(dispatcher, out, now)) break
+    if (this.blockedKeys.looksAhead) this.blockedKeys.lookAhead(dispatcher, out, now)
     dispatcher.countFree(now)
     this.#held.sendSaved(this.store.savedSequence, memory.buffers, out)
     if (this.#acquiring.length === 0 && this.#canAcquire) this.watchers.wake(dispatcher, out, now)
@@ -201,7 +233,7 @@ export class ShareState {
     const errorCode = locks.acknowledge(memberId, ranges, now)
     if (closes) {
       // Records that are about to be released must not reach the member afterwards.
-      const isOwn = ({ request }: Queued<ShareAcknowledge | ShareAcquire>): boolean =>
+      const isOwn = ({ request }: Queued<ShareRequest>): boolean =>
         request.kind === 'share-acquire' && request.memberId === memberId
       for (const { request } of this.#acquiring.filter(isOwn)) replyLate(request, out)
       this.#acquiring = this.#acquiring.filter(other => !isOwn(other))
@@ -210,6 +242,14 @@ export class ShareState {
     }
     const reply = { kind: 'share-acknowledged', correlation, errorCode, lockMs: this.store.settings.lockMs } as const
     this.#held.add({ request, reply, deadline, sequence: this.store.sequenceFor(window) })
+  }
+
+  /** Serves the oldest step of a skip. Returns false if it waits for a read. */
+  #skipNext (dispatcher: Dispatcher, out: Outbox, now: number): boolean {
+    const reply = this.#skips.serve(this.#skipping[0]!.request, dispatcher, out, now)
+    if (reply === undefined) return false
+    this.#held.add({ ...this.#skipping.shift()!, reply, sequence: this.store.sequenceFor(dispatcher.window) })
+    return true
   }
 
   /** Serves the oldest acquisition. Returns false if it waits for a read. */
@@ -244,9 +284,10 @@ export class ShareState {
     reader.evictBelow(window.start)
     if (now >= this.#shrinkAt) {
       window.shrink()
+      this.errors.dropFinished(window)
       this.#shrinkAt = now + shareLimits.checkMs
     }
-    const bytes = stateBytes + window.bytes
+    const bytes = stateBytes + window.bytes + this.errors.bytes
     this.#ports.memory.windowBytes += bytes - this.#bytes
     this.#bytes = bytes
   }

@@ -52,6 +52,8 @@ export class StateStore implements GroupFacts {
   /** No open or save is sent before this time. */
   sendAt = 0
   checkAt = 0
+  /** Whether the last open was for a skip, and so did not depend on members. */
+  isForSkip = false
   readonly #ports: SharePorts
   readonly #key: ShareStateKey
   readonly #confirming: ReadIndexQueue<Pick<ShareStateOpened, 'startOffset'> & { saved: SavedState | undefined }>
@@ -75,8 +77,10 @@ export class StateStore implements GroupFacts {
     return this.#inFlight === 'open-share-state' || this.#confirming.count > 0
   }
 
-  maybeOpen (out: Outbox, now: number): void {
-    if (!this.isOpening && now >= this.sendAt) this.#ask({ kind: 'open-share-state', ...this.#key }, out, now)
+  maybeOpen (out: Outbox, now: number, isForSkip: boolean): void {
+    if (this.isOpening || now < this.sendAt) return
+    this.isForSkip = isForSkip
+    this.#ask({ kind: 'open-share-state', ...this.#key, ...isForSkip && { isForSkip } }, out, now)
   }
 
   /** Whether this replica still led after it opened the state. A deposed leader's log may lack finished records. */

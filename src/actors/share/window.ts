@@ -99,6 +99,12 @@ export class Window {
     return this.states[row]!
   }
 
+  /** Returns the state in an offset's row, or {@link finished} if it has no row. */
+  stateOf (offset: number): RecordState {
+    const row = this.rowFrom(offset)
+    return row < this.rowEnd && this.offsets[row] === offset ? this.states[row]! : finished
+  }
+
   /** Returns the first row whose offset is at least `offset`, or {@link rowEnd}. */
   rowFrom (offset: number): number {
     return lowerBound(this.offsets, offset, this.firstRow, this.rowEnd)

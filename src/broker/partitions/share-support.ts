@@ -22,6 +22,7 @@ export interface ShareSupportOptions {
 
 const skipTexts = {
   rejected: 'share group skips a record that a consumer rejected',
+  operator: 'share group skips a record at the request of an operator',
   exhausted: 'share group skips a record that has reached share.delivery.count.limit'
 }
 

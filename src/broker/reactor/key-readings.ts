@@ -43,10 +43,11 @@ export async function readKeys (
 async function askLeader (gateway: Gateway, { groupId, topic, partition }: Place): Promise<KeyReading['window']> {
   const leader = leaderOf(gateway.metadata, gateway.metadata.byName(topic), partition)
   if (leader === undefined) return undefined
-  const query = { kind: 'share-describe-keys', groupId, keysMax: remoteKeysMax } as const
+  const query = { kind: 'share-describe-keys', groupId, keysMax: remoteKeysMax, isMonitor: true } as const
   const { target, request } = addressTo(leader, gateway.links, query, silenceMsMax)
   const reply = await gateway.callAsync(target, request, silenceMsMax)
   if (reply.kind !== 'share-keys-described') return undefined
   const described = reply as ShareKeysDescribed
-  return described.errorCode === ErrorCode.NONE && described.windowCount > 0 ? described : undefined
+  const { errorCode, windowCount, isLoading = false } = described
+  return errorCode === ErrorCode.NONE && windowCount > 0 && !isLoading ? described : undefined
 }

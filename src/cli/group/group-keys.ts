@@ -1,12 +1,18 @@
-/** Implements `group keys`. */
+/** Implements `group keys` and `skip`. */
 import { type BlockedKey, findHoldups, readKey } from '../../client/admin/blocked-keys.ts'
-import { GroupAdmin } from '../../client/admin/group-admin.ts'
+import { type Group, GroupAdmin } from '../../client/admin/group-admin.ts'
+import { skipMessage } from '../../client/admin/skip-message.ts'
+import { clientOn } from '../../client/open-client.ts'
 import type { Session } from '../client-session.ts'
-import { bytesAsJson, bytesAsText, printJson, printLine } from '../terminal/output.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { bytesAsJson, bytesAsText, printJson, printLine, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { findGroup, type GroupFlags, notShared, oneGroup } from './group-commands.ts'
 
 type Row = BlockedKey & { readonly key: Uint8Array | null | undefined }
+type SkipFlags = Pick<GroupFlags, 'group' | 'json'> & Readonly<Record<'topic' | 'partition' | 'offset', string>> & {
+  readonly deadLetter: boolean
+}
 
 /** Reading a key fetches a whole batch, so only the worst keys are shown. */
 const rowsMax = 50
@@ -14,24 +20,53 @@ const keyCharsMax = 60
 
 export async function listKeys (session: Session, flags: GroupFlags): Promise<void> {
   const { cluster } = session
-  const { id: group, type, state } = await findGroup(session, new GroupAdmin(cluster), oneGroup(flags))
-  if (type !== 'share') throw notShared(group)
-  // The extra key shows whether a single partition has more keys than the table.
-  const { keys: blocked, waits } = await findHoldups(cluster, group, rowsMax + 1)
+  const { id: group, state } = await findShareGroup(session, flags)
+  // Brokers before 0.4.0 do not count the keys that they omit, so the extra key shows whether there are any.
+  const { keys: blocked, omitted: unlisted, parked, waits } = await findHoldups(cluster, group, rowsMax + 1)
   const rows: Row[] = []
   for (const one of blocked.slice(0, rowsMax)) {
     rows.push({ ...one, key: await cluster.askLeaders(one.topic, async topic => await readKey(cluster, topic, one)) })
   }
-  const omitted = blocked.length - rows.length
+  const omitted = unlisted + blocked.length - rows.length
   if (flags.json === true) {
     const keys = rows.map(({ key, ...rest }) => ({ ...key !== undefined && bytesAsJson('key', key), ...rest }))
-    return printJson({ group, keys, omitted, waits })
+    return printJson({ group, keys, omitted, parked, waits })
   }
   if (rows.length > 0) console.log(asText(rows))
   else if (state === 'Empty') printLine(`group ${group} has no members; its keys are known only while members fetch`)
   else printLine(`no key holds up messages of group ${group}`)
-  if (omitted > 0) printLine(`and at least ${plural(omitted, 'more key')}`)
+  if (omitted > 0) printLine(`and ${plural(omitted, 'more key')}`)
+  for (const [error, [first, ...others]] of Map.groupBy(rows, ({ lastError }) => lastError)) {
+    const { topic, partition, offset } = first!
+    const more = others.length === 0 ? '' : ` and ${others.length} more`
+    if (error !== null) {
+      printLine(`last error at offset ${offset} of ${topic}/${partition}${more}: ${JSON.stringify(error)}`)
+    }
+  }
+  for (const { topic, partition, keys, messages } of parked) {
+    printLine(`parked in ${topic}/${partition}: ${plural(messages, 'message')} of ${plural(keys, 'key')}`)
+  }
   for (const { topic, partition, reason } of waits) printLine(`all keys wait in ${topic}/${partition}: ${reason}`)
+}
+
+export async function skip (session: Session, { topic, deadLetter, ...flags }: SkipFlags): Promise<void> {
+  const [partition, offset] = [wholeNumber('--partition', flags.partition), wholeNumber('--offset', flags.offset)]
+  const { id: group } = await findShareGroup(session, flags)
+  const skipped = await skipMessage(clientOn(session.cluster), group, { topic, partition, offset }, { deadLetter })
+  const letter = skipped.deadLetterTopic === null ? 'no dead letter' : `a dead letter in ${skipped.deadLetterTopic}`
+  const text = `skipped offset ${offset} of ${topic}/${partition} for group ${group}, with ${letter}`
+  printResult(flags, text, { group, ...skipped })
+}
+
+function wholeNumber (flag: string, text: string): number {
+  if (/^\d{1,15}$/.test(text)) return Number(text)
+  throw new CliError(`${flag} must be a number that "ringmq group keys" shows, not ${text}`, exitCode.usage)
+}
+
+async function findShareGroup (session: Session, flags: GroupFlags): Promise<Group> {
+  const group = await findGroup(session, new GroupAdmin(session.cluster), oneGroup(flags))
+  if (group.type !== 'share') throw notShared(group.id)
+  return group
 }
 
 function asText (rows: readonly Row[]): string {

@@ -35,6 +35,18 @@ export function addGroupCommands (program: Command): void {
       "\nThe offset is that of the key's first unfinished message. Failing keys come first; the others are normal " +
         'in a backlog.\nA dash means that you may not read the topic, or that the message is gone.'
     )
+  add('skip [group]', 'skip the message that blocks a key in a share group', [
+    'skip mailers --topic orders --partition 0 --offset 17'
+  ], commands => commands.skip)
+    .requiredOption('--topic <topic>', 'topic of the message, as "group keys" shows it')
+    .requiredOption('--partition <index>', 'its partition')
+    .requiredOption('--offset <offset>', "its offset, which must be its key's first unfinished one")
+    .option('--no-dead-letter', 'do not store it as a dead letter')
+    .addHelpText(
+      'after',
+      "\nThe message first becomes a dead letter, if the group has those. The key's next message then starts, even " +
+        'if a handler is still running.'
+    )
   add('settings [group]', 'show the settings of a group', ['settings mailers'], commands => commands.showSettings)
   add('alter [group]', 'change settings of a group, even before it exists', [
     'alter mailers --set ringmq.share.order=key --set share.record.lock.duration.ms=1m',

@@ -5,6 +5,7 @@ import { leadingBroker } from '../../domain/thread-node.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
+import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
@@ -20,6 +21,7 @@ import type { ReleasedSlots, ReleaseSlotsOptions } from '../ordered/slot-release
 import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
 import type { PlacementStatus, RebalanceOptions, RebalancePlan, Rebalancer } from './rebalancer.ts'
 import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
+import type { MessagePosition, SkipMessageOptions, SkippedMessage } from './skip-message.ts'
 import { warnOnce } from '../warnings.ts'
 
 /** A topic to create with `admin.createTopic` or `admin.ensureTopic`. */
@@ -290,7 +292,7 @@ export class Admin {
 
   /**
    * Returns the keys that hold up messages in a share group, at most ten for each partition. Failing keys come first,
-   * and then those with the most waiting messages. Only partitions from which members are fetching have any.
+   * then slow ones, and then those with the most waiting messages. Keys are known only while the group has members.
    *
    * @example const [worst] = await admin.listBlockedKeys('mails')
    */
@@ -298,6 +300,34 @@ export class Admin {
     requireGroup(group)
     return await this.#read(async ({ router }) =>
       (await (await import('./blocked-keys.ts')).findHoldups(router.cluster, group)).keys
+    )
+  }
+
+  /**
+   * Finishes the first unfinished message of a key in a share group, so that the key's next message starts, even if a
+   * handler is still running. If the group has dead letters, the message first becomes one. A failed call can be
+   * repeated.
+   *
+   * @throws RingMQError  INVALID_RECORD_STATE if the message is finished or not its key's first, which changes nothing
+   * @example await admin.skipMessage('mails', { topic: 'orders', partition: 0, offset: 17 })
+   */
+  async skipMessage (
+    group: string,
+    message: MessagePosition,
+    options: SkipMessageOptions = {}
+  ): Promise<SkippedMessage> {
+    requireGroup(group)
+    requireObject('message', message, "{ topic: 'orders', partition: 0, offset: 17 }")
+    requireObject('options', options, '{ deadLetter: false }')
+    const problem = optionsProblem(options, ['deadLetter'])
+    if (problem !== undefined) throw problem
+    const [{ topic, partition, offset }, { deadLetter = true }] = [message, options]
+    requireTopic(topic)
+    requireWhole('partition', partition, 0)
+    requireWhole('offset', offset, 0)
+    if (typeof deadLetter !== 'boolean') throw invalidArgument('deadLetter', deadLetter, 'true or false')
+    return await this.#run(async client =>
+      await (await import('./skip-message.ts')).skipMessage(client, group, { topic, partition, offset }, { deadLetter })
     )
   }
 

@@ -5,13 +5,16 @@
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { spanAsText } from '../../base/text/span.ts'
 import { groupProtocolsLevel } from '../../base/versions.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { skipHolderPrefix } from '../../domain/share-skip.ts'
 import { describeShareKeys } from '../../protocol/apis/describe-share-keys.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
 import { fetchBatches } from '../cluster/wire.ts'
 import { check, checkTopic } from '../errors/broker-error.ts'
-import { messagesIn } from '../reader/topic-reader.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
+import { messagesIn, type ReceivedMessage } from '../reader/topic-reader.ts'
 import { byPartition, GroupAdmin } from './group-admin.ts'
 
 /** A key whose first unfinished message has failed, or has others waiting for it. See `admin.listBlockedKeys`. */
@@ -28,6 +31,10 @@ export interface BlockedKey {
   readonly member: string | null
   /** How long ago the partition's current leader first saw the message fail, or null if it has not. */
   readonly failingMs: number | null
+  /** For at least how long a member has been working on the message, or null if none is. */
+  readonly runningMs: number | null
+  /** The last error of the SDK's handler. It is null without Read on the topic, and for other clients. */
+  readonly lastError: string | null
   /** Whether so many messages wait behind blocked keys that the partition's other keys have stopped too. */
   readonly isWindowFull: boolean
   /** Why the message is not finished, in words. */
@@ -40,12 +47,16 @@ const keysPerPartition = 10
 /** What holds up a share group. */
 export interface Holdups {
   readonly keys: BlockedKey[]
+  /** The number of further keys. Brokers before 0.4.0 do not count them. */
+  readonly omitted: number
+  /** The partitions in which the later messages of some keys wait outside the window. */
+  readonly parked: Array<Pick<BlockedKey, 'topic' | 'partition'> & { keys: number, messages: number }>
   /** The partitions whose leaders hold back the messages of all keys, each with the reason in words. */
   readonly waits: Array<Pick<BlockedKey, 'topic' | 'partition' | 'reason'>>
 }
 
 const waitReasons = new Map(Object.entries({
-  'window-full': 'the messages of blocked keys fill the window',
+  'window-full': 'the messages of blocked or busy keys fill the window',
   'lock-limit': 'the members hold as many messages as share.partition.max.record.locks allows',
   'inherited-lock': "a lock from the partition's previous leader must end first",
   unreadable: "the leader cannot read the next messages; see the broker's log",
@@ -53,11 +64,17 @@ const waitReasons = new Map(Object.entries({
   memory: 'the memory for share groups is used up'
 }))
 
+/** A shorter time says only that two requests came close together. */
+const slowMs = 1000
+const rankOf = (key: BlockedKey): number => key.failingMs === null ? Number((key.runningMs ?? 0) >= slowMs) : 2
+
 /** Joins the responses of several leaders, with the worst keys first. */
 export const joinHoldups = (parts: readonly Holdups[]): Holdups => ({
   keys: parts.flatMap(({ keys }) => keys).sort((a, b) =>
-    Number(a.failingMs === null) - Number(b.failingMs === null) || b.waiting - a.waiting || a.offset - b.offset
+    rankOf(b) - rankOf(a) || b.waiting - a.waiting || a.offset - b.offset
   ),
+  omitted: parts.reduce((sum, { omitted }) => sum + omitted, 0),
+  parked: parts.flatMap(({ parked }) => parked).sort(byPartition),
   waits: parts.flatMap(({ waits }) => waits).sort(byPartition)
 })
 
@@ -94,17 +111,26 @@ export async function holdupsAt (
         attempts: key.attempts,
         member: key.holder,
         failingMs: key.failingMs < 0 ? null : key.failingMs,
+        runningMs: key.holder === null ? null : key.runningMs,
+        lastError: key.lastError,
         isWindowFull: one.waitReason === 'window-full',
         reason: reasonOf(key)
       }))
       const reason = one.waitReason && (waitReasons.get(one.waitReason) ?? one.waitReason)
-      return { keys, waits: reason === null ? [] : [{ ...place, reason }] }
+      const parked = one.parkedKeys === 0 ? [] : [{ ...place, keys: one.parkedKeys, messages: one.parkedRecords }]
+      return { keys, omitted: one.omittedChains, parked, waits: reason === null ? [] : [{ ...place, reason }] }
     })
   )
 }
 
-function reasonOf (key: Readonly<{ holder: string | null, failingMs: number, remainingMs: number }>): string {
+function reasonOf (
+  key: Readonly<{ holder: string | null, failingMs: number, runningMs: number, remainingMs: number }>
+): string {
   const failing = key.failingMs < 0 ? '' : `failing for ${spanAsText(key.failingMs)}; `
+  if (key.holder?.startsWith(skipHolderPrefix)) return `${failing}an operator has begun to skip it`
+  if (failing === '' && key.runningMs >= slowMs) {
+    return `a member is working on it, for ${spanAsText(key.runningMs)} so far`
+  }
   if (key.holder !== null) return `${failing}a member is working on it`
   return failing + (key.remainingMs > 0 ? `next attempt in ${spanAsText(key.remainingMs)}` : 'waiting for a member')
 }
@@ -116,12 +142,28 @@ const oneBatch = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
 export async function readKey (
   cluster: Cluster,
   topic: TopicInfo,
-  { partition, offset }: BlockedKey
+  blocked: BlockedKey
 ): Promise<Uint8Array | null | undefined> {
-  const leader = await cluster.to(topic.partitions[partition]!.leader)
-  const { partitions: [fetched] } = await fetchBatches(leader, topic.name, [{ partition, offset }], oneBatch)
-  if (fetched?.errorCode !== 0) return undefined
-  const [message] = messagesIn({ partition, offset, end: offset + 1, bytes: fetched.records }, () => {})
+  const message = await readMessage(cluster, topic, blocked).catch((error: unknown) => {
+    if (error instanceof ConnectionError) throw error
+    return undefined
+  })
   // The copy lets the rest of the batch be collected.
   return message?.key && Uint8Array.from(message.key)
+}
+
+/** Returns undefined if the message has been deleted. */
+export async function readMessage (
+  cluster: Cluster,
+  topic: TopicInfo,
+  { partition, offset }: Pick<BlockedKey, 'partition' | 'offset'>
+): Promise<ReceivedMessage | undefined> {
+  const leader = await cluster.to(topic.partitions[partition]!.leader)
+  const { partitions: [fetched] } = await fetchBatches(leader, topic.name, [{ partition, offset }], oneBatch)
+  if (fetched?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return undefined
+  // An empty response proves no deletion: the client may be throttled, or the leader may be new.
+  const errorCode = fetched?.errorCode || (fetched?.records.length ? ErrorCode.NONE : ErrorCode.OFFSET_NOT_AVAILABLE)
+  checkTopic(topic.name, errorCode, null, 'Read')
+  const [message] = messagesIn({ partition, offset, end: offset + 1, bytes: fetched!.records })
+  return message
 }

@@ -28,6 +28,8 @@ export interface Acknowledgement {
   readonly partition: SharePartition
   readonly offset: number
   readonly type: AcknowledgeType
+  /** Why a released message has failed. */
+  readonly error: string | undefined
   /** Whether an earlier attempt to send it may have taken effect. */
   isRepeated: boolean
   /** If set, it is not sent again. */
@@ -97,7 +99,8 @@ export class Acknowledger {
         ...holder,
         shareSessionEpoch: anyEpoch,
         isRenewAck: batch.some(({ type }) => type === AcknowledgeType.renew),
-        topics: byTopicId(byPartition.keys(), each => ({ acknowledgementBatches: rangesOf(byPartition.get(each)!) }))
+        topics: byTopicId(byPartition.keys(), each => ({ acknowledgementBatches: rangesOf(byPartition.get(each)!) })),
+        failures: batch.filter(({ error }) => error !== undefined).map(failureOf)
       })
       check(response.errorCode, response.errorMessage, { group: ['Read', holder.groupId], user })
       const lease = { holder, sentAtMs, sentAtWallMs, lockMs: response.acquisitionLockTimeoutMs }
@@ -141,6 +144,13 @@ export class Acknowledger {
     }
   }
 }
+
+const failureOf = ({ partition: { topicId, partition }, offset, error }: Acknowledgement) => ({
+  topicId,
+  index: partition,
+  offset,
+  error: error!
+})
 
 interface Range {
   readonly firstOffset: number

@@ -18,6 +18,8 @@ export interface LockOwner {
 }
 
 export class MessageLock {
+  /** Why the attempt has failed. The leader gets it with the release, and shows it to operators. */
+  error: string | undefined
   readonly #partition: SharePartition
   readonly #offset: number
   readonly #holder: MemberName
@@ -124,7 +126,13 @@ export class MessageLock {
 
   #acknowledgement (type: AcknowledgeType): Acknowledgement {
     const lock = { holder: this.#holder, partition: this.#partition, offset: this.#offset }
-    return { ...lock, type, isRepeated: false, isWithdrawn: false }
+    return {
+      ...lock,
+      type,
+      error: type === AcknowledgeType.release ? this.error : undefined,
+      isRepeated: false,
+      isWithdrawn: false
+    }
   }
 
   #extend ({ sentAtMs, sentAtWallMs, lockMs }: Lease): void {
@@ -148,7 +156,7 @@ export class MessageLock {
     const reason = cause?.message ??
       "the event loop was blocked, or the brokers were unreachable, for the group's share.record.lock.duration.ms"
     const message = `the consumer has lost its lock on offset ${this.#offset} in partition ${partition} of ${topic}, ` +
-      `so that message may be delivered again: ${reason}`
+      `so that message may be delivered again, unless an operator has skipped it: ${reason}`
     this.#owner.onError(new RingMQError('INVALID_RECORD_STATE', message, { canRetry: true, cause }))
   }
 }

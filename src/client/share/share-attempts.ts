@@ -1,8 +1,10 @@
 /** Calls the handler for one message, and decides whether the message is finished, retried or a dead letter. */
 import { systemClock } from '../../base/clock.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
+import { shareErrorBytesMax } from '../../domain/share-skip.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import { errorText } from '../errors/error-text.ts'
 import type { OpenClient } from '../open-client.ts'
 import { originalOf, publishFailure } from '../retries/failed-message.ts'
 import { FailureHandler } from '../retries/failure-handler.ts'
@@ -69,10 +71,14 @@ export class ShareAttempts {
     const { names, failures } = this.#topics.get(delivery.message.topic)!
     const message = { ...this.#original(delivery), firstFailure: null }
     const failure = { message, names, error, atMs: systemClock.wallMs() }
+    delivery.lock.error = errorText(error, shareErrorBytesMax)
     if (delivery.attempt <= policy.maxRetries) {
       publishFailure(failure, policy)
       return AcknowledgeType.release
     }
+    // An operator may have skipped the message, and written its dead letter.
+    await delivery.lock.renew()
+    if (!delivery.lock.isHeld) return AcknowledgeType.giveBack
     try {
       await failures.store(failure)
       return AcknowledgeType.reject

@@ -17,7 +17,7 @@ export interface ReportTubes extends Request {
 }
 
 export type ActorRequest = RequestBody<
-  PartitionRequest |
+  Extract<PartitionRequest, Request> |
   ControllerRequest |
   BackupRequest |
   GroupRequest |

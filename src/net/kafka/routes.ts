@@ -65,6 +65,7 @@ import {
 import { handleShareAcknowledge } from './requests/share/share-acknowledge.ts'
 import { handleShareFetch } from './requests/share/share-fetch.ts'
 import { handleDescribeShareKeys } from './requests/share/share-keys.ts'
+import { handleSkipShareRecord } from './requests/share/share-skip.ts'
 import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/admin/topics.ts'
 import {
   handleAddOffsetsToTxn,
@@ -114,6 +115,7 @@ export const routes: Routes = {
   shareFetch: handleShareFetch,
   shareAcknowledge: handleShareAcknowledge,
   describeShareKeys: handleDescribeShareKeys,
+  skipShareRecord: handleSkipShareRecord,
   listOffsets: handleListOffsets,
   offsetForLeaderEpoch: handleOffsetForLeaderEpoch,
   deleteRecords: handleDeleteRecords,

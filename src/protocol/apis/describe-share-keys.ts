@@ -1,6 +1,6 @@
 /**
  * Asks the leader of partitions for a share group's window of unfinished records, and for the keys that hold it up. The
- * response has no message data: it identifies a key by the offset of the key's first unfinished record, its head.
+ * response identifies a key by the offset of the key's first unfinished record, its head.
  */
 import { defineApi } from '../api.ts'
 import { error } from '../group-fields.ts'
@@ -48,8 +48,17 @@ export const describeShareKeys = defineApi({
           /** The time until the lock or the back-off ends. */
           remainingMs: int32().or(0),
           /** The time since this leader first saw the head fail, or -1 if it has not failed. */
-          failingMs: int64().or(-1)
-        }).or([])
+          failingMs: int64().or(-1),
+          /** For how long the head is known to have been locked. */
+          runningMs: int64().tagged(0),
+          /** The error that the SDK last reported for the head. It is null without Read on the topic. */
+          lastError: string().nullable().tagged(1)
+        }).or([]),
+        /** The number of further chains. */
+        omittedChains: int32().tagged(0),
+        /** The keys whose later records wait outside the window, and the number of those records. */
+        parkedKeys: int32().tagged(1),
+        parkedRecords: int64().tagged(2)
       })
     }).or([])
   }

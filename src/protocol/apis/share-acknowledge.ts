@@ -4,7 +4,7 @@
  */
 import { defineApi } from '../api.ts'
 import { acknowledgedTopics, currentLeader, error, nodeEndpoints, shareSession } from '../group-fields.ts'
-import { array, bool, int32, uuid } from '../schema.ts'
+import { array, bool, int32, int64, string, uuid } from '../schema.ts'
 
 export const shareAcknowledge = defineApi({
   key: 79,
@@ -15,7 +15,9 @@ export const shareAcknowledge = defineApi({
     ...shareSession,
     /** Must be set if any acknowledgement renews a lock. */
     isRenewAck: bool().since(2).or(false),
-    topics: acknowledgedTopics
+    topics: acknowledgedTopics,
+    /** RingMQ's addition: why released records have failed. */
+    failures: array({ topicId: uuid(), index: int32(), offset: int64(), error: string() }).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().or(0),

@@ -62,7 +62,7 @@ t.test('a failed head backs off, and blocks only its key', async t => {
     t.same(leader.take('A'), [0])
     leader.acknowledge('A', 'release', [0])
   }
-  t.same(leader.describe().keys, [
+  t.hasStrict(leader.describe().keys, [
     { offset: 0, waitingCount: 1, deliveryCount: 8, memberId: null, failingMs: 91_070, remainingMs: 30_000 }
   ])
 })

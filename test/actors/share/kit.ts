@@ -171,8 +171,17 @@ export class Leader {
     return this.#send('share-watch', { memberId, yields })
   }
 
-  describe (): LaterReply {
-    return this.#send('share-describe-keys', { keysMax: 10 })
+  skip (offset: number, step = 'finish', id = '1'): LaterReply {
+    return this.#send('share-skip', { memberId: `skip:${id}`, offset, step })
+  }
+
+  reportError (memberId: string, offset: number, error: string): void {
+    const failures = [{ offset, error }]
+    this.groups.request({ kind: 'share-failed', groupId: 'workers', memberId, failures }, this.#out, this.now)
+  }
+
+  describe (isMonitor = false): LaterReply {
+    return this.#send('share-describe-keys', { keysMax: 10, isMonitor })
   }
 
   #send (kind: ShareRequest['kind'], fields: object): LaterReply {

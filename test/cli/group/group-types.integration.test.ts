@@ -1,5 +1,6 @@
 /** The SDK, the commands, the HTTP API, the metrics and the alerts agree about each type of group, on three brokers. */
 import t from 'tap'
+import { exitCode } from '../../../src/cli/failure.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { Coordinator } from '../../../src/client/cluster/coordinator.ts'
@@ -111,13 +112,37 @@ t.test('settings', async t => {
   t.match(settings.filter(({ source }: any) => source === 'group'), [{ value: '60000', default: '30000' }])
 })
 
+t.test('the command and the HTTP API skip a message, or say why not', async t => {
+  const topic = 'invoices'
+  await admin.createTopic({ name: topic, partitions: 1 })
+  await client.producer().sendBatch(Array.from({ length: 120 }, (_, i) => ({ topic, key: `${i % 60}`, value: 'x' })))
+  await using consumer = client.shareConsumer({ group: topic, topics: [topic], orderBy: 'key', onError: () => {} })
+  const running = consumer.run(() => Promise.reject(new Error(key)), { concurrency: 60 })
+  await until(async () => (await json('group keys invoices').catch(() => {}))?.keys[49]?.lastError != null)
+  const { stdout } = await run('group keys invoices')
+  t.match(stdout, /and 10 more keys\nlast error at offset 0 of invoices\/0 and 49 more: "Error: anna\\u001b/)
+  t.match(await complete('GET /groups/invoices'), { omittedKeys: 50, blockedKeys: [{ lastError: key }] })
+  const skip = 'group skip invoices --topic invoices --partition 0 --offset'
+  t.match(await run(`${skip} 61`), { code: exitCode.rejected, stderr: /not the first .* at offset 1\b/ })
+  t.match(await run(`${skip} 1x`), { code: exitCode.usage })
+  t.match(await run(`${skip} 1`), { code: 0, stdout: /a dead letter in invoices.invoices.dlq/ })
+  t.hasStrict(await json(`${skip} 2 --no-dead-letter`), { offset: 2, deadLetterTopic: null })
+  const body = { topic, partition: 0, offset: 3 }
+  t.same(await ok('POST /groups/invoices/skip', body), { ...body, deadLetterTopic: 'invoices.invoices.dlq' })
+  t.match((await api('POST /groups/invoices/skip', body)).json, { status: 409, detail: /already finished/ })
+  t.equal((await api('POST /groups/invoices/skip', { ...body, partition: 1 })).status, 404)
+  t.match((await api('POST /groups/copies/skip', body)).json, { status: 409, detail: /consumer group/ })
+  await consumer.close()
+  await running
+})
+
 t.test('a delivery limit skips the message, and the alert resolves', async t => {
   t.match(await run('group alter accounts --set share.delivery.count.limit=2'), { code: 0 })
   await until(async () => (await alerts()).length === 0 && (await json('group describe accounts'))[0].lag === 0)
   t.match((await run('group keys accounts')).stdout, /^no key holds up/)
 })
 
-t.test('a full window is named as the reason', async t => {
+t.test('parked messages are counted', async t => {
   await admin.createTopic({ name: 'flood', partitions: 1 })
   await client.producer().sendBatch(Array.from({ length: 10_100 }, () => ({ topic: 'flood', key, value: 'x' })))
   await using consumer = client.shareConsumer({
@@ -128,10 +153,12 @@ t.test('a full window is named as the reason', async t => {
   })
   const running = consumer.run(() => Promise.reject(new Error('the handler fails')))
   await until(async () =>
-    (await alerts()).some(({ summary }) => /offset 0 of flood\/0 .* window is full/.test(summary))
+    /parked in flood\/0: 10,?099 messages of 1 key/.test((await run('group keys flooded')).stdout)
   )
-  t.match((await run('group keys flooded')).stdout, /all keys wait in flood\/0: .* fill the window/)
-  t.match((await complete('GET /groups/flooded')).findings, [{ code: 'key-failing' }, { code: 'held-back' }])
+  t.match(await complete('GET /groups/flooded'), {
+    blockedKeys: [{ waiting: 10_099, isWindowFull: false }],
+    parked: [{ keys: 1, messages: 10_099 }]
+  })
   await consumer.close()
   await running
 })

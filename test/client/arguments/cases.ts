@@ -202,6 +202,18 @@ export const clientCases: Cases<ClientScene> = {
     admin(topic => [topic, { topic, partitions: [0], to: { time: new Date(laterMs) } }]),
     readOffsets
   ),
+  'Admin.skipMessage': steps(
+    sendOne({ partition: 0 }),
+    async ({ other, topic }) => {
+      const consumer = other.shareConsumer({ group: topic, topics: [topic], onError: () => {} })
+      await consumer.run(() => {
+        void consumer.close()
+        throw new Error('the handler fails')
+      })
+    },
+    admin(topic => [topic, { topic, partition: 0, offset: 0 }, { deadLetter: true }]),
+    async ({ other, topic }) => (await Array.fromAsync(other.deadLetters({ group: topic, topic }).list())).length
+  ),
   'Admin.rebalance': admin(() => [{ execute: true, throttle: '50MB' }]),
   'Admin.createSilence': async ({ call, subject, topic }) =>
     pick<Record<string, unknown>>(

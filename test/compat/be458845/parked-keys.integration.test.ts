@@ -22,6 +22,8 @@ t.test('a window that the release has filled is parked after the upgrade', { ski
     await group.fetchUntil(async () => (await group.admin.listBlockedKeys(group.group))[0]?.isWindowFull === true)
     t.same(group.seen.filter(value => !/^k(\d+) \1$/.test(value)), [], `broker ${leader + 1} offers only the heads`)
     t.same(await group.forms(), [1])
+    const head = { topic: group.topic, partition: 0, offset: 1 }
+    await t.rejects(group.admin.skipMessage(group.group, head), { code: 'UNSUPPORTED_VERSION', message: /level 15/ })
   }
 
   await cluster.stop(0)

@@ -422,7 +422,7 @@ const tasks: Record<string, Task> = {
     await blockGroup(t, client, hostile('anna'))
     const keysIn = ({ page }: Tab): Locator => page.getByRole('table', { name: 'Blocked keys' })
     await tab.go('Consumer groups', 'accounts')
-    await checkText(t, keysIn(tab), shown('anna'), 'transfers/0 at 1', 'Failing for')
+    await checkText(t, keysIn(tab), shown('anna'), 'transfers/0 at 1', 'Failing for', `fails for ${shown('anna')}`)
     await tab.audit()
 
     const right = { principal: 'User:watcher', operation: 'Describe' } as const
@@ -437,11 +437,20 @@ const tasks: Record<string, Task> = {
     await checkText(t, keysIn(watcher), 'Not readable', 'transfers/0 at 1')
     t.notMatch(await watcher.page.content(), 'anna')
 
+    await tab.control('Skip offset 1 of transfers/0').click()
+    await checkText(t, tab.action, 'Last error', shown('anna'))
+    await tab.audit()
+    await tab.submit('Skip message')
+    await keysIn(tab).waitFor({ state: 'detached' })
+    t.match(await Array.fromAsync(client.deadLetters({ group: 'accounts', topic: 'transfers' }).list()), [{
+      offset: 1
+    }])
+
     await tab.control('Settings').click()
     await tab.control('Edit share.delivery.count.limit').click()
     await tab.fill({ Value: '1' })
     await tab.submit('Save')
-    await until(async () => (await admin.getGroupInfo('accounts'))!.offsets.every(({ unfinished }) => unfinished === 0))
+    t.match(await admin.getGroupConfig('accounts'), { 'share.delivery.count.limit': '1' })
   },
 
   async 'works on a phone' (t, { browser, origin, folder, queue, buryJob }) {

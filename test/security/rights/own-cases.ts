@@ -61,6 +61,12 @@ const orderedCases = [
       request: facts => ({ groupId: facts.name, topics: topicsWith(facts, 0) })
     }
   }),
+  ...casesOf('skipShareRecord', {
+    'a record': {
+      needs: ['Group Read', 'Topic Read'],
+      request: ({ name }) => ({ groupId: name, name, partition: 0, offset: 0, step: 'finish', skipId: 'one' })
+    }
+  }),
   ...casesOf('orderedSlots', {
     'some slots': { needs: ['Topic Write'], request: ({ topicId }) => ({ topicId, slots: [1] }) },
     'the whole table': { needs: ['Topic Describe'], request: ({ name }) => ({ name, slots: [] }) }

@@ -43,6 +43,7 @@ const details: Readonly<Record<string, Details>> = {
   'POST /topics/:topic/release-slots': { spoils: true, owner: 'cluster', body: { oldProducersStopped: true } },
   'POST /groups/:group/read': { ...work, body: { topic: blue } },
   'PUT /groups/:group/offsets': { body: { offsets: [{ topic: blue, partition: 0, offset: 0 }] } },
+  'POST /groups/:group/skip': { body: { topic: blue, partition: 0, offset: 0 } },
   'POST /groups/:group/reset': { body: { to: 'latest', topic: blue } },
   'PATCH /topics/:topic/delayed/:id': { body: { delay: '2h' } },
   'GET /tubes/:tube/search': { query: 'text=sec' },

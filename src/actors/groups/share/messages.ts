@@ -31,6 +31,8 @@ export interface ShareStatus {
 /** Starts a new state epoch, which fences the saves of all earlier ones. */
 export interface OpenShareState extends Request, ShareStateKey {
   readonly kind: 'open-share-state'
+  /** Whether a stored offset in the partition is enough, although no member subscribes to the topic. */
+  readonly isForSkip?: boolean | undefined
 }
 
 export interface ShareStateOpened extends Reply, ShareStatus {

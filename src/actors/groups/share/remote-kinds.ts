@@ -1,5 +1,14 @@
 /** The schemas of the messages between a group's coordinator and other brokers. */
-import { type Guard, integerOf, isBoolean, isBytes, listOf, objectOf, oneOf } from '../../../base/encoding/guards.ts'
+import {
+  type Guard,
+  integerOf,
+  isBoolean,
+  isBytes,
+  listOf,
+  objectOf,
+  oneOf,
+  optional
+} from '../../../base/encoding/guards.ts'
 import type { GroupSettingValues, ShareSettings } from '../../../domain/group-settings.ts'
 import type { RemoteKinds } from '../../../replica/link-messages.ts'
 import { isErrorCode, isTopicId, remoteKind } from '../../../replica/remote-kind.ts'
@@ -33,7 +42,10 @@ const status = {
 }
 
 export const remoteGroupKinds: RemoteKinds = new Map(Object.entries({
-  'open-share-state': remoteKind<Messages.OpenShareState>(key, 'share-state-opened'),
+  'open-share-state': remoteKind<Messages.OpenShareState>(
+    { ...key, isForSkip: optional(isBoolean) },
+    'share-state-opened'
+  ),
   'save-share-state': remoteKind<Messages.SaveShareState>({
     ...key,
     stateEpoch: isPositive,

@@ -45,7 +45,9 @@ export class ShareStateRequests {
   open (request: OpenShareState, out: Outbox, now: number): void {
     const { groupId, topicId, partition, replyTo } = request
     const { table, membership, budget } = this.#ports
-    const firstCount = membership.firstCount(groupId, topicId)
+    const group = request.isForSkip === true ? table.groups.get(groupId) : undefined
+    const hasOffset = group?.type === 'share' && group.offsets.offsetOf(topicId, partition) >= 0
+    const firstCount = membership.firstCount(groupId, topicId) ?? (hasOffset ? Infinity : undefined)
     if (firstCount === undefined) return out.tell(replyTo, this.#unopened(request, ErrorCode.GROUP_ID_NOT_FOUND))
     const growth = table.shares.get(groupId, topicId, partition) === undefined ? shareStateBytes(0) : 0
     // The budget of the other state matters too, because the first save adds a committed offset.

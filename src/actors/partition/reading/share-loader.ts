@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { shareLimits } from '../../share/limits.ts'
-import type { ShareRequest, ShareUnwatch } from '../../share/messages.ts'
+import type { ShareFailed, ShareRequest, ShareUnwatch } from '../../share/messages.ts'
 import type { SharePorts, ShareServices } from '../../share/ports.ts'
 import type { ShareGroups } from '../../share/share-groups.ts'
 import { expectsReply, rejection } from '../messages.ts'
@@ -21,7 +21,7 @@ export class ShareLoader {
   groups: ShareGroups | undefined
   readonly #load: LoadShareGroups
   readonly #ports: PartitionPorts
-  readonly #waiting: Array<ShareRequest | ShareUnwatch> = []
+  readonly #waiting: Array<ShareRequest | ShareUnwatch | ShareFailed> = []
 
   constructor (load: LoadShareGroups, ports: PartitionPorts) {
     this.#load = load
@@ -32,12 +32,13 @@ export class ShareLoader {
     return (this.groups?.count ?? this.#waiting.length) > 0
   }
 
-  request (request: ShareRequest | ShareUnwatch, out: Outbox, now: number): void {
+  request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
     if (this.groups !== undefined) this.groups.request(request, out, now)
     else if (this.#ports.replica.role !== 'leader' || this.#waiting.length >= shareLimits.requestsMax) {
       reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
-    } else if (request.kind === 'share-describe-keys') reject(request, ErrorCode.NONE, out)
-    else if (this.#waiting.push(request) === 1) {
+    } else if (request.kind === 'share-describe-keys' && request.isMonitor !== true) {
+      reject(request, ErrorCode.NONE, out)
+    } else if (this.#waiting.push(request) === 1) {
       out.effect({
         run: post => {
           this.#load(this.#ports).then(groups => post<ShareLoaded>({ kind: 'share-loaded', groups }))
@@ -55,6 +56,6 @@ export class ShareLoader {
   }
 }
 
-function reject (request: ShareRequest | ShareUnwatch, errorCode: number, out: Outbox): void {
+function reject (request: ShareRequest | ShareUnwatch | ShareFailed, errorCode: number, out: Outbox): void {
   if (expectsReply(request)) out.tell(request.replyTo, rejection(request, errorCode))
 }

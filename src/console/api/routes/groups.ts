@@ -94,6 +94,12 @@ export const groupRoutes = [
     await withoutMembers(group, admin.deleteOffsets(group, offsets, (await admin.find(group))?.type))
   }),
 
+  route(schemas.skipMessage, async (context, { params: { group }, body: { deadLetter, ...message } }) => {
+    await explainDenial(context, 'Read', 'group', group)
+    if ((await findGroup(new Survey(context), group)).type !== 'share') throw wrongType(group, 'consumer')
+    return await context.client.admin().skipMessage(group, message, { deadLetter })
+  }),
+
   route(schemas.resetOffsets, async (context, { params: { group }, body }) => {
     const { cluster } = context
     const admin = new GroupAdmin(cluster)

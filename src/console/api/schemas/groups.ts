@@ -49,6 +49,8 @@ const blockedKey = v.object({
   attempts: v.number(),
   member: doc(v.nullable(v.string()), 'The id of the member that is working on the message.'),
   failingMs: doc(known, 'How long ago the leader first saw the message fail; null if it has not.'),
+  runningMs: doc(known, 'For at least how long a member has been working on the message; null if none is.'),
+  lastError: doc(v.nullable(v.string()), "The last error of the SDK's handler; null without Read on the topic."),
   isWindowFull: doc(v.boolean(), 'Whether newer messages of all keys wait in this partition.'),
   reason: doc(v.string(), 'Why the message is not finished, in words.')
 })
@@ -79,6 +81,11 @@ export const groupDetails = v.object({
     isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
   blockedKeys: doc(v.array(blockedKey), 'Up to 20 keys that hold up messages in a share group, failing ones first.'),
+  omittedKeys: doc(v.number(), 'The number of further keys that hold up messages.'),
+  parked: doc(
+    v.array(v.object({ topic: v.string(), partition: v.number(), keys: v.number(), messages: v.number() })),
+    'The partitions in which the later messages of some keys wait outside the window, so that other keys go on.'
+  ),
   waits: doc(
     v.array(v.object({ topic: v.string(), partition: v.number(), reason: v.string() })),
     'The partitions in which the leader holds back all new messages of a share group.'
@@ -170,6 +177,28 @@ export const deleteOffsets = endpoint({
   summary: "Delete a group's offsets of one topic",
   right: 'Delete on the group, and Read on the topic',
   params: { ...ofGroup, topic: topicName }
+})
+
+export const skipMessage = endpoint({
+  method: 'POST',
+  path: '/groups/:group/skip',
+  summary: 'Skip the message that blocks a key in a share group',
+  description: 'The message first becomes a dead letter, if the group has those. If it is finished or not the first ' +
+    'of its key, nothing changes, and the status is 409.',
+  right: 'Read on the group and the topic, and Write on the dead-letter topic',
+  params: ofGroup,
+  body: v.strictObject({
+    topic: topicName,
+    partition: int32(),
+    offset: whole(),
+    deadLetter: v.optional(doc(v.boolean(), 'If false, no dead letter is stored.'), true)
+  }),
+  response: v.object({
+    topic: v.string(),
+    partition: v.number(),
+    offset: v.number(),
+    deadLetterTopic: doc(v.nullable(v.string()), 'Null if the message has no dead letter.')
+  })
 })
 
 export const resetOffsets = endpoint({

@@ -13,14 +13,14 @@ export async function holdupsOf (
   survey: Survey,
   group: string,
   topics: readonly TopicInfo[]
-): Promise<Pick<GroupDetails, 'blockedKeys' | 'waits'>> {
+): Promise<Pick<GroupDetails, 'blockedKeys' | 'omittedKeys' | 'parked' | 'waits'>> {
   const { cluster } = survey.context
   const lists = topics.flatMap(topic =>
     leadersOf(topic).filter(leader => leader >= 0).map(async leader =>
       await survey.attempt('the blocked keys', () => holdupsAt(cluster, group, topic, leader), leader) ?? []
     )
   )
-  const { keys, waits } = joinHoldups((await Promise.all(lists)).flat())
+  const { keys, omitted, parked, waits } = joinHoldups((await Promise.all(lists)).flat())
   const blockedKeys = await Promise.all(
     keys.slice(0, keysMax).map(async blocked => {
       const topic = topics.find(({ name }) => name === blocked.topic)!
@@ -29,5 +29,5 @@ export async function holdupsOf (
       return { ...blocked, key: key && showBytes(key, excerpt) }
     })
   )
-  return { blockedKeys, waits }
+  return { blockedKeys, omittedKeys: omitted + keys.length - blockedKeys.length, parked, waits }
 }

@@ -5,6 +5,8 @@ import { shown } from '../../../client/errors/error.ts'
 import type { Finding } from '../schemas/common.ts'
 import type { GroupDetails } from '../schemas/groups.ts'
 
+const slowKeyMs = 60_000
+
 type Group = Omit<GroupDetails, 'findings' | 'incomplete'>
 type Partition = Group['partitions'][number]
 
@@ -59,6 +61,8 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
   })
   const failing = group.blockedKeys.filter(({ failingMs }) => failingMs !== null)
   if (failing.length > 0) add('key-failing', failingFinding(failing[0]!))
+  const slow = group.blockedKeys.find(({ failingMs, runningMs }) => failingMs === null && (runningMs ?? 0) >= slowKeyMs)
+  if (slow !== undefined) add('key-slow', slowFinding(slow))
   for (const [reason, some] of Map.groupBy(group.waits, ({ reason }) => reason)) {
     add('held-back', `All keys wait in ${named(some)}: ${reason}.`)
   }
@@ -110,7 +114,14 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
 function failingFinding ({ topic, partition, offset, waiting }: Group['blockedKeys'][number]): string {
   const effect = waiting === 0 ? '.' : `, and holds up ${waiting} more of its key.`
   return `The message at offset ${offset} of ${topic}/${partition} has failed${effect} If it keeps failing, fix the ` +
-    'handler, or skip the message with the setting share.delivery.count.limit, which applies to all keys.'
+    'handler, or skip the message.'
+}
+
+function slowFinding ({ topic, partition, offset, runningMs }: Group['blockedKeys'][number]): string {
+  return `A member has worked on offset ${offset} of ${topic}/${partition} for ${
+    spanAsText(runningMs!)
+  }, while other ` +
+    'messages wait. If its handler hangs, restart that consumer, or skip the message.'
 }
 
 function speedFinding (inRate: number, outRate: number | null, group: Group): [code: string, detail: string] {

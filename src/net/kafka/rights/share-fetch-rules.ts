@@ -5,10 +5,11 @@ import type { RequestContext } from '../request-context.ts'
 import type { ShareRequest } from '../requests/share/share-request.ts'
 import type { Exchange } from '../session.ts'
 import { shareSessionOf } from '../share-session.ts'
+import { audited, changeOf } from './changes.ts'
 import { countDenial } from './denials.ts'
-import { type Denial, group, named, needs, topic } from './needs.ts'
+import { both, type Denial, group, named, needs, shows, topic } from './needs.ts'
 import { deniedTopic } from './partition-rows.ts'
-import { chain, each, type Rules, whole } from './rule.ts'
+import { chain, each, type Response, type Rule, type Rules, whole } from './rule.ts'
 
 const { Read, Describe } = Operation
 
@@ -40,7 +41,25 @@ function markDenied<Request extends ShareRequest> (
   return denied === undefined ? request : { ...request, denied }
 }
 
-export const shareFetchRules: Rules<'shareFetch' | 'shareAcknowledge' | 'describeShareKeys'> = {
+const showsMessages = shows(Read, topic)
+
+/** A handler's error may quote the message. */
+const hidesErrors: Rule<'describeShareKeys'> = next => (exchange, request, context) => {
+  exchange.amend((response: Response<'describeShareKeys'>) => ({
+    ...response,
+    topics: response.topics?.map(one => {
+      if (showsMessages(exchange, one, context)) return one
+      const partitions = one.partitions.map(partition => ({
+        ...partition,
+        chains: partition.chains?.map(chain => ({ ...chain, lastError: null }))
+      }))
+      return { ...one, partitions }
+    })
+  }))
+  return next(exchange, request, context)
+}
+
+export const shareFetchRules: Rules<'shareFetch' | 'shareAcknowledge' | 'describeShareKeys' | 'skipShareRecord'> = {
   shareFetch: chain(whole(readsGroup, denial => denial), next => (exchange, request, context) => {
     const usesSession = request.shareSessionEpoch !== ShareSessionEpoch.open
     return next(exchange, markDenied(exchange, request, usesSession, context), context)
@@ -51,6 +70,13 @@ export const shareFetchRules: Rules<'shareFetch' | 'shareAcknowledge' | 'describ
   }),
   describeShareKeys: chain(
     whole(needs(Describe, group), denial => denial),
-    each('topics', 'topics', needs(Describe, topic), deniedTopic)
+    each('topics', 'topics', needs(Describe, topic), deniedTopic),
+    hidesErrors
+  ),
+  skipShareRecord: chain(
+    whole(both(needs(Read, group), reads), denial => denial),
+    audited(({ groupId, name, partition, offset, step }) =>
+      step === 'finish' ? [changeOf(group, groupId, `skip offset ${offset} of ${name}/${partition}`)] : []
+    )
   )
 }

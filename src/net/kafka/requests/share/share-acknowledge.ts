@@ -11,6 +11,7 @@ import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { partitionKey, shareSessionOf } from '../../share-session.ts'
 import { undeliverableCode } from '../undeliverable.ts'
+import { type FailuresRequest, reportFailures } from './share-keys.ts'
 import {
   invalid,
   locate,
@@ -27,10 +28,15 @@ type Batches = ShareRequest['topics'][number]['partitions'][number]['acknowledge
 const rangesMax = 32_768
 const knownTypes = new Set<number>(Object.values(AcknowledgeType))
 
-export function handleShareAcknowledge (exchange: Exchange, request: ShareRequest, context: RequestContext): boolean {
+export function handleShareAcknowledge (
+  exchange: Exchange,
+  request: FailuresRequest,
+  context: RequestContext
+): boolean {
   const problem = problemOf(request, context)
   if (problem !== undefined) exchange.respond(problem)
   else {
+    if (request.failures.length > 0) reportFailures(request, context)
     const sent: Acknowledgements = new Acknowledgements(request, context, () => {
       respondWith(exchange, [...sent.results.values()], sent.lockMs, context)
     })

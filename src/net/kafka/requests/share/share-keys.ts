@@ -1,15 +1,21 @@
-/** DescribeShareKeys: asks partition leaders which keys hold up a share group. */
-import type { BlockedKey, ShareKeysDescribed } from '../../../../actors/share/messages.ts'
+/** DescribeShareKeys: asks partition leaders which keys hold up a share group. Consumers tell them why. */
+import type { BlockedKey, ShareFailed, ShareKeysDescribed } from '../../../../actors/share/messages.ts'
+import { cutText } from '../../../../base/text/cut.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
+import { shareErrorBytesMax } from '../../../../domain/share-skip.ts'
 import type { RequestOf, ResponseToRead } from '../../../../protocol/api.ts'
 import type { describeShareKeys } from '../../../../protocol/apis/describe-share-keys.ts'
+import type { shareAcknowledge } from '../../../../protocol/apis/share-acknowledge.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askPartitions } from '../ask-partitions.ts'
+import { locate, type ShareRequest } from './share-request.ts'
 
+export type FailuresRequest = ShareRequest & RequestOf<typeof shareAcknowledge>
 type Partition = ResponseToRead<typeof describeShareKeys>['topics'][number]['partitions'][number]
 
 const partitionChainsMax = 100
+const requestFailuresMax = 1000
 
 export function handleDescribeShareKeys (
   exchange: Exchange,
@@ -30,6 +36,20 @@ export function handleDescribeShareKeys (
   return true
 }
 
+/** Passes on the errors of released records. Rights were checked only for the topics that the request acknowledges. */
+export function reportFailures (request: FailuresRequest, context: RequestContext): void {
+  const member = { groupId: request.groupId!, memberId: request.memberId! }
+  const checked = new Set(request.topics.map(({ topicId }) => topicId))
+  const byActor = Map.groupBy(request.failures.slice(0, requestFailuresMax), ({ topicId, index }) => {
+    const { actor, errorCode } = locate(topicId, index, request, context)
+    return checked.has(topicId) && errorCode === ErrorCode.NONE ? actor : undefined
+  })
+  for (const [actor, same] of byActor) {
+    const failures = same.map(({ offset, error }) => ({ offset, error: cutText(error, shareErrorBytesMax) }))
+    if (actor !== undefined) context.gateway.tell<ShareFailed>(actor, { kind: 'share-failed', ...member, failures })
+  }
+}
+
 function fieldsOf (reply: ShareKeysDescribed): Omit<Partition, 'index' | 'errorMessage'> {
   return {
     errorCode: reply.errorCode,
@@ -38,18 +58,23 @@ function fieldsOf (reply: ShareKeysDescribed): Omit<Partition, 'index' | 'errorM
     windowRecordsMax: reply.windowMax,
     lockedRecords: reply.lockCount,
     waitReason: reply.waitReason,
-    chains: reply.keys.map(chainOf)
+    chains: reply.keys.map(chainOf),
+    omittedChains: (reply.keyCount ?? 0) - reply.keys.length,
+    parkedKeys: reply.parkedKeyCount ?? 0,
+    parkedRecords: reply.parkedCount ?? 0
   }
 }
 
 function chainOf (key: BlockedKey): Partition['chains'][number] {
   return {
     headOffset: key.offset,
-    length: key.waitingCount + 1,
+    length: Math.min(key.waitingCount + 1, 2 ** 31 - 1),
     attempts: key.deliveryCount,
     holder: key.memberId,
     state: key.memberId !== null ? 'locked' : key.remainingMs > 0 ? 'backoff' : 'available',
     remainingMs: Math.ceil(key.remainingMs),
-    failingMs: Math.floor(key.failingMs)
+    failingMs: Math.floor(key.failingMs),
+    runningMs: key.runningMs ?? 0,
+    lastError: key.lastError ?? null
   }
 }

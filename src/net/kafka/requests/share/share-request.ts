@@ -12,7 +12,7 @@ import { shareSessionPartitionsMax } from '../../share-session.ts'
 import { type Leader, LeaderHints } from '../records/leader-hints.ts'
 
 /** Kafka's limit, which is the length of a UUID. Each save of a share state contains the ids of the lock holders. */
-const memberIdLengthMax = 36
+export const memberIdLengthMax = 36
 /** Partitions reply much sooner, even without a coordinator. This deadline is for a thread that hangs. */
 export const replyDeadlineMs = 30_000
 
@@ -21,7 +21,7 @@ export interface Failure {
   readonly errorMessage: string | null
 }
 
-export type ShareRequest = RequestOf<typeof shareAcknowledge> & {
+export type ShareRequest = Omit<RequestOf<typeof shareAcknowledge>, 'failures'> & {
   /** The topics that the client may not read, by id. The authorization rule adds this field. */
   readonly denied?: ReadonlyMap<string, Failure>
 }

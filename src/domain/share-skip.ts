@@ -1,0 +1,17 @@
+/** What clients and leaders agree on when an operator skips a share group's record. */
+
+/** Holding locks the record while its dead letter is written. Cancelling undoes that. */
+export const skipSteps = ['hold', 'finish', 'cancel'] as const
+export type SkipStep = typeof skipSteps[number]
+
+/** Why a step has changed nothing. `busy` means that another skip holds the record. */
+export type SkipRefusal = 'finished' | 'not-first' | 'not-reached' | 'beyond-end' | 'busy'
+
+/** How long a hold excludes other skips unless it is renewed. */
+export const skipHoldMs = 10_000
+
+/** Begins the member id under which a skip holds a record. */
+export const skipHolderPrefix = 'skip:'
+
+/** The size to which a handler's error is cut for the list of blocked keys. */
+export const shareErrorBytesMax = 300

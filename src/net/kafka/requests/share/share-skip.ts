@@ -1,0 +1,79 @@
+/** SkipShareRecord: passes a step of an operator's skip to the partition, and puts a refusal into words. */
+import { noActor } from '../../../../actors/controller/messages.ts'
+import type { ShareSkipped } from '../../../../actors/share/messages.ts'
+import { shareSkipLevel } from '../../../../base/versions.ts'
+import { claimSetting, derivedName, parseClaim, retrySuffix } from '../../../../domain/dead-letters.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { skipHolderPrefix, type SkipRefusal, type SkipStep, skipSteps } from '../../../../domain/share-skip.ts'
+import type { RequestOf, ResponseToRead } from '../../../../protocol/api.ts'
+import type { skipShareRecord } from '../../../../protocol/apis/skip-share-record.ts'
+import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askOne } from '../ask-one.ts'
+import { type Failure, invalid, memberIdLengthMax, replyDeadlineMs } from './share-request.ts'
+
+type Request = RequestOf<typeof skipShareRecord>
+type Response = Partial<ResponseToRead<typeof skipShareRecord>>
+
+const reasons: Record<SkipRefusal, string> = {
+  finished: 'it is already finished, or has no message',
+  'not-first': 'it is not the first unfinished message of its key',
+  'not-reached': 'the group has not reached it, because earlier messages must finish first',
+  'beyond-end': 'it is beyond the last message that the group can read',
+  busy: 'another skip of it is in progress'
+}
+
+export function handleSkipShareRecord (exchange: Exchange, request: Request, context: RequestContext): boolean {
+  const { groupId, name, partition, offset, step, skipId } = request
+  const image = context.metadata.byName(name)
+  const actor = openPartition(image, partition)?.actor
+  const problem = problemOf(request, context)
+  if (problem !== undefined) exchange.respond(problem)
+  else if (actor === undefined) exchange.respond({ errorCode: noPartition(image, false) })
+  else if (actor === noActor) exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  else {
+    askOne<ShareSkipped, Response>(
+      exchange,
+      context,
+      actor,
+      { kind: 'share-skip', groupId, memberId: skipHolderPrefix + skipId, offset, step: step as SkipStep },
+      replyDeadlineMs,
+      errorCode => ({ errorCode }),
+      reply => ({ ...responseOf(reply), originalTopic: originalTopicOf(request, context) })
+    )
+  }
+  return true
+}
+
+function problemOf ({ groupId, offset, step, skipId }: Request, { metadata }: RequestContext): Failure | undefined {
+  if (metadata.cluster.featureLevel < shareSkipLevel) {
+    const errorMessage = `skipping needs feature level ${shareSkipLevel}; upgrade all brokers`
+    return { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }
+  }
+  if (groupId === '') return invalid('the group id is missing')
+  if (offset < 0) return invalid('the offset must not be negative')
+  if (!skipSteps.includes(step as SkipStep)) return invalid(`the step must be one of ${skipSteps.join(', ')}`)
+  return skipHolderPrefix.length + skipId.length > memberIdLengthMax ? invalid('the skip id is too long') : undefined
+}
+
+function responseOf ({ errorCode, refusal, headOffset, deliveryCount, hasLapsed, lastError }: ShareSkipped): Response {
+  if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND) {
+    return { errorCode, errorMessage: 'no share group of this name reads this partition' }
+  }
+  if (refusal === null) return { errorCode, attempts: deliveryCount, hasLapsed, lastError }
+  const errorMessage = reasons[refusal] + (headOffset < 0 ? '' : `, which is at offset ${headOffset}`)
+  return { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage, refusal }
+}
+
+/**
+ * A group has dead letters if it has a retry topic, because the SDK creates both topics together. The broker looks that
+ * up, because a client without rights on these topics cannot tell whether they exist.
+ */
+function originalTopicOf ({ groupId: group, name }: Request, { metadata }: RequestContext): string | null {
+  for (const retries of [name, derivedName({ topic: name, group }, retrySuffix)]) {
+    const topic = parseClaim(metadata.byName(retries)?.config[claimSetting] ?? '')?.topic
+    if (topic !== undefined && derivedName({ topic, group }, retrySuffix) === retries) return topic
+  }
+  return null
+}
