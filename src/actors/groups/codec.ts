@@ -11,6 +11,7 @@ import {
   int32,
   list,
   oneOf,
+  optional,
   reply,
   request,
   struct,
@@ -18,7 +19,7 @@ import {
   uint32
 } from '../../runtime/declared-codec.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from './messages.ts'
-import type { SaveShareState, ShareStateChecked } from './share/messages.ts'
+import type { HolderFacts, SaveShareState, ShareStateChecked } from './share/messages.ts'
 
 type Topic = OffsetCommit['topics'][number]
 type Partition = Topic['partitions'][number]
@@ -53,7 +54,14 @@ export const groupCodecs = [
     wholeSequence: float64,
     startOffset: float64,
     finishedCount: float64,
+    holders: optional(list(text)),
     bytes
   }),
-  codec<ShareStateChecked>('share-state-checked', 25, { ...reply, settings, members: int32, isFull: flag })
+  codec<ShareStateChecked>('share-state-checked', 25, {
+    ...reply,
+    settings,
+    members: int32,
+    isFull: flag,
+    holders: optional(struct<HolderFacts>({ leaders: int32, gone: list(text) }))
+  })
 ]

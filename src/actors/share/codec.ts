@@ -1,5 +1,16 @@
 /** Encodes the frequent messages of share groups for the ring buffers between threads. */
-import { bytes, codec, flag, float64, int32, list, reply, request, text } from '../../runtime/declared-codec.ts'
+import {
+  bytes,
+  codec,
+  flag,
+  float64,
+  int32,
+  list,
+  optional,
+  reply,
+  request,
+  text
+} from '../../runtime/declared-codec.ts'
 import type {
   ShareAcknowledge,
   ShareAcknowledged,
@@ -14,11 +25,16 @@ const member = { ...request, groupId: text, memberId: text }
 const ranges = list(float64)
 
 export const shareCodecs = [
-  codec<ShareAcknowledge>('share-acknowledge', 60, { ...member, ranges, closes: flag }),
+  codec<ShareAcknowledge>('share-acknowledge', 60, { ...member, ranges, closes: flag, opens: flag }),
   codec<ShareAcknowledged>('share-acknowledged', 61, { ...reply, lockMs: int32 }),
   codec<ShareWatch>('share-watch', 62, { ...member, yields: flag }),
   codec<ShareReady>('share-ready', 63, { ...reply, count: int32 }),
   codec<ShareUnwatch>('share-unwatch', 64, { ...request, groupId: text }),
-  codec<ShareAcquire>('share-acquire', 65, { ...member, recordsMax: float64, bytesMax: float64 }),
+  codec<ShareAcquire>('share-acquire', 65, {
+    ...member,
+    recordsMax: float64,
+    bytesMax: float64,
+    openResponses: optional(int32)
+  }),
   codec<ShareAcquired>('share-acquired', 66, { ...reply, lockMs: int32, ranges, lapses: list(int32), records: bytes })
 ]

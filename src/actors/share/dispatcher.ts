@@ -6,7 +6,7 @@ import { shareLimits } from './limits.ts'
 import { type GroupFacts, Locks } from './locks.ts'
 import type { ShareAcquire } from './messages.ts'
 import type { SharePorts } from './ports.ts'
-import { finished } from './record-state.ts'
+import { barredMemberOf, finished } from './record-state.ts'
 import { noRow } from './rows.ts'
 import { Scan } from './scan.ts'
 import { Selection } from './selection.ts'
@@ -46,7 +46,8 @@ export class Dispatcher {
     const free = this.countFree(now)
     if (!settings.isOrdered) return free
     const share = Math.ceil((free + this.locks.count) / Math.max(1, members))
-    return Math.max(0, Math.min(free, now < this.reservedUntil ? share - this.locks.countOf(memberId) : share))
+    const open = this.window.available.count - this.locks.barredCount(memberId)
+    return Math.max(0, Math.min(free, open, now < this.reservedUntil ? share - this.locks.countOf(memberId) : share))
   }
 
   /** Whether the member's acknowledgements may be what keeps other records from being delivered. */
@@ -60,7 +61,7 @@ export class Dispatcher {
   /** Scans until a record is available, and returns whether one could be delivered now. */
   prepare (out: Outbox, now: number): boolean {
     const { window, reader, scan } = this
-    while (window.available.count === 0 && scan.canContinue) if (!scan.step(out, now)) break
+    while (!this.locks.hasUnbarred && scan.canContinue) if (!scan.step(out, now)) break
     if (this.countFree(now) === 0) return false
     return now >= reader.retryAt || reader.find(window.offsetAt(window.available.next(window.firstRow))) !== undefined
   }
@@ -72,7 +73,7 @@ export class Dispatcher {
   select (request: ShareAcquire, readEnd: number, out: Outbox, now: number): Selection | undefined {
     const { reader, scan } = this
     const bytesMax = Math.min(request.bytesMax, shareLimits.responseBytesMax)
-    while (reader.readCount < readEnd && this.#needsMore(request.recordsMax, bytesMax) && scan.canContinue) {
+    while (reader.readCount < readEnd && this.#needsMore(request, bytesMax) && scan.canContinue) {
       if (scan.step(out, now)) continue
       if (now >= reader.retryAt) return undefined
       break
@@ -80,7 +81,7 @@ export class Dispatcher {
     const selection = new Selection(bytesMax)
     const countMax = Math.min(request.recordsMax, this.allowance(request.memberId, now))
     let isReading = false
-    this.#fill(selection, countMax, offset => {
+    this.#fill(selection, request.memberId, countMax, offset => {
       const cached = reader.find(offset)
       if (cached !== undefined || (reader.readCount >= readEnd && selection.rows.length > 0)) return cached
       const loaded = reader.load(offset, shareLimits.rereadBytes, out, now)
@@ -90,22 +91,29 @@ export class Dispatcher {
     return isReading ? undefined : selection
   }
 
-  #needsMore (recordsMax: number, bytesMax: number): boolean {
+  #needsMore ({ memberId, recordsMax }: ShareAcquire, bytesMax: number): boolean {
     const { settings, members } = this.#group
     const own = Math.min(recordsMax, Math.ceil(Math.max(1, bytesMax) / this.scan.recordBytes))
     // A member's share reaches what it asks for only if the window has as many heads for each of the others.
     const wanted = settings.isOrdered ? Math.max(own, own * members - this.locks.count) : own
-    return this.window.available.count < Math.min(wanted, this.locks.freeCount)
+    return this.window.available.count - this.locks.barredCount(memberId) < Math.min(wanted, this.locks.freeCount)
   }
 
   /** Selects the available records with the lowest offsets, up to the first one for which there is no chunk. */
-  #fill (selection: Selection, countMax: number, chunkAt: (offset: number) => Chunk | undefined): void {
+  #fill (
+    selection: Selection,
+    memberId: string,
+    countMax: number,
+    chunkAt: (offset: number) => Chunk | undefined
+  ): void {
     const { window, locks } = this
     const { available, firstRow } = window
     const { rows } = selection
+    const hasBars = locks.barredCount(memberId) > 0
     let chunk: Chunk | undefined
     let index = 0
     for (let row = available.next(firstRow); row !== noRow && rows.length < countMax; row = available.next(row + 1)) {
+      if (hasBars && barredMemberOf(window.stateAt(row)) === memberId) continue
       const offset = window.offsets[row]!
       const isAlone = locks.isDeliveredAlone(window.stateAt(row))
       if (isAlone && rows.length > 0) return

@@ -39,6 +39,8 @@ export const shareLimits = {
   checkMs: 5000,
   /** How long a state without requests and locks stays open, and how long a watch lasts. */
   idleMs: 60_000,
+  /** How often a leader asks whether the holders of locks beyond their first duration are still members. */
+  holderCheckMs: 1000,
   backoffMsMax: 30_000,
   /** How long a woken fetch has to acquire before the next one is woken. */
   wakeMs: 20,

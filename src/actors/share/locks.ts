@@ -4,10 +4,14 @@ import { AcknowledgeType } from '../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ShareSettings } from '../../domain/group-settings.ts'
 import { shareLimits } from './limits.ts'
-import type { OffsetRanges, ShareAcquired } from './messages.ts'
+import { LockDurations } from './lock-durations.ts'
+import { lockDurationsMax, type OffsetRanges, type ShareAcquired } from './messages.ts'
 import type { ShareEvents } from './ports.ts'
 import {
+  barredMemberOf,
   deliveryCountMax,
+  lastHolderOf,
+  unbarred,
   finished,
   givenBack,
   lapsesMax,
@@ -16,16 +20,30 @@ import {
   type Transition,
   unlocked
 } from './record-state.ts'
+import { noRow } from './rows.ts'
 import type { Window } from './window.ts'
 
 /** Ending locks and back-offs takes a walk over the window, which happens at most this often. */
 const sweepMs = 10
+/** From this many lapses on, a refused accept shows that the work takes longer than a lock for any member. */
+const slowLapses = 2
+
+/** Whether a member may acknowledge a range, may have lost a lock in it, or asks for something it never could. */
+const Validity = { valid: 0, lost: 1, wrong: 2 } as const
+
+const finishes = (type: number): boolean =>
+  type === AcknowledgeType.accept || type === AcknowledgeType.reject || type === AcknowledgeType.gap
 
 /** What the coordinator last said about the group. */
 export interface GroupFacts {
   readonly groupId: string
   readonly settings: ShareSettings
   readonly members: number
+  /** The largest number of leaders from which one of those members fetches, or 0 if it is unknown. */
+  readonly leaders: number
+  /** The lock holders about which the next save asks, and those that the coordinator has reported as no members. */
+  overdueHolders: readonly string[]
+  readonly goneHolders: Set<string>
 }
 
 export class Locks {
@@ -39,6 +57,10 @@ export class Locks {
   readonly #group: GroupFacts
   readonly #events: ShareEvents
   readonly #countByMember = new Map<string, number>()
+  readonly #durations = new LockDurations()
+  /** The members that were barred from a record at the last sweep. */
+  readonly #barred = new Set<string>()
+  #holderCheckAt = 0
 
   constructor (window: Window, group: GroupFacts, events: ShareEvents) {
     this.#window = window
@@ -62,14 +84,47 @@ export class Locks {
     return lapses >= lapsesMax || (deliveryLimit > 0 && deliveryCount >= deliveryLimit - 2)
   }
 
+  /** Counts the available records that the member must not get. */
+  barredCount (memberId: string): number {
+    if (this.#barred.size === 0 || !this.#barred.has(memberId)) return 0
+    const { available, firstRow, touchedEnd, states } = this.#window
+    let count = 0
+    for (let row = available.next(firstRow); row !== noRow && row < touchedEnd; row = available.next(row + 1)) {
+      if (barredMemberOf(states[row]!) === memberId) count++
+    }
+    return count
+  }
+
+  /** Whether a record is available from which no member is barred. */
+  get hasUnbarred (): boolean {
+    const { available, firstRow, states } = this.#window
+    if (this.#barred.size === 0) return available.count > 0
+    let row = available.next(firstRow)
+    while (row !== noRow && barredMemberOf(states[row]!) !== null) row = available.next(row + 1)
+    return row !== noRow
+  }
+
   /** Locks available rows, which must ascend. */
-  grant (memberId: string, rows: readonly number[], now: number): Pick<ShareAcquired, 'ranges' | 'lapses'> {
+  grant (
+    memberId: string,
+    rows: readonly number[],
+    now: number,
+    openResponses?: number
+  ): Pick<ShareAcquired, 'ranges' | 'lapses'> {
     const window = this.#window
-    const until = this.#deadline(now + this.#group.settings.lockMs)
+    const { lockMs, isOrdered } = this.#group.settings
+    let until = this.#deadline(now + lockMs)
+    let firmUntil = 0
+    if (isOrdered && openResponses !== undefined) {
+      firmUntil = until
+      // A client that has reconnected still works on the records of its earlier session.
+      until = now + lockMs * this.#durations.countFor(openResponses || Math.sign(this.countOf(memberId)))
+    }
     const lock = shared(state => ({
       ...state,
       deliveryCount: Math.min(deliveryCountMax, state.deliveryCount + 1),
       memberId,
+      firmUntil,
       until
     }))
     const ranges: number[] = []
@@ -92,40 +147,71 @@ export class Locks {
     return { ranges, lapses }
   }
 
-  /** Applies all of a member's acknowledgements or none, and returns the error code. */
+  /**
+   * Applies a member's acknowledgements, and returns the error code. If it has lost a lock, only those that finish a
+   * record apply: the SDK repeats the others to find the failed one, and a repeated release could end a newer lock.
+   * As in Kafka, nothing applies if the member names a record that it never had.
+   */
   acknowledge (memberId: string, ranges: OffsetRanges, now: number): number {
     const rowsByType: number[][] = []
+    let worst: number = Validity.valid
     for (let at = 0; at < ranges.length; at += 3) {
       const type = ranges[at + 2] as AcknowledgeType
-      const isValid = this.collect(memberId, ranges[at]!, ranges[at + 1]!, type, rowsByType[type] ??= [])
-      if (!isValid) return ErrorCode.INVALID_RECORD_STATE
+      worst = Math.max(worst, this.collect(memberId, ranges[at]!, ranges[at + 1]!, type, rowsByType[type] ??= [], now))
     }
     rowsByType.forEach((rows, type) => {
+      if (worst > (finishes(type) ? Validity.lost : Validity.valid)) return
       this.#apply(memberId, rows, type as AcknowledgeType, shared(this.#transitionOf(type as AcknowledgeType, now)))
       this.#events.acknowledged(type as AcknowledgeType, rows.length)
     })
-    return ErrorCode.NONE
+    return worst === Validity.valid ? ErrorCode.NONE : ErrorCode.INVALID_RECORD_STATE
   }
 
-  /** Adds the rows of a range that the member holds to `rows`, and returns whether it may acknowledge the range. */
-  collect (memberId: string, first: number, last: number, type: AcknowledgeType, rows: number[]): boolean {
+  /** Adds the rows of a range that the member may acknowledge to `rows`, and returns its {@link Validity}. */
+  collect (memberId: string, first: number, last: number, type: AcknowledgeType, rows: number[], now: number): number {
     const window = this.#window
     const before = rows.length
-    let lacksLock = last >= window.end
+    let worst: number = last < window.end ? Validity.valid : Validity.wrong
     let held: RecordState | undefined
+    let late: Transition | undefined
     for (let row = window.rowFrom(first); row < window.rowEnd && window.offsets[row]! <= last; row++) {
       const state = window.stateAt(row)
       // Comparing the states first saves a comparison of strings for most records.
       if (state === held || state.memberId === memberId) {
         held = state
         rows.push(row)
-      } else if (state !== finished) lacksLock = true
+      } else if (state === finished) continue
+      else if (state.expired === null && state.lapses === 0) worst = Validity.wrong
+      else if (type !== AcknowledgeType.renew) {
+        if (lastHolderOf(state) === memberId) rows.push(row)
+        else worst ||= Validity.lost
+        late ??= this.#lateTransition(memberId, type, now)
+        if (late(state) !== state) window.set(row, late(state))
+      }
     }
-    const holdsAll = rows.length - before > last - first
-    if (type === AcknowledgeType.renew) return holdsAll && this.#group.settings.canRenew
-    if (type === AcknowledgeType.release) return holdsAll
-    // A finished record may be finished again, because clients repeat a request whose response was lost.
-    return type === AcknowledgeType.giveBack || !lacksLock
+    if (type === AcknowledgeType.giveBack) return Validity.valid
+    if (type === AcknowledgeType.renew && !this.#group.settings.canRenew) return Validity.wrong
+    // A finished record may be finished again, because clients repeat requests. A parked one passes, and stays parked.
+    return finishes(type) || rows.length - before > last - first ? worst : Math.max(worst, Validity.lost)
+  }
+
+  /** Returns the effect that an acknowledgement of an expired lock has even if it is refused. */
+  #lateTransition (memberId: string, type: AcknowledgeType, now: number): Transition {
+    return shared(before => {
+      const state = barredMemberOf(before) === memberId ? unbarred(before) : before
+      if (!finishes(type) || state.lapses < slowLapses || (state.memberId ?? lastHolderOf(state)) === null) return state
+      // Slow members would take the record from each other forever, so the latest one gets the time to finish it.
+      const until = now + Math.min(lockDurationsMax, state.deliveryCount) * this.#group.settings.lockMs
+      return until > state.until ? { ...state, until: this.#deadline(until) } : state
+    })
+  }
+
+  /** Lifts a member's bars, also those that its present locks would cause. */
+  sessionOpened (memberId: string): void {
+    this.#changeAll(state => {
+      if (barredMemberOf(state) === memberId) return unbarred(state)
+      return state.memberId === memberId && !state.isOfOldSession ? { ...state, isOfOldSession: true } : state
+    })
   }
 
   /** Ends all locks of a member that has closed its session. */
@@ -147,36 +233,106 @@ export class Locks {
     this.#window.set(row, state)
   }
 
-  /** Ends the locks and back-offs whose time is over. */
+  /** Ends the locks, back-offs and bars whose time is over. */
   expire (now: number): void {
+    this.#followGroup(now)
     if (now < this.dueAt) return
     const window = this.#window
-    const end = shared(state => state.memberId === null ? unlocked(state) : this.#failed(state, true, now))
     const expired = new Map<string, number[]>()
-    let dueAt = Infinity
+    const overdue = new Set<string>()
+    const age = shared(before => {
+      const state = barredMemberOf(before) !== null && before.expired!.barredUntil <= now ? unbarred(before) : before
+      return state.memberId === null && state.until !== 0 && state.until <= now ? unlocked(state) : state
+    })
+    this.dueAt = Infinity
+    this.#barred.clear()
+    for (let row = window.firstRow; row < window.touchedEnd; row++) {
+      const before = window.stateAt(row)
+      if (before.until === 0 && before.expired === null) continue
+      const state = age(before)
+      const { memberId, until, firmUntil } = state
+      if (state !== before) window.set(row, state)
+      if (barredMemberOf(state) !== null) this.#bar(state.expired!.memberId, state.expired!.barredUntil)
+      if (until > now) {
+        this.#deadline(firmUntil > now ? firmUntil : until)
+        if (firmUntil !== 0 && firmUntil <= now) overdue.add(memberId!)
+      } else if (memberId === null) continue
+      else if (expired.has(memberId)) expired.get(memberId)!.push(row)
+      else expired.set(memberId, [row])
+    }
+    for (const [memberId, rows] of expired) {
+      this.#apply(memberId, rows, AcknowledgeType.release, shared(state => this.#expired(state, memberId, now)))
+      this.#events.expired(rows.length)
+    }
+    if (overdue.size > 0) this.#checkHolders(overdue, now)
+    this.dueAt = Math.max(this.dueAt, now + sweepMs)
+  }
+
+  /** Adapts the locks of buffering clients to what the coordinator has reported. */
+  #followGroup (now: number): void {
+    const { leaders, goneHolders, settings: { lockMs } } = this.#group
+    // The news of a larger assignment may arrive only with the reply to the save that has granted a lock.
+    const addedMs = lockMs * this.#durations.update(leaders, lockMs, now)
+    if (addedMs === 0 && goneHolders.size === 0) return
+    this.#changeAll(state => {
+      const { memberId, until, firmUntil } = state
+      if (firmUntil === 0) return state
+      if (firmUntil <= now && goneHolders.has(memberId!)) return { ...state, until: this.#deadline(now) }
+      const longer = Math.min(until + addedMs, firmUntil + (lockDurationsMax - 1) * lockMs)
+      return longer > until ? { ...state, until: longer } : state
+    })
+    goneHolders.clear()
+  }
+
+  /** Asks with a save, because a deposed coordinator, which may not know a new member, cannot commit one. */
+  #checkHolders (overdue: ReadonlySet<string>, now: number): void {
+    if (now >= this.#holderCheckAt) {
+      this.#group.overdueHolders = [...overdue]
+      this.#window.isUnsaved = true
+      this.#holderCheckAt = now + shareLimits.holderCheckMs
+    }
+    this.#deadline(this.#holderCheckAt)
+  }
+
+  #expired (state: RecordState, memberId: string, now: number): RecordState {
+    const { isOrdered, lockMs } = this.#group.settings
+    const failed = this.#failed(state, true, now)
+    if (failed === finished) return finished
+    const barredUntil = isOrdered && !state.isOfOldSession ? this.#bar(memberId, now + lockMs) : 0
+    return { ...failed, expired: { memberId, deliveryCount: state.deliveryCount, barredUntil } }
+  }
+
+  #bar (memberId: string, until: number): number {
+    this.#barred.add(memberId)
+    return this.#deadline(until)
+  }
+
+  /** Applies a transition that ends no lock, and that returns its argument for the records that it does not concern. */
+  #changeAll (transition: Transition): void {
+    const window = this.#window
+    const change = shared(transition)
     for (let row = window.firstRow; row < window.touchedEnd; row++) {
       const state = window.stateAt(row)
-      if (state.until === 0) continue
-      if (state.until > now) dueAt = Math.min(dueAt, state.until)
-      else if (state.memberId === null) window.set(row, end(state))
-      else if (expired.has(state.memberId)) expired.get(state.memberId)!.push(row)
-      else expired.set(state.memberId, [row])
-    }
-    this.dueAt = Math.max(dueAt, now + sweepMs)
-    for (const [memberId, rows] of expired) {
-      this.#apply(memberId, rows, AcknowledgeType.release, end)
-      this.#events.expired(rows.length)
+      if (state !== finished && change(state) !== state) window.set(row, change(state))
     }
   }
 
   #transitionOf (type: AcknowledgeType, now: number): Transition {
     switch (type) {
       case AcknowledgeType.release:
-        return state => this.#failed(state, false, now)
-      case AcknowledgeType.renew:
-        return state => ({ ...state, until: Math.max(state.until, now + this.#group.settings.lockMs), isRenewed: true })
+        return state => this.#failed(state.memberId === null ? { ...state, expired: null } : state, false, now)
+      case AcknowledgeType.renew: {
+        const end = now + this.#group.settings.lockMs
+        return state => ({
+          ...state,
+          until: Math.max(state.until, end),
+          firmUntil: state.firmUntil && Math.max(state.firmUntil, end),
+          isRenewed: true
+        })
+      }
       case AcknowledgeType.giveBack:
-        return givenBack
+        // An expired lock stays counted, or a record that always outlasts its lock would never reach a limit.
+        return state => state.memberId === null ? { ...unlocked(state), expired: null } : givenBack(state)
       case AcknowledgeType.accept:
       case AcknowledgeType.reject:
       case AcknowledgeType.gap:
@@ -202,7 +358,7 @@ export class Locks {
       const before = window.stateAt(row)
       const after = transition(before)
       window.set(row, after)
-      if (after.memberId === null && !before.isInherited) ended++
+      if (before.memberId !== null && after.memberId === null && !before.isInherited) ended++
       if (reason !== null && after === finished) this.#events.skipped(this.#group.groupId, window.offsetAt(row), reason)
     }
     this.#add(memberId, -ended)

@@ -16,6 +16,9 @@ import type { Message, Reply, Request } from '../../runtime/actor.ts'
 /** The leader replies to every request but {@link ShareWatch} within this time. franz-go gives up after 5 s. */
 export const shareReplyMsMax = 4000
 
+/** A lock lasts at most this many of its group's lock durations, unless it is renewed. */
+export const lockDurationsMax = 32
+
 /** Ascending, disjoint ranges of offsets. Each takes three numbers: first offset, last offset, and a value. */
 export type OffsetRanges = readonly number[]
 
@@ -24,13 +27,15 @@ interface MemberRequest extends Request {
   readonly memberId: string
 }
 
-/** Applies all of the acknowledgements, or none. The reply is {@link ShareAcknowledged}. */
+/** Applies acknowledgements, as `Locks.acknowledge` describes. The reply is {@link ShareAcknowledged}. */
 export interface ShareAcknowledge extends MemberRequest {
   readonly kind: 'share-acknowledge'
   /** The value of a range is its {@link AcknowledgeType}. The sender has checked order and types. */
   readonly ranges: OffsetRanges
   /** Whether the member closes its session, which releases its other locks even if the acknowledgements fail. */
   readonly closes: boolean
+  /** Whether the member has opened a session, with which Kafka's clients drop their unsent acknowledgements. */
+  readonly opens?: boolean
 }
 
 export interface ShareAcknowledged extends Reply {
@@ -75,6 +80,8 @@ export interface ShareAcquire extends MemberRequest {
   readonly recordsMax: number
   /** The first record is sent whatever its size. */
   readonly bytesMax: number
+  /** How many responses of its session the member has yet to acknowledge. Undefined if it buffers no records. */
+  readonly openResponses?: number | undefined
 }
 
 export interface ShareAcquired extends Reply {

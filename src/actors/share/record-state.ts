@@ -16,13 +16,33 @@ export interface RecordState {
   readonly memberId: string | null
   /** The monotonic time at which the lock or the back-off ends, or 0 if there is neither. */
   readonly until: number
+  /**
+   * The end of the lock's own duration, or 0 if it can get no more. From then on, the lock lasts only while its holder
+   * is a member of the group.
+   */
+  readonly firmUntil: number
+  /** The last lock that expired, until its holder acknowledges it. */
+  readonly expired: ExpiredLock | null
   /** When this leader first saw the record fail, or Infinity. */
   readonly failedAt: number
   /** Whether an earlier leader granted the lock. */
   readonly isInherited: boolean
   readonly isRenewed: boolean
+  /** Whether the holder has opened a new session since it got the lock. */
+  readonly isOfOldSession: boolean
   /** No part of the state: the encoder's note of where it last listed this object, which saves a lookup per run. */
   savedIndex: number
+}
+
+export interface ExpiredLock {
+  readonly memberId: string
+  /** While this is the record's count too, no other member has had the record since. */
+  readonly deliveryCount: number
+  /**
+   * The end of the *bar*, or 0 after it. A barred member does not get the record, because an acknowledgement names no
+   * delivery, and the one for this lock would end the next.
+   */
+  readonly barredUntil: number
 }
 
 /** The protocol has 16 signed bits for the count. */
@@ -35,9 +55,12 @@ export const undelivered: RecordState = {
   lapses: 0,
   memberId: null,
   until: 0,
+  firmUntil: 0,
+  expired: null,
   failedAt: Infinity,
   isInherited: false,
   isRenewed: false,
+  isOfOldSession: false,
   savedIndex: 2
 }
 
@@ -48,9 +71,20 @@ export const unlocked = (state: RecordState): RecordState => ({
   ...state,
   memberId: null,
   until: 0,
+  firmUntil: 0,
   isInherited: false,
+  isOfOldSession: false,
   isRenewed: false
 })
+
+/** Returns the member whose lock has expired, unless the record has been delivered again. */
+export const lastHolderOf = ({ memberId, expired, deliveryCount }: RecordState): string | null =>
+  memberId === null && expired?.deliveryCount === deliveryCount ? expired.memberId : null
+
+export const barredMemberOf = ({ expired }: RecordState): string | null =>
+  expired !== null && expired.barredUntil !== 0 ? expired.memberId : null
+
+export const unbarred: Transition = state => ({ ...state, expired: { ...state.expired!, barredUntil: 0 } })
 
 /** Ends a lock as if the record had not been delivered. */
 export const givenBack: Transition = state => ({ ...unlocked(state), deliveryCount: state.deliveryCount - 1 })

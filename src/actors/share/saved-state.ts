@@ -29,6 +29,10 @@ import { Window } from './window.ts'
 interface Extras {
   /** Four numbers for each parked key: hash, first offset, length of the range, count. */
   parked?: number[]
+  /** Two numbers for each lock of several durations: index of its state, ms beyond its first duration. */
+  extended?: number[]
+  /** Four numbers for each expired lock: index of its state, index of the member, delivery count, ms of the bar. */
+  expired?: number[]
 }
 
 type Fields = [start: number, term: number, members: string[], states: number[], runs: Uint8Array]
@@ -54,10 +58,15 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
   const runs = encodeRuns(window, isWhole ? -1 : window.trackedEnd)
   const members = new Map<string, number>()
   const states: number[] = []
-  for (const { deliveryCount, lapses, memberId, until } of runs.states.slice(fixedStates.length)) {
-    if (memberId !== null && !members.has(memberId)) members.set(memberId, members.size)
-    const remainingMs = until === 0 ? 0 : Math.max(1, Math.ceil(until - now))
-    states.push(deliveryCount, lapses, memberId === null ? -1 : members.get(memberId)!, remainingMs)
+  const indexOf = (id: string): number => members.get(id) ?? members.set(id, members.size).size - 1
+  const msTo = (time: number): number => time === 0 ? 0 : Math.max(1, Math.ceil(time - now))
+  for (let index = fixedStates.length; index < runs.states.length; index++) {
+    const { deliveryCount, lapses, memberId, until, firmUntil, expired } = runs.states[index]!
+    states.push(deliveryCount, lapses, memberId === null ? -1 : indexOf(memberId), msTo(until))
+    if (firmUntil !== 0 && firmUntil < until) (extras.extended ??= []).push(index, Math.floor(until - firmUntil))
+    if (expired === null || !allowsExtras) continue
+    extras.expired ??= []
+    extras.expired.push(index, indexOf(expired.memberId), expired.deliveryCount, msTo(expired.barredUntil))
   }
   const fields: Fields = [window.rowStart, term, [...members.keys()], states, runs.bytes]
   if (window.parked.size > 0) extras.parked = encodeParked(window, isWhole)
@@ -96,6 +105,7 @@ function apply (bytes: Uint8Array, before: ReadonlyArray<[number, RecordState]>,
   assert(form === 1 || form === 2, 'a share state has a known form')
   const states = [...fixedStates]
   for (let at = 0; at < numbers.length; at += 4) states.push(decodeRecord(numbers.slice(at, at + 4), members, now))
+  if (extras !== undefined) decodeLocks(extras, states, members, now)
   const records = new Map<number, RecordState>()
   let end = start
   let next = 0
@@ -123,6 +133,19 @@ function decodeRecord (numbers: readonly number[], members: readonly string[], n
     until: remainingMs === 0 ? 0 : now + remainingMs,
     failedAt: deliveryCount > (isLocked ? 1 : 0) ? now : Infinity,
     isInherited: isLocked
+  }
+}
+
+function decodeLocks (extras: Extras, states: RecordState[], members: readonly string[], now: number): void {
+  const { extended = [], expired = [] } = extras
+  for (let at = 0; at < extended.length; at += 2) {
+    const state = states[extended[at]!]!
+    states[extended[at]!] = { ...state, firmUntil: Math.max(now + 1, state.until - extended[at + 1]!) }
+  }
+  for (let at = 0; at < expired.length; at += 4) {
+    const [index, member, deliveryCount, barMs] = expired.slice(at, at + 4) as [number, number, number, number]
+    const barredUntil = barMs === 0 ? 0 : now + barMs
+    states[index] = { ...states[index]!, expired: { memberId: members[member]!, deliveryCount, barredUntil } }
   }
 }
 

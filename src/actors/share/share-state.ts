@@ -231,6 +231,7 @@ export class ShareState {
     const { request, deadline } = queued
     const { memberId, ranges, closes, correlation } = request
     const errorCode = locks.acknowledge(memberId, ranges, now)
+    if (request.opens === true) locks.sessionOpened(memberId)
     if (closes) {
       // Records that are about to be released must not reach the member afterwards.
       const isOwn = ({ request }: Queued<ShareRequest>): boolean =>
@@ -268,7 +269,7 @@ export class ShareState {
       errorCode: ErrorCode.NONE,
       lockMs,
       records: selection.toBatches(this.#ports.memory.buffers),
-      ...dispatcher.locks.grant(request.memberId, selection.rows, now)
+      ...dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses)
     }
     // An empty reply waits only for the first save, which fixes where a new group starts.
     if (selection.rows.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)

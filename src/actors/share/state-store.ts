@@ -35,6 +35,7 @@ const travelMs = 250
 const burstMs = 100
 /** When changes are weighed against a whole state, walking this many of its rows counts as one byte. */
 const rowsPerByte = 16
+const noHolders: readonly string[] = []
 
 export type CoordinatorReply = ShareStateOpened | ShareStateChecked | Undeliverable
 
@@ -42,6 +43,9 @@ export class StateStore implements GroupFacts {
   readonly groupId: string
   settings = defaultGroupSettings.share
   members = 0
+  leaders = 0
+  overdueHolders = noHolders
+  readonly goneHolders = new Set<string>()
   isCoordinatorFull = false
   /** Why the last open or save failed, or 0. FENCED_STATE_EPOCH is final. */
   errorCode: number = ErrorCode.NONE
@@ -80,7 +84,8 @@ export class StateStore implements GroupFacts {
   maybeOpen (out: Outbox, now: number, isForSkip: boolean): void {
     if (this.isOpening || now < this.sendAt) return
     this.isForSkip = isForSkip
-    this.#ask({ kind: 'open-share-state', ...this.#key, ...isForSkip && { isForSkip } }, out, now)
+    const holders = this.#asked(noHolders)
+    this.#ask({ kind: 'open-share-state', ...this.#key, holders, ...isForSkip && { isForSkip } }, out, now)
   }
 
   /** Whether this replica still led after it opened the state. A deposed leader's log may lack finished records. */
@@ -121,7 +126,8 @@ export class StateStore implements GroupFacts {
     if (state.memberId === null || inheritsLocks) return state
     // The response may never have been sent, so a leader change does not use up the last attempt.
     const countMax = deliveryLimit > 0 ? deliveryLimit - 1 : Infinity
-    return { ...unlocked(state), deliveryCount: Math.min(state.deliveryCount, countMax) }
+    const deliveryCount = Math.min(state.deliveryCount, countMax)
+    return { ...unlocked(state), deliveryCount, expired: { memberId: state.memberId, deliveryCount, barredUntil: 0 } }
   }
 
   /** Returns the sequence number of the save that makes the window's present state durable. */
@@ -137,7 +143,8 @@ export class StateStore implements GroupFacts {
   save (window: Window, out: Outbox, now: number): void {
     const save = this.buildSave(window, now)
     this.sendAt = Math.max(this.sendAt, now - burstMs) + 1000 * save.bytes.length / shareLimits.saveBytesPerSecond
-    this.#ask({ kind: 'save-share-state', ...this.#key, ...save }, out, now)
+    this.#ask({ kind: 'save-share-state', ...this.#key, ...save, holders: this.#asked(this.overdueHolders) }, out, now)
+    this.overdueHolders = noHolders
   }
 
   buildSave (window: Window, now: number): ShareSave {
@@ -167,7 +174,11 @@ export class StateStore implements GroupFacts {
 
   maybeCheck (out: Outbox, now: number): void {
     if (this.#inFlight !== undefined || now < this.checkAt) return
-    this.#ask({ kind: 'check-share-state', ...this.#key, stateEpoch: this.#stateEpoch }, out, now)
+    this.#ask(
+      { kind: 'check-share-state', ...this.#key, holders: this.#asked(noHolders), stateEpoch: this.#stateEpoch },
+      out,
+      now
+    )
   }
 
   /** Handles the reply to the request in flight. */
@@ -185,6 +196,8 @@ export class StateStore implements GroupFacts {
     if (reply.kind === 'undeliverable' || errorCode !== ErrorCode.NONE) return
     this.settings = reply.settings
     this.members = reply.members
+    this.leaders = reply.holders?.leaders ?? 0
+    for (const memberId of reply.holders?.gone ?? noHolders) this.goneHolders.add(memberId)
     this.isCoordinatorFull = reply.isFull
     if (reply.kind === 'share-state-opened') this.#confirm(reply, out, now)
   }
@@ -194,6 +207,10 @@ export class StateStore implements GroupFacts {
     if (role !== 'leader' || !established) return
     this.#stateEpoch = stateEpoch
     this.#confirming.add({ startOffset, saved: whole.length === 0 ? undefined : decodeState(whole, changes, now) }, out)
+  }
+
+  #asked (holders: readonly string[]): readonly string[] | undefined {
+    return this.#ports.featureLevel() >= parkedKeysLevel ? holders : undefined
   }
 
   #ask (body: RequestBody<ShareStateRequest>, out: Outbox, now: number): void {

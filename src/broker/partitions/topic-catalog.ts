@@ -11,6 +11,10 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
     topics: () =>
       [...current()!.metadata.topics()].filter(topic => !isInternal(topic))
         .map(({ id, name, partitions }) => ({ id, name, partitionCount: partitions.length })),
+    leaderOf: (topicId, partition) => {
+      const image = current()?.metadata.byId(topicId)?.partitions[partition]
+      return `${image?.leader}/${image?.thread}`
+    },
     aclVersion: () => current()?.security?.tables.version ?? 0,
     canDecide: caller => current()!.rights?.restricts(caller) !== true || current()!.security!.isCurrent,
     mayDescribe: (caller, topic) =>

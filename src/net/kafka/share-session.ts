@@ -19,11 +19,22 @@ export interface SessionPartition {
   sentErrorCode: number | undefined
 }
 
+/** The records of one partition in a response. */
+export interface DeliveredRecords {
+  readonly key: string
+  readonly firstOffset: number
+  readonly lastOffset: number
+  /** How many of them the client has yet to acknowledge. */
+  openCount: number
+}
+
 export interface ShareSession {
   readonly groupId: string
   readonly memberId: string
   /** By {@link partitionKey}. The partition that has waited longest for its turn is first. */
   readonly partitions: Map<string, SessionPartition>
+  /** The responses that may have unacknowledged records, oldest first. Those to the SDK are not tracked. */
+  openResponses: Array<{ readonly sentAt: number, readonly parts: readonly DeliveredRecords[] }>
   /** The group's lock duration, as a partition last reported it. */
   lockMs: number
   /** An estimate of the size of a record. */
@@ -36,7 +47,15 @@ export const partitionKey = (topicId: string, index: number): string => `${topic
 
 export function openShareSession (groupId: string, memberId: string): ShareSession {
   // franz-go logs a warning for each response without a lock duration, so the session starts with the default.
-  return { groupId, memberId, partitions: new Map(), lockMs: 30_000, recordBytes: 128 * 1024, bytesMax: Infinity }
+  return {
+    groupId,
+    memberId,
+    partitions: new Map(),
+    openResponses: [],
+    lockMs: 30_000,
+    recordBytes: 128 * 1024,
+    bytesMax: Infinity
+  }
 }
 
 /** Returns the connection's share session if it belongs to the member that sent the request. */

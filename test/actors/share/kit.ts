@@ -36,6 +36,9 @@ export class Leader {
   now = 1
   settings: ShareSettings
   members = 1
+  leaders = 1
+  /** The holders that are no members of the group. */
+  gone: string[] = []
   stateEpoch = 0
   featureLevel = 15
   /** A slow coordinator replies once it is up again, and requests to an absent one fail at once. */
@@ -157,6 +160,15 @@ export class Leader {
     return this.#send('share-acknowledge', { memberId, ranges, closes })
   }
 
+  /** Acquires one record as a client that buffers responses. */
+  takeAhead (memberId: string, openResponses = 0): number[] {
+    return offsetsOf(this.#send('share-acquire', { memberId, recordsMax: 1, bytesMax: 1 << 20, openResponses }))
+  }
+
+  openSession (memberId: string): void {
+    this.#send('share-acknowledge', { memberId, ranges: [], closes: false, opens: true })
+  }
+
   /** Acquires and accepts until nothing is left, and returns the offsets of each response. */
   drain (memberId: string): number[][] {
     const responses = []
@@ -208,7 +220,9 @@ export class Leader {
   #coordinate (request: ShareStateRequest): ShareEvent {
     const { correlation } = request
     if (this.coordinator === 'absent') return undeliverable(correlation, 'moved')
-    const status = { correlation, errorCode: 0, settings: this.settings, members: this.members, isFull: false }
+    const holders = request.holders &&
+      { leaders: this.leaders, gone: request.holders.filter(id => this.gone.includes(id)) }
+    const status = { correlation, holders, errorCode: 0, settings: this.settings, members: this.members, isFull: false }
     if (request.kind !== 'open-share-state') {
       if (request.stateEpoch !== this.stateEpoch) status.errorCode = ErrorCode.FENCED_STATE_EPOCH
       else if (request.kind === 'save-share-state') this.saves.push(request)

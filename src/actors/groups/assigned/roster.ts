@@ -29,6 +29,8 @@ export class Roster {
   epoch = 0
   /** The time of the last change. */
   at = 0
+  /** Rises with each change of a member, so that derived caches can tell that they are stale. It is not stored. */
+  changeCount = 0
   /**
    * The number of partitions that each topic had when a share group first subscribed to it. Later partitions are read
    * from their start, or their first records would be skipped.
@@ -105,6 +107,7 @@ export class Roster {
 
   #replace (memberId: string, member: RosterMember | undefined): void {
     const old = this.#members.get(memberId)
+    this.changeCount++
     if (old !== undefined) this.#count(old, -1)
     if (member === undefined) this.#members.delete(memberId)
     else {

@@ -15,6 +15,8 @@ export interface TopicCatalog {
   revision(): object | undefined
   /** Returns all topics except the internal ones. */
   topics(): Iterable<KnownTopic>
+  /** Names the broker and thread that lead a partition. Clients see a thread with its own port as a broker. */
+  leaderOf(topicId: TopicId, partition: number): string
   /** Returns a number that changes whenever the ACLs do. */
   aclVersion(): number
   /** Whether the ACLs are current enough to decide about this caller. Right after startup, they may be stale. */
@@ -26,6 +28,7 @@ export interface TopicCatalog {
 export const noCatalog: TopicCatalog = {
   revision: () => undefined,
   topics: () => [],
+  leaderOf: () => '',
   aclVersion: () => 0,
   canDecide: () => false,
   mayDescribe: () => false

@@ -13,6 +13,18 @@ export interface ShareStateKey {
   readonly partition: number
 }
 
+interface LeaderRequest extends Request, ShareStateKey {
+  /** The lock holders whose membership the leader wants to know. It needs feature level 15. */
+  readonly holders?: readonly string[] | undefined
+}
+
+export interface HolderFacts {
+  /** The largest number of leaders in an assignment that contains the partition. */
+  readonly leaders: number
+  /** The holders in the request that are no members of the group. */
+  readonly gone: readonly string[]
+}
+
 /** The fields of every reply to a leader. Only `errorCode` is meaningful unless it is 0. */
 export interface ShareStatus {
   /**
@@ -26,10 +38,12 @@ export interface ShareStatus {
   readonly members: number
   /** Whether the coordinator's share states are at their byte limit, so that the leader must keep this one small. */
   readonly isFull: boolean
+  /** Present if the request has `holders` and the group is ordered. */
+  readonly holders?: HolderFacts | undefined
 }
 
 /** Starts a new state epoch, which fences the saves of all earlier ones. */
-export interface OpenShareState extends Request, ShareStateKey {
+export interface OpenShareState extends LeaderRequest {
   readonly kind: 'open-share-state'
   /** Whether a stored offset in the partition is enough, although no member subscribes to the topic. */
   readonly isForSkip?: boolean | undefined
@@ -67,12 +81,12 @@ export interface ShareSave {
 }
 
 /** Saves a state. The reply is {@link ShareStateChecked}, once this save or a later one is committed. */
-export interface SaveShareState extends Request, ShareStateKey, ShareSave {
+export interface SaveShareState extends LeaderRequest, ShareSave {
   readonly kind: 'save-share-state'
 }
 
 /** Asks whether an epoch is still current. It writes nothing, so a deposed coordinator may give a stale reply. */
-export interface CheckShareState extends Request, ShareStateKey {
+export interface CheckShareState extends LeaderRequest {
   readonly kind: 'check-share-state'
   readonly stateEpoch: number
 }

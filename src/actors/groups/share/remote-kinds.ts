@@ -23,7 +23,8 @@ const isTextOrNull: Guard<string | null> = value => value === null || isText(val
 const isValues: Guard<GroupSettingValues> = (value): value is GroupSettingValues =>
   typeof value === 'object' && value !== null && Object.values(value).every(isText)
 
-const key = { groupId: isText, topicId: isTopicId, partition: integerOf(0, 2 ** 31 - 1) }
+const isIds = listOf(isText, listMax)
+const key = { groupId: isText, topicId: isTopicId, partition: integerOf(0, 2 ** 31 - 1), holders: optional(isIds) }
 const status = {
   errorCode: isErrorCode,
   settings: objectOf<ShareSettings>({
@@ -38,6 +39,7 @@ const status = {
     backoffMs: isCount
   }),
   members: isCount,
+  holders: optional(objectOf<Messages.HolderFacts>({ leaders: isPositive, gone: isIds })),
   isFull: isBoolean
 }
 

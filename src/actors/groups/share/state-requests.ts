@@ -10,6 +10,7 @@ import { reject } from '../replies.ts'
 import type { ShareOpened, ShareSaved } from './entries.ts'
 import type {
   CheckShareState,
+  HolderFacts,
   OpenShareState,
   SaveShareState,
   ShareStateChecked,
@@ -156,13 +157,24 @@ export class ShareStateRequests {
     return this.#status(request, isCurrent ? ErrorCode.NONE : ErrorCode.FENCED_STATE_EPOCH)
   }
 
-  #status ({ correlation, groupId, topicId, partition }: ShareStateRequest, errorCode: number): ShareStateChecked {
+  #holderFacts ({ groupId, topicId, partition, holders }: ShareStateRequest): HolderFacts | undefined {
     const { table, membership } = this.#ports
+    return holders && {
+      leaders: membership.leadersWith(groupId, topicId, partition),
+      gone: holders.filter(memberId => table.groups.get(groupId)?.roster?.members.has(memberId) !== true)
+    }
+  }
+
+  #status (request: ShareStateRequest, errorCode: number): ShareStateChecked {
+    const { correlation, groupId, topicId, partition } = request
+    const { table, membership } = this.#ports
+    const settings = table.settings.of(groupId).share
     return {
       kind: 'share-state-checked',
       correlation,
       errorCode,
-      settings: table.settings.of(groupId).share,
+      settings,
+      holders: settings.isOrdered ? this.#holderFacts(request) : undefined,
       members: membership.membersOn(groupId, topicId, partition),
       isFull: this.#isFull
     }

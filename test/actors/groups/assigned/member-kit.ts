@@ -28,6 +28,7 @@ export class MemberKit extends LogKit {
         topics: () =>
           Object.entries(world.topics)
             .map(([id, partitionCount]) => ({ id: id as TopicId, name: id.replace("'", ''), partitionCount })),
+        leaderOf: () => '',
         aclVersion: () => world.denied.length,
         canDecide: () => world.areAclsCurrent,
         mayDescribe: ({ principal }, topic) => !world.denied.includes(`${principal} ${topic}`)

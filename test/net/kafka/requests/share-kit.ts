@@ -36,6 +36,8 @@ export class ShareKit {
   /** While this is set, it collects the replies that would wait for a save. */
   unsaved: Array<() => void> | undefined
   readonly watches = new Map<number, AnyMessage>()
+  /** The partitions that were told of a new session. */
+  readonly opened: number[] = []
   readonly #received: AnyMessage[] = []
   #epoch = 0
 
@@ -75,6 +77,7 @@ export class ShareKit {
   }
 
   #react (message: AnyMessage): void {
+    if (message.opens === true) return void this.opened.push(message.index)
     this.#received.push(message)
     const { kind, index, recordsMax, bytesMax } = message
     const available = this.available[index]!

@@ -6,7 +6,7 @@ import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
 import { AcknowledgeType } from '../../../../protocol/group-fields.ts'
 import type { ReadLease } from '../../fetch-reader.ts'
 import type { RequestContext } from '../../request-context.ts'
-import type { ShareSession } from '../../share-session.ts'
+import type { DeliveredRecords, ShareSession } from '../../share-session.ts'
 import { type PartitionResult, replyDeadlineMs } from './share-request.ts'
 
 /** The maximum response size, whatever the client requests. */
@@ -92,6 +92,11 @@ export class AcquiredRecords {
       })
     }
     return { records: bytes, acquiredRecords }
+  }
+
+  summarize (partition: PartitionResult, key: string): DeliveredRecords {
+    const { ranges } = this.#held.get(partition)!
+    return { key, firstOffset: ranges[0]!, lastOffset: ranges.at(-2)!, openCount: countOf(ranges) }
   }
 
   giveBackAll (): void {

@@ -9,9 +9,10 @@ import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
-import { partitionKey, shareSessionOf } from '../../share-session.ts'
+import { partitionKey, type ShareSession, shareSessionOf } from '../../share-session.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 import { type FailuresRequest, reportFailures } from './share-keys.ts'
+import { noteAcknowledged } from './open-responses.ts'
 import {
   invalid,
   locate,
@@ -72,7 +73,8 @@ export class Acknowledgements implements Requester {
 
   /** @param listsAll  whether a partition without acknowledgements gets a result too */
   send ({ session }: Exchange, listsAll: boolean): void {
-    const closed = this.#closes ? shareSessionOf(session, this.#request) : undefined
+    const own = shareSessionOf(session, this.#request)
+    const closed = this.#closes ? own : undefined
     if (closed !== undefined) {
       session.shareSession = undefined
       // A fetch that still waited would lock the records that are about to be released.
@@ -80,7 +82,7 @@ export class Acknowledgements implements Requester {
     }
     for (const { topicId, partitions } of this.#request.topics) {
       for (const { index, acknowledgementBatches: batches } of partitions) {
-        if (listsAll || this.#closes || batches.length > 0) this.#acknowledge(topicId, index, batches)
+        if (listsAll || this.#closes || batches.length > 0) this.#acknowledge(topicId, index, batches, own)
       }
     }
     for (const { key, topicId, index } of closed?.partitions.values() ?? []) {
@@ -91,12 +93,13 @@ export class Acknowledgements implements Requester {
     this.#settle()
   }
 
-  #acknowledge (topicId: string, index: number, batches: Batches): void {
+  #acknowledge (topicId: string, index: number, batches: Batches, session: ShareSession | undefined): void {
     const key = partitionKey(topicId, index)
     const result = this.results.get(key) ?? locate(topicId, index, this.#request, this.#context)
     this.results.set(key, result)
-    if (result.errorCode !== ErrorCode.NONE) return
     let ranges = rangesOf(batches, this.#request.isRenewAck)
+    if (session !== undefined && typeof ranges !== 'string') noteAcknowledged(session, key, ranges)
+    if (result.errorCode !== ErrorCode.NONE) return
     if (typeof ranges === 'string') {
       Object.assign(result, invalid(ranges))
       ranges = []

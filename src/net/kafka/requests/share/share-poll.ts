@@ -15,14 +15,16 @@ import { metrics } from '../../../../base/metrics/metrics.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { shareFetch } from '../../../../protocol/apis/share-fetch.ts'
+import { ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
 import type { Reply, TimerId } from '../../../../runtime/actor.ts'
 import { type Flushable, type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
-import { rotate, type SessionPartition, type ShareSession } from '../../share-session.ts'
+import { type DeliveredRecords, rotate, type SessionPartition, type ShareSession } from '../../share-session.ts'
 import { AcquiredRecords, countOf } from './acquired-records.ts'
 import { divide } from './division.ts'
+import { countOpenResponses, noteResponse } from './open-responses.ts'
 import { Acknowledgements } from './share-acknowledge.ts'
 import { locate, type PartitionResult, replyDeadlineMs, respondWith, type ShareRequest } from './share-request.ts'
 
@@ -90,6 +92,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
 
   start (): void {
     if (this.#request.maxRecords > 0) { for (const known of this.#session.partitions.values()) this.#add(known) }
+    if (this.#request.shareSessionEpoch === ShareSessionEpoch.open) this.#announceSession()
     this.#acknowledgements.send(this.#exchange, false)
     // A client over its quota gets no records, but its connection is not paused, or its locks would expire meanwhile.
     const quotaDelayMs = this.#exchange.session.throttle?.readDelayMs() ?? 0
@@ -111,6 +114,16 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     if (result.errorCode !== ErrorCode.NONE) this.#fail(part, result.errorCode)
     else if (this.#exchange.session.thread?.isHere(result.actor) === false) {
       this.#fail(part, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    }
+  }
+
+  /** The fetch does not wait for the replies. If a message is lost, the member only gets an expired record later. */
+  #announceSession (): void {
+    const { gateway } = this.#context
+    const { groupId, memberId } = this.#session
+    for (const { result: { errorCode, actor } } of this.#parts) {
+      const request = { kind: 'share-acknowledge', groupId, memberId, ranges: [], closes: false, opens: true } as const
+      if (errorCode === ErrorCode.NONE) gateway.forget(gateway.call(actor, request, replyDeadlineMs, () => {}))
     }
   }
 
@@ -167,6 +180,10 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
   #acquire (): void {
     const { groupId, memberId, recordBytes } = this.#session
     const candidates = this.#candidates()
+    // Every version of the SDK sets this flag, and fetches only what it can start at once.
+    const openResponses = this.#request.acknowledgesElsewhere
+      ? undefined
+      : countOpenResponses(this.#session, this.#context.gateway.now)
     const limits = { recordsMax: this.#request.maxRecords, bytesMax: this.#acquired.bytesMax }
     const expected = candidates.map(i => this.#parts[i]!.known.expected || 1)
     divide(limits, expected, recordBytes).forEach(({ recordsMax, bytesMax }, n) => {
@@ -175,7 +192,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
       part.needsCheck = false
       part.recordsMax = recordsMax
       this.#busy++
-      const request = { kind: 'share-acquire', groupId, memberId, recordsMax, bytesMax } as const
+      const request = { kind: 'share-acquire', groupId, memberId, recordsMax, bytesMax, openResponses } as const
       this.#context.gateway.request(this, candidates[n]!, part.result.actor, request, 0, replyDeadlineMs)
     })
   }
@@ -290,6 +307,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     this.#waitAtMost(0)
     if (this.#isCancelled) this.#acquired.giveBackAll()
     const rows = new Map<string, PartitionResult>()
+    const delivered: DeliveredRecords[] = []
     for (const { known, result } of this.#parts) {
       const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere)
       if (records === undefined && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
@@ -297,7 +315,11 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
       }
       known.sentErrorCode = result.errorCode
       rows.set(known.key, Object.assign(result, records))
+      if (records !== undefined && !this.#request.acknowledgesElsewhere) {
+        delivered.push(this.#acquired.summarize(result, known.key))
+      }
     }
+    noteResponse(this.#session, delivered, this.#context.gateway.now)
     const { results, lockMs } = this.#acknowledgements
     for (const [key, result] of results) {
       const { errorCode: acknowledgeErrorCode, errorMessage: acknowledgeErrorMessage } = result
