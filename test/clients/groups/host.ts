@@ -20,15 +20,16 @@ export const clientNames = ['java', 'confluent-kafka', 'franz-go', 'platformatic
 export type ClientName = typeof clientNames[number]
 export type Protocol = 'classic' | 'consumer'
 /**
- * How a share consumer acknowledges. The last two are explicit too: `confirming` waits for the broker's response, and
- * `renewing` extends its locks while it works.
+ * How a share consumer acknowledges. The last three are explicit too: `confirming` waits for the broker's response,
+ * `limited` fetches and polls five records at a time, and `renewing` also extends their locks while it works.
  */
-export type ShareMode = 'implicit' | 'explicit' | 'confirming' | 'renewing'
+export type ShareMode = 'implicit' | 'explicit' | 'confirming' | 'limited' | 'renewing'
 
 interface HostOptions {
   readonly client: ClientName
   /** The name of its log, and the prefix of its consumers' names. */
   readonly name: string
+  /** The share consumers of Java and franz-go take several topics, separated by commas. */
   readonly topic: string
   readonly group: string
   readonly file: HistoryFile

@@ -13,6 +13,7 @@ import org.apache.kafka.common.utils.Utils;
 class ShareMember extends Host.Member {
     private static final long RENEWAL_INTERVAL_MS = 500;
     private static final long IDLE_MS = 200;
+    private static final int POLL_RECORDS = 5;
 
     private record Task(String id, long endsAt, String outcome) {}
 
@@ -23,12 +24,13 @@ class ShareMember extends Host.Member {
     ShareMember(String mode) {
         this.mode = mode;
         if (!mode.equals("implicit")) config.put("share.acknowledgement.mode", "explicit");
+        if (mode.equals("limited") || mode.equals("renewing")) config.put("max.poll.records", POLL_RECORDS);
     }
 
     @Override
     void consume(String topic) {
         try (var consumer = new KafkaShareConsumer<String, String>(config)) {
-            consumer.subscribe(List.of(topic));
+            consumer.subscribe(List.of(topic.split(",")));
             while (!isClosing) {
                 // A waiting poll spins while the coordinator is away, and 50 of them would starve the brokers.
                 var records = consumer.poll(Duration.ZERO);
@@ -45,7 +47,7 @@ class ShareMember extends Host.Member {
     }
 
     private static String delivery(ConsumerRecord<String, String> record) {
-        return record.partition() + " " + record.offset() + " " + record.deliveryCount();
+        return record.topic() + " " + record.partition() + " " + record.offset() + " " + record.deliveryCount();
     }
 
     private Task start(ConsumerRecord<String, String> record) {

@@ -7,12 +7,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const renewalInterval = 500 * time.Millisecond
+const pollRecords = 5
 
 var ackStatuses = map[string]kgo.AckStatus{"accept": kgo.AckAccept, "release": kgo.AckRelease, "reject": kgo.AckReject}
 
@@ -51,7 +53,7 @@ func (m member) connect(options ...kgo.Opt) *kgo.Client {
 		return fmt.Sprint(time.Now().UnixMilli(), " ", m.name, " ")
 	})
 	client, err := newClient(append(options, kgo.SeedBrokers(strings.Split(m.brokers, ",")...), kgo.ClientID(m.name),
-		kgo.ConsumeTopics(m.topic), kgo.MetadataMinAge(time.Second), kgo.WithLogger(logger))...)
+		kgo.ConsumeTopics(strings.Split(m.topic, ",")...), kgo.MetadataMinAge(time.Second), kgo.WithLogger(logger))...)
 	exitOnError(nil, err)
 	return client
 }
@@ -90,17 +92,23 @@ func (m member) consume(ctx context.Context) {
 }
 
 func (m member) share(ctx context.Context) {
-	client := m.connect(kgo.ShareGroup(m.group))
+	options, recordsMax := []kgo.Opt{kgo.ShareGroup(m.group)}, -1
+	if m.mode == "limited" || m.mode == "renewing" {
+		options, recordsMax = append(options, kgo.ShareMaxRecords(pollRecords)), pollRecords
+	}
+	client := m.connect(options...)
 	defer client.Close()
 	for ctx.Err() == nil {
-		fetches := client.PollFetches(ctx)
+		fetches := client.PollRecords(ctx, recordsMax)
 		if ctx.Err() == nil {
 			exitOnError(nil, fetches.Err())
 		}
 		for _, record := range fetches.Records() {
 			m.report("start", string(record.Key), strings.Fields(string(record.Value))[0], record.DeliveryCount())
 		}
-		fetches.EachRecord(m.work)
+		var handlers sync.WaitGroup
+		fetches.EachRecord(func(record *kgo.Record) { handlers.Go(func() { m.work(record) }) })
+		handlers.Wait()
 	}
 }
 
