@@ -21,6 +21,7 @@ export interface Task {
 interface SentRecord {
   readonly name: string
   readonly failures: number
+  readonly sentAtMs: number
   readonly deliveryCounts: number[]
   isFinished: boolean
   isConfirmed: boolean
@@ -30,6 +31,9 @@ export class ShareHistory implements History {
   readonly counts = { keys: 0, records: 0, accepts: 0, releases: 0, rejects: 0, repeats: 0, 'handlers killed': 0 }
   /** The consumers that have received a record. */
   readonly workers = new Set<string>()
+  /** The longest time for which a key had an unfinished record and no worker. */
+  keyWaitMsMax = 0
+  readonly #freedAtMs = new Map<string, number>()
   readonly #isOrdered: boolean
   readonly #sent: SentRecord[] = []
   readonly #byKey = new Map<string, SentRecord[]>()
@@ -47,6 +51,7 @@ export class ShareHistory implements History {
     const record = {
       name: `record ${number} of ${key}`,
       failures,
+      sentAtMs: Date.now(),
       deliveryCounts: [],
       isFinished: false,
       isConfirmed: false
@@ -57,7 +62,7 @@ export class ShareHistory implements History {
     return { key, value: `${number} ${workMs} ${failures} ${outcome}` }
   }
 
-  add (consumer: string, event: string, [key = '', number, deliveryCount]: readonly string[]): void {
+  add (consumer: string, event: string, [key = '', number, deliveryCount]: readonly string[], atMs = 0): void {
     if (event === 'closed' || event === 'killed') return this.#end(consumer)
     const chain = this.#byKey.get(key) ?? []
     const record = chain[Number(number)] ?? assert.fail('the record was never sent')
@@ -70,6 +75,10 @@ export class ShareHistory implements History {
         if (record.isFinished) this.counts.repeats++
         record.deliveryCounts.push(Number(deliveryCount))
         this.#holders.set(held, consumer)
+        this.keyWaitMsMax = Math.max(
+          this.keyWaitMsMax,
+          atMs - Math.max(record.sentAtMs, this.#freedAtMs.get(held) ?? 0)
+        )
         this.workers.add(consumer)
         break
       case 'accept':
@@ -77,6 +86,7 @@ export class ShareHistory implements History {
       case 'reject':
         assert.ok(this.#holders.get(held) === consumer, `${consumer} has not started ${record.name}`)
         this.#holders.delete(held)
+        this.#freedAtMs.set(held, atMs)
         record.isFinished ||= event !== 'release'
         this.counts[`${event}s`]++
         break

@@ -1,7 +1,10 @@
 /**
  * `npm run trial share`: see trial.ts.
  *
- *   --part A,B    only these parts: java, franz-go, confluent-kafka, renewal, console, performance, kills
+ *   --part A,B    only these parts: java, franz-go, confluent-kafka, renewal, console, performance,
+ *                 restarts, restarts-franz-go, restarts-sdk, kills
+ *   --restarts N  graceful restarts of one broker after another, in each part that has them; default 6
+ *   --poll-ms N   the work for one poll during the restarts; default 900
  *   --jvms N      JVMs with ten consumers each in the last part; default 5
  *   --keys N      its keys; default 10000
  *   --kills N     its SIGKILLs, of brokers and JVMs in turn; default 50
@@ -17,6 +20,8 @@ import { partNames, runShare } from './trial.ts'
 const { values } = parseArgs({
   options: {
     part: { type: 'string', default: partNames.join() },
+    restarts: { type: 'string', default: '6' },
+    'poll-ms': { type: 'string', default: '900' },
     jvms: { type: 'string', default: '5' },
     keys: { type: 'string', default: '10000' },
     kills: { type: 'string', default: '50' },
@@ -27,6 +32,9 @@ const { values } = parseArgs({
 const parts = choices(values.part, partNames)
 const seed = wholeNumber(values.seed)
 const size = {
+  restarts: wholeNumber(values.restarts),
+  pollMs: wholeNumber(values['poll-ms']),
+  keyWaitMsMax: 10_000,
   jvms: wholeNumber(values.jvms),
   consumersPerJvm: 10,
   keys: wholeNumber(values.keys),

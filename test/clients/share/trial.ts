@@ -3,6 +3,7 @@ import { Rig } from '../../ecosystem/rig.ts'
 import { type ClientName, clientNames, Host } from '../groups/host.ts'
 import { acknowledges, renews } from './acknowledgements.ts'
 import { type KillsSize, survivesKills } from './kills.ts'
+import { type RestartsSize, survivesRestarts } from './restarts.ts'
 import { consoleTools, performanceTool } from './tools.ts'
 
 const explicitly = (rig: Rig, client: ClientName): Array<Promise<void>> =>
@@ -17,13 +18,16 @@ const parts = {
   renewal: (rig, { lockMs }) => [renews(rig, 'java', lockMs), renews(rig, 'franz-go', lockMs)],
   console: rig => [consoleTools(rig)],
   performance: rig => [performanceTool(rig)],
+  restarts: (rig, size) => [survivesRestarts(rig, 'java', size)],
+  'restarts-franz-go': (rig, size) => [survivesRestarts(rig, 'franz-go', size)],
+  'restarts-sdk': (rig, size) => [survivesRestarts(rig, 'sdk', size)],
   kills: (rig, size) => [survivesKills(rig, size)]
-} satisfies Record<string, (rig: Rig, size: KillsSize) => Array<Promise<void>>>
+} satisfies Record<string, (rig: Rig, size: KillsSize & RestartsSize) => Array<Promise<void>>>
 
 type Part = keyof typeof parts
 export const partNames = Object.keys(parts) as Part[]
 
-export async function runShare (names: readonly Part[], size: KillsSize, seed: number): Promise<void> {
+export async function runShare (names: readonly Part[], size: KillsSize & RestartsSize, seed: number): Promise<void> {
   await Host.prepare(clientNames)
   await Rig.run({ kills: size.kills, workers: 0, seed, flags: ['--threads=2'] }, async rig => {
     for (const name of names) {

@@ -3,7 +3,8 @@ import t from 'tap'
 import { runShare } from '../share/trial.ts'
 import { TapResults } from './kit.ts'
 
-await new TapResults(t).run('share groups, and order by key through kills', async () => {
+await new TapResults(t).run('share groups, and order by key through a restart and kills', async () => {
   const size = { jvms: 1, consumersPerJvm: 3, keys: 200, kills: 2, lockMs: 30_000 }
-  await runShare(['franz-go', 'confluent-kafka', 'kills'], size, 1)
+  const restarts = { restarts: 1, pollMs: 200, keyWaitMsMax: Infinity }
+  await runShare(['franz-go', 'confluent-kafka', 'restarts', 'kills'], { ...size, ...restarts }, 1)
 })
