@@ -517,9 +517,9 @@ class Reactor {
     const { clock } = this.#ports
     this.#draining = true
     this.#monitor?.stop()
-    const given = await this.#leave()
+    const offered = await this.#leave()
     const end = clock.monotonicMs() + drainMs
-    if (given > 0) await this.#linger()
+    if (offered > 0) await this.#linger()
     for (const listener of this.#listeners) listener.close()
     this.#tls?.close()
     this.#kafka?.quiesce()
@@ -532,7 +532,7 @@ class Reactor {
 
   /**
    * Lets share consumers acknowledge, and hands this broker's leaderships to others, while clients are still served.
-   * @returns how many partitions were handed over
+   * @returns how many partitions were offered to other brokers
    */
   async #leave (): Promise<number> {
     const drains = this.#total(metrics.shareAcquired) > 0 && this.#total(metrics.connections) > 0
@@ -543,7 +543,7 @@ class Reactor {
       { kind: 'broker-leaving', timeoutMs: leaveMs, drains },
       leaveMsMax + drainMs
     )
-    return reply?.kind === 'broker-left' ? (reply as BrokerLeft).partitionsGiven : 0
+    return reply?.kind === 'broker-left' ? (reply as BrokerLeft).partitionsOffered : 0
   }
 
   /**

@@ -24,7 +24,8 @@ const folder = await temporaryFolder(t)
 const cluster = await Cluster.start({
   network: await openNetwork('plain', 3),
   folder,
-  flags: ['--threads', '2', '--log-flush', 'os'],
+  // With the default election timeout, a busy machine makes the successors look dead, and nothing is handed over.
+  flags: ['--threads', '2', '--log-flush', 'os', '--raft-election-rtt', '40'],
   each: () => ({ env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${longLinger}` } })
 })
 t.teardown(async () => await cluster.close())

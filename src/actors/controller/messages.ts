@@ -477,8 +477,8 @@ export interface BrokerLeft extends Reply {
   readonly kind: 'broker-left'
   /** The number of partitions that this broker still leads, not counting those that no other broker could lead. */
   readonly partitionsLeft: number
-  /** The number of partition leaderships that this broker has transferred since its shutdown began. */
-  readonly partitionsGiven: number
+  /** The number of partitions that were told to transfer. An unfinished transfer may still succeed after this reply. */
+  readonly partitionsOffered: number
 }
 
 /**

@@ -60,12 +60,13 @@ export class ShutdownHandover {
   /** Whether the leadership transfers have begun. It is never reset, because a shutdown cannot be cancelled. */
   #begun = false
   #over = false
-  #ledAtFirst = 0
   #unfitCause: UnfitCause | undefined
   #drainEndsAt: number | undefined
   readonly #drained = new Set<string>()
   /** When each partition was last asked to transfer its leadership, so that retries can be spaced out. */
   readonly #requestedAt = new Map<string, number>()
+  /** The successor that each partition was last offered to. */
+  readonly #offeredTo = new Map<string, MemberId>()
 
   constructor (parts: ShutdownHandoverParts) {
     this.#parts = parts
@@ -76,7 +77,6 @@ export class ShutdownHandover {
     if (request.drains === true && this.#drainEndsAt === undefined) this.#beginDrain(out, now)
     if (this.#begun && !this.#over) return
     this.#begunAt = this.#progressedAt = now
-    if (!this.#begun) this.#ledAtFirst = this.#led
     this.#begun = true
     this.#over = false
     this.step(out, now)
@@ -93,9 +93,9 @@ export class ShutdownHandover {
     const deadline = Math.min(this.#progressedAt + this.#requests[0]!.timeoutMs, this.#begunAt + leaveMsMax)
     if ((left === 0 && !leads && !isDraining) || now >= deadline) {
       this.#over = true
-      const partitionsGiven = Math.max(0, this.#ledAtFirst - this.#led)
+      const partitionsOffered = this.#offeredTo.size
       for (const { replyTo, correlation } of this.#requests.splice(0)) {
-        out.tell<BrokerLeft>(replyTo, { kind: 'broker-left', correlation, partitionsLeft: left, partitionsGiven })
+        out.tell<BrokerLeft>(replyTo, { kind: 'broker-left', correlation, partitionsLeft: left, partitionsOffered })
       }
       return
     }
@@ -119,7 +119,10 @@ export class ShutdownHandover {
   resign (cause: UnfitCause | undefined, out: Outbox, now: number): void {
     this.#unfitCause = cause
     if (this.#begun) return
-    if (cause === undefined) return this.#requestedAt.clear()
+    if (cause === undefined) {
+      this.#offeredTo.clear()
+      return this.#requestedAt.clear()
+    }
     this.#handOver(beatPartitionsMax, out, now)
     this.#handOverMetadata(out, now)
   }
@@ -141,11 +144,6 @@ export class ShutdownHandover {
     return this.#unfitCause !== 'disk' || 2 * voters.filter(this.#parts.mayLead).length > voters.length
   }
 
-  get #led (): number {
-    const { self, leaders } = this.#parts
-    return [...leaders.ledBy(self)].length
-  }
-
   /** Starts some leadership transfers. Returns how many partitions led here could still move to another broker. */
   #handOver (partitionsMax: number, out: Outbox, now: number): number {
     const { self, leaders, replicas } = this.#parts
@@ -158,25 +156,32 @@ export class ShutdownHandover {
     let requested = led.filter(({ askedAt }) => now - askedAt < transferRetryMs).length
     // Those that have failed go last, so that they cannot take all places.
     for (const { report, key } of led.sort((a, b) => a.askedAt - b.askedAt)) {
-      const to = this.#successor(report, given)
+      const to = this.#successor(report, given, this.#offeredTo.get(key))
       const actor = replicas.actorOf(report.topicId, report.partition)
       if (to === undefined || actor === noActor) continue
       left++
       if (requested >= partitionsMax || this.#isDraining(key, now) || !this.#mayRequest(key, now)) continue
       requested++
+      this.#offeredTo.set(key, to)
       given.set(to, (given.get(to) ?? 0) + 1)
       out.tell<TransferLeader>(actor, { kind: 'transfer-leader', to })
     }
     return left
   }
 
-  #successor ({ inSync, voters }: LeaderReport, given: ReadonlyMap<MemberId, number>): MemberId | undefined {
+  /** @param failed  is chosen last, because a replica counts as in sync for a while when it is stalled or not yet open */
+  #successor (
+    { inSync, voters }: LeaderReport,
+    given: ReadonlyMap<MemberId, number>,
+    failed?: MemberId
+  ): MemberId | undefined {
     const { self, mayLead } = this.#parts
     if (!this.#canElect(voters)) return undefined
+    const loadOf = (member: MemberId): number => member === failed ? Infinity : given.get(member) ?? 0
     let best: MemberId | undefined
     for (const member of inSync) {
       if (member === self || !voters.includes(member) || !mayLead(member)) continue
-      if (best === undefined || (given.get(member) ?? 0) < (given.get(best) ?? 0)) best = member
+      if (best === undefined || loadOf(member) < loadOf(best)) best = member
     }
     return best
   }

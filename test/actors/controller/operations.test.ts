@@ -507,10 +507,10 @@ t.test('a broker that is about to stop leads nothing any more, and nothing comes
   t.ok(led > 0)
   const correlation = node.ask({ kind: 'broker-leaving', timeoutMs: 10_000 })
   cluster.advance(300)
-  t.match(node.respond(correlation), { kind: 'broker-left', partitionsLeft: 0, partitionsGiven: led })
+  t.match(node.respond(correlation), { kind: 'broker-left', partitionsLeft: 0, partitionsOffered: led })
   t.match(
     requested(cluster, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }),
-    { partitionsGiven: led },
+    { partitionsOffered: led },
     'each thread asks, and hears the same'
   )
   t.ok(imageOf(cluster, 2, id).every(([leader]) => leader === 2 || leader === 3))
@@ -535,7 +535,7 @@ t.test('a stop waits for as long as its transfers make progress, and stuck ones 
   cluster.advance(3500)
   t.equal(cluster.node(1).respond(correlation), undefined)
   cluster.advance(3000)
-  t.match(cluster.node(1).respond(correlation), { partitionsLeft: 100, partitionsGiven: 50 })
+  t.match(cluster.node(1).respond(correlation), { partitionsLeft: 100, partitionsOffered: 150 })
 })
 
 t.test('brokers that stop together hand over to those that stay', async t => {
@@ -567,14 +567,14 @@ t.test('a broker that nobody can stand in for stops all the same', async t => {
   t.match(requested(alone, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }), {
     kind: 'broker-left',
     partitionsLeft: 0,
-    partitionsGiven: 0
+    partitionsOffered: 0
   })
   for (let partition = 0; partition < 6; partition++) cluster.groups.at(id, partition).frozen = true
   const correlation = cluster.node(1).ask({ kind: 'broker-leaving', timeoutMs: 3000 })
   cluster.advance(2500)
   t.equal(cluster.node(1).respond(correlation), undefined)
   cluster.advance(1000)
-  t.match(cluster.node(1).respond(correlation), { partitionsLeft: 2, partitionsGiven: 0 })
+  t.match(cluster.node(1).respond(correlation), { partitionsLeft: 2, partitionsOffered: 2 })
 })
 
 t.test('the feature level rises when all brokers can do more, and never falls', async t => {
