@@ -10,6 +10,7 @@ import { Queue } from './queue.ts'
 
 export interface RestartsSize {
   readonly restarts: number
+  readonly partitions: number
   /** How long a worker needs for the records of one poll. */
   readonly pollMs: number
   readonly keyWaitMsMax: number
@@ -17,15 +18,16 @@ export interface RestartsSize {
 
 type Client = 'java' | 'franz-go' | 'sdk'
 
-const keys = 30
 const workers = 3
 /** The default, so that one lost acknowledgement stalls its key far beyond the allowed wait. */
 const lockMs = 30_000
 
 export async function survivesRestarts (rig: Rig, client: Client, size: RestartsSize): Promise<void> {
   const { cluster } = rig
+  const { partitions } = size
+  const keys = Math.max(30, partitions)
   const name = `restarts-${client}`
-  const queue = await Queue.create(rig, { name, partitions: 12, replicas: 3, isOrdered: true, lockMs })
+  const queue = await Queue.create(rig, { name, partitions, replicas: 3, isOrdered: true, lockMs })
   const { history } = queue
   const closeWorkers = await startWorkers(rig, queue, client)
   // The workers of franz-go take the records of a poll in turn, and the others all at once.
@@ -49,7 +51,7 @@ export async function survivesRestarts (rig: Rig, client: Client, size: Restarts
     console.log(listCounts({ restarts: restart + 1, 'ms for the stop': Math.round(tookMs) }))
   }
   await stopFeed()
-  await queue.drain()
+  await queue.drain(client === 'sdk' ? [`${name}.${name}.retry`] : [])
   await closeWorkers()
   console.log(`${name}: the longest wait of a key was ${history.keyWaitMsMax} ms`)
   history.assertExactDeliveries()
@@ -77,7 +79,7 @@ function startSdkWorker (rig: Rig, { name, file }: Queue, worker: string): { clo
     file.append(worker, `start ${key} ${number} ${attempt}`)
     await sleep(Number(workMs))
     file.append(worker, `accept ${key} ${number}`)
-  }, { concurrency: keys }).catch(error => rig.fail(error))
+  }, { concurrency: 30 }).catch(error => rig.fail(error))
   return consumer
 }
 

@@ -4,6 +4,7 @@
  *   --part A,B    only these parts: java, franz-go, confluent-kafka, renewal, console, performance,
  *                 restarts, restarts-franz-go, restarts-sdk, kills
  *   --restarts N  graceful restarts of one broker after another, in each part that has them; default 6
+ *   --partitions N  the partitions of their topic; default 12
  *   --poll-ms N   the work for one poll during the restarts; default 900
  *   --jvms N      JVMs with ten consumers each in the last part; default 5
  *   --keys N      its keys; default 10000
@@ -21,6 +22,7 @@ const { values } = parseArgs({
   options: {
     part: { type: 'string', default: partNames.join() },
     restarts: { type: 'string', default: '6' },
+    partitions: { type: 'string', default: '12' },
     'poll-ms': { type: 'string', default: '900' },
     jvms: { type: 'string', default: '5' },
     keys: { type: 'string', default: '10000' },
@@ -33,6 +35,7 @@ const parts = choices(values.part, partNames)
 const seed = wholeNumber(values.seed)
 const size = {
   restarts: wholeNumber(values.restarts),
+  partitions: wholeNumber(values.partitions),
   pollMs: wholeNumber(values['poll-ms']),
   keyWaitMsMax: 10_000,
   jvms: wholeNumber(values.jvms),
