@@ -29,6 +29,8 @@ interface Details {
 
 const work = { isWork: true, body: 'secret' } as const
 const held = { job: 'reserved', isWork: true } as const
+/** The name of a topic, and of a share group that has yet to finish its first message. */
+const skipped = `${blue}-skipped`
 const schedule = { every: '3650d' }
 const right = { principal: 'User:rare', operation: 'Read', resourceType: 'Topic', resourceName: blue }
 
@@ -43,7 +45,7 @@ const details: Readonly<Record<string, Details>> = {
   'POST /topics/:topic/release-slots': { spoils: true, owner: 'cluster', body: { oldProducersStopped: true } },
   'POST /groups/:group/read': { ...work, body: { topic: blue } },
   'PUT /groups/:group/offsets': { body: { offsets: [{ topic: blue, partition: 0, offset: 0 }] } },
-  'POST /groups/:group/skip': { body: { topic: blue, partition: 0, offset: 0 } },
+  'POST /groups/:group/skip': { body: { topic: skipped, partition: 0, offset: 0 } },
   'POST /groups/:group/reset': { body: { to: 'latest', topic: blue } },
   'PATCH /topics/:topic/delayed/:id': { body: { delay: '2h' } },
   'GET /tubes/:tube/search': { query: 'text=sec' },
@@ -156,6 +158,13 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
       'GET /connections?search=blue-app&limit=1000'
     )
     values.id = items.find(({ listener }: { listener: string }) => listener === 'blue-app').id
+  }
+  if (path.endsWith('/skip')) {
+    await using sdk = new RingMQ(login('operator'))
+    await sdk.admin().ensureTopic({ name: skipped, partitions: 1 })
+    await asBlue(`POST /topics/${skipped}/messages`, 'secret')
+    await asBlue(`POST /groups/${skipped}/reset`, { to: 'earliest', topic: skipped, share: true })
+    values.group = skipped
   }
   if (path.endsWith('/kick')) await asBlue(`POST /jobs/${await putSecret(scene.admin, blue)}/bury`)
   if (path.includes('/own-ids/')) await asBlue(`POST /tubes/${blue}/jobs?ownId=${values.ownId}`, 'secret')
