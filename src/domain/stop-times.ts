@@ -4,5 +4,3 @@
 export const leaveMs = 3000
 /** The limit for all of these transfers. It leaves time to close the logs in the 30 s that Kubernetes gives a pod. */
 export const leaveMsMax = 15_000
-/** How long a leader waits for share consumers' acknowledgements before a stop, or any other planned change. */
-export const drainMsMax = 4000

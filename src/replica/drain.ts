@@ -8,9 +8,10 @@
  * ```
  */
 import type { Message } from '../base/effect.ts'
-import { drainMsMax } from '../domain/stop-times.ts'
 import type { Outbox } from '../runtime/actor.ts'
 
+/** It suffices for a client that has buffered a second's work from each of three leaders. */
+export const drainMsMax = 4000
 /** Grants resume if the change itself takes longer than this. */
 const changeMsMax = 3000
 

@@ -182,7 +182,7 @@ export class PlacedReplica {
   }
 
   /**
-   * A leadership transfer waits for the drain, and then for the requests in flight that clients cannot retry. This takes
+   * A leadership transfer waits for the drain, and then for requests in flight that clients cannot retry. This takes
    * the next step once a wait is done or has timed out. Call it after any message that may have completed a request.
    */
   resumeHandOver (out: Outbox, now: number): void {

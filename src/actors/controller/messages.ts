@@ -462,10 +462,7 @@ export interface SubscribePeers extends Message {
   readonly actor: ActorId
 }
 
-/**
- * Sent during shutdown, to hand over this broker's leaderships. The reply is {@link BrokerLeft}, sent when that is
- * done, or after `timeoutMs` without progress.
- */
+/** Hands over a stopping broker's leaderships. The reply comes when that is done, or has stalled for `timeoutMs`. */
 export interface BrokerLeaving extends Request {
   readonly kind: 'broker-leaving'
   readonly timeoutMs: number

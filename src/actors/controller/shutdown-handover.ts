@@ -6,7 +6,8 @@
  *
  * If share consumers hold locks, all partitions drain at once, and each is transferred as soon as it has drained.
  */
-import { drainMsMax, leaveMsMax } from '../../domain/stop-times.ts'
+import { leaveMsMax } from '../../domain/stop-times.ts'
+import { drainMsMax } from '../../replica/drain.ts'
 import type { UnfitCause } from '../../domain/unfitness.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
@@ -169,7 +170,7 @@ export class ShutdownHandover {
     return left
   }
 
-  /** @param failed  is chosen last, because a replica counts as in sync for a while when it is stalled or not yet open */
+  /** @param failed  is chosen last, because a replica that is stalled or not yet open may still count as in sync */
   #successor (
     { inSync, voters }: LeaderReport,
     given: ReadonlyMap<MemberId, number>,

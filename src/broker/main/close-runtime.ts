@@ -1,7 +1,8 @@
 /** Stops a broker's threads, and allows for the time that many partitions need to find new leaders. */
 import { realTimers } from '../../base/host/real-timers.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { drainMsMax, leaveMsMax } from '../../domain/stop-times.ts'
+import { leaveMsMax } from '../../domain/stop-times.ts'
+import { drainMsMax } from '../../replica/drain.ts'
 
 const transferMsMax = 30
 const checkMs = 500
