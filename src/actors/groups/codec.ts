@@ -19,7 +19,7 @@ import {
   uint32
 } from '../../runtime/declared-codec.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from './messages.ts'
-import type { HolderFacts, SaveShareState, ShareStateChecked } from './share/messages.ts'
+import type { HolderFacts, HolderReport, SaveShareState, ShareStateChecked } from './share/messages.ts'
 
 type Topic = OffsetCommit['topics'][number]
 type Partition = Topic['partitions'][number]
@@ -54,7 +54,7 @@ export const groupCodecs = [
     wholeSequence: float64,
     startOffset: float64,
     finishedCount: float64,
-    holders: optional(list(text)),
+    holders: optional(struct<HolderReport>({ overdue: list(text), renewing: list(text) })),
     bytes
   }),
   codec<ShareStateChecked>('share-state-checked', 25, {
@@ -62,6 +62,6 @@ export const groupCodecs = [
     settings,
     members: int32,
     isFull: flag,
-    holders: optional(struct<HolderFacts>({ leaders: int32, gone: list(text) }))
+    holders: optional(struct<HolderFacts>({ leaders: int32, gone: list(text), renewing: list(text) }))
   })
 ]

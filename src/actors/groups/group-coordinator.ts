@@ -51,7 +51,7 @@ import { OffsetExpiry } from './offset-expiry.ts'
 import { OffsetFetches } from './offset-fetches.ts'
 import { OffsetRequests } from './offset-requests.ts'
 import { GroupAdminRequests } from './share/admin-requests.ts'
-import { LeaderCounts } from './share/leader-counts.ts'
+import { LockHolders } from './share/lock-holders.ts'
 import type { ShareMembership } from './share/ports.ts'
 import { ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
@@ -141,15 +141,13 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const hasClassicMembers = (groupId: string): boolean => this.#live.get(groupId)?.group.isUnused === false
     this.#assigned = new AssignedGroups({ ...shared, random, catalog, canDecide, hasClassicMembers })
     this.#descriptions = new GroupDescriptions(table, this.#live, this.#assigned)
-    const leaders = new LeaderCounts(catalog)
     const membership: ShareMembership = {
       hasMembers: groupId => this.#live.has(groupId) || table.groups.get(groupId)?.isEmpty === false,
       firstCount: (groupId, topicId) => this.#assigned.firstCount(groupId, topicId),
-      leadersWith: (groupId, topicId, partition) => leaders.of(table.groups.get(groupId)?.roster, topicId, partition),
       membersOn: (groupId, topicId, partition) => table.groups.get(groupId)?.roster?.membersOn(topicId, partition) ?? 0
     }
     const ports = { ...shared, decisions, membership }
-    this.#shareStates = new ShareStateRequests(ports)
+    this.#shareStates = new ShareStateRequests(ports, new LockHolders(catalog))
     this.#admin = new GroupAdminRequests(ports)
   }
 

@@ -3,6 +3,7 @@ import { backOffMs } from '../../base/back-off.ts'
 import { AcknowledgeType } from '../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ShareSettings } from '../../domain/group-settings.ts'
+import type { HolderNews } from './holder-news.ts'
 import { shareLimits } from './limits.ts'
 import { LockDurations } from './lock-durations.ts'
 import { lockDurationsMax, type OffsetRanges, type ShareAcquired } from './messages.ts'
@@ -39,11 +40,7 @@ export interface GroupFacts {
   readonly groupId: string
   readonly settings: ShareSettings
   readonly members: number
-  /** The largest number of leaders from which one of those members fetches, or 0 if it is unknown. */
-  readonly leaders: number
-  /** The lock holders about which the next save asks, and those that the coordinator has reported as no members. */
-  overdueHolders: readonly string[]
-  readonly goneHolders: Set<string>
+  readonly holders: HolderNews
 }
 
 export class Locks {
@@ -162,6 +159,9 @@ export class Locks {
     rowsByType.forEach((rows, type) => {
       if (worst > (finishes(type) ? Validity.lost : Validity.valid)) return
       this.#apply(memberId, rows, type as AcknowledgeType, shared(this.#transitionOf(type as AcknowledgeType, now)))
+      if (type === AcknowledgeType.renew && this.#window.stateAt(rows[0]!).firmUntil !== 0) {
+        this.#group.holders.renewing.add(memberId)
+      }
       this.#events.acknowledged(type as AcknowledgeType, rows.length)
     })
     return worst === Validity.valid ? ErrorCode.NONE : ErrorCode.INVALID_RECORD_STATE
@@ -229,7 +229,7 @@ export class Locks {
     const before = this.#window.stateAt(row)
     if (before.memberId !== null && !before.isInherited) this.#add(before.memberId, -1)
     if (state.memberId !== null && !state.isInherited) this.#add(state.memberId, 1)
-    if (state.until > 0) this.#deadline(state.until)
+    this.dueAt = 0
     this.#window.set(row, state)
   }
 
@@ -270,24 +270,30 @@ export class Locks {
 
   /** Adapts the locks of buffering clients to what the coordinator has reported. */
   #followGroup (now: number): void {
-    const { leaders, goneHolders, settings: { lockMs } } = this.#group
+    const { holders, settings: { lockMs } } = this.#group
     // The news of a larger assignment may arrive only with the reply to the save that has granted a lock.
-    const addedMs = lockMs * this.#durations.update(leaders, lockMs, now)
-    if (addedMs === 0 && goneHolders.size === 0) return
+    const addedMs = lockMs * this.#durations.update(holders.leaders, lockMs, now)
+    if (addedMs === 0 && holders.unread === undefined) return
+    const [gone, renewing] = [new Set(holders.unread?.gone), new Set(holders.unread?.renewing)]
+    holders.unread = undefined
     this.#changeAll(state => {
       const { memberId, until, firmUntil } = state
       if (firmUntil === 0) return state
-      if (firmUntil <= now && goneHolders.has(memberId!)) return { ...state, until: this.#deadline(now) }
-      const longer = Math.min(until + addedMs, firmUntil + (lockDurationsMax - 1) * lockMs)
+      if (firmUntil <= now && gone.has(memberId!)) return { ...state, until: this.#deadline(now) }
+      // A client cannot renew the records in its buffer, so their time stands still while it renews others.
+      const waits = renewing.has(memberId!) && !state.isRenewed && !state.isInherited && !state.isOfOldSession
+      const end = waits
+        ? Math.max(until + shareLimits.holderCheckMs, now + this.#durations.countFor(1) * lockMs)
+        : until
+      const longer = Math.min(end + addedMs, firmUntil + (lockDurationsMax - 1) * lockMs)
       return longer > until ? { ...state, until: longer } : state
     })
-    goneHolders.clear()
   }
 
   /** Asks with a save, because a deposed coordinator, which may not know a new member, cannot commit one. */
   #checkHolders (overdue: ReadonlySet<string>, now: number): void {
     if (now >= this.#holderCheckAt) {
-      this.#group.overdueHolders = [...overdue]
+      for (const memberId of overdue) this.#group.holders.overdue.add(memberId)
       this.#window.isUnsaved = true
       this.#holderCheckAt = now + shareLimits.holderCheckMs
     }

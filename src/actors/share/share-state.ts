@@ -8,6 +8,7 @@
  * ```
  * Every event only queues its input. {@link ShareState.advance} then does whatever has become possible.
  */
+import { parkedKeysLevel } from '../../base/versions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -178,15 +179,22 @@ export class ShareState {
     const window = store.takeWindow()
     if (window !== undefined) return new Dispatcher(window, store, this.#ports)
     const isMonitored = this.blockedKeys.looksAhead && store.errorCode === ErrorCode.NONE
-    if ((this.#requestCount > 0 || isMonitored) && !memory.isFull) store.maybeOpen(out, now, this.#skipping.length > 0)
+    if ((this.#requestCount > 0 || isMonitored) && !memory.isFull) store.maybeOpen(out, now, this.#needsNoMember)
     if (store.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && !store.isOpening) {
-      const skips = store.isForSkip ? this.#skipping.splice(0) : []
+      const skips = store.needsNoMember ? this.#skipping.splice(0) : []
       for (const { request } of skips) replyEmpty(request, store.errorCode, out)
+      if (this.#needsNoMember && !store.needsNoMember) return undefined
       for (const { request } of this.#acknowledging.splice(0)) {
         replyEmpty(request, request.ranges.length > 0 ? ErrorCode.INVALID_RECORD_STATE : ErrorCode.NONE, out)
       }
     }
     return undefined
+  }
+
+  /** A handler that blocks its process also loses its membership, so its late accept may find the group empty. */
+  get #needsNoMember (): boolean {
+    const acknowledges = this.#acknowledging.some(({ request }) => request.ranges.length > 0)
+    return this.#skipping.length > 0 || (acknowledges && this.#ports.featureLevel() >= parkedKeysLevel)
   }
 
   /** Whether an acquisition could be saved soon. If not, it would only delay the other partitions of its fetch. */

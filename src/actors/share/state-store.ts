@@ -15,12 +15,14 @@ import type { AskLeader } from '../../replica/link-messages.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Outbox, RequestBody, Undeliverable } from '../../runtime/actor.ts'
 import type {
+  HolderReport,
   ShareSave,
   ShareStateChecked,
   ShareStateKey,
   ShareStateOpened,
   ShareStateRequest
 } from '../groups/share/messages.ts'
+import { emptyReport, HolderNews } from './holder-news.ts'
 import { shareLimits } from './limits.ts'
 import type { GroupFacts } from './locks.ts'
 import type { SharePorts } from './ports.ts'
@@ -35,7 +37,6 @@ const travelMs = 250
 const burstMs = 100
 /** When changes are weighed against a whole state, walking this many of its rows counts as one byte. */
 const rowsPerByte = 16
-const noHolders: readonly string[] = []
 
 export type CoordinatorReply = ShareStateOpened | ShareStateChecked | Undeliverable
 
@@ -43,9 +44,7 @@ export class StateStore implements GroupFacts {
   readonly groupId: string
   settings = defaultGroupSettings.share
   members = 0
-  leaders = 0
-  overdueHolders = noHolders
-  readonly goneHolders = new Set<string>()
+  readonly holders = new HolderNews()
   isCoordinatorFull = false
   /** Why the last open or save failed, or 0. FENCED_STATE_EPOCH is final. */
   errorCode: number = ErrorCode.NONE
@@ -57,7 +56,7 @@ export class StateStore implements GroupFacts {
   sendAt = 0
   checkAt = 0
   /** Whether the last open was for a skip, and so did not depend on members. */
-  isForSkip = false
+  needsNoMember = false
   readonly #ports: SharePorts
   readonly #key: ShareStateKey
   readonly #confirming: ReadIndexQueue<Pick<ShareStateOpened, 'startOffset'> & { saved: SavedState | undefined }>
@@ -81,11 +80,11 @@ export class StateStore implements GroupFacts {
     return this.#inFlight === 'open-share-state' || this.#confirming.count > 0
   }
 
-  maybeOpen (out: Outbox, now: number, isForSkip: boolean): void {
+  maybeOpen (out: Outbox, now: number, needsNoMember: boolean): void {
     if (this.isOpening || now < this.sendAt) return
-    this.isForSkip = isForSkip
-    const holders = this.#asked(noHolders)
-    this.#ask({ kind: 'open-share-state', ...this.#key, holders, ...isForSkip && { isForSkip } }, out, now)
+    this.needsNoMember = needsNoMember
+    const holders = this.#ifAllowed(emptyReport)
+    this.#ask({ kind: 'open-share-state', ...this.#key, holders, ...needsNoMember && { needsNoMember } }, out, now)
   }
 
   /** Whether this replica still led after it opened the state. A deposed leader's log may lack finished records. */
@@ -143,8 +142,11 @@ export class StateStore implements GroupFacts {
   save (window: Window, out: Outbox, now: number): void {
     const save = this.buildSave(window, now)
     this.sendAt = Math.max(this.sendAt, now - burstMs) + 1000 * save.bytes.length / shareLimits.saveBytesPerSecond
-    this.#ask({ kind: 'save-share-state', ...this.#key, ...save, holders: this.#asked(this.overdueHolders) }, out, now)
-    this.overdueHolders = noHolders
+    this.#ask(
+      { kind: 'save-share-state', ...this.#key, ...save, holders: this.#ifAllowed(this.holders.takeReport()) },
+      out,
+      now
+    )
   }
 
   buildSave (window: Window, now: number): ShareSave {
@@ -175,7 +177,7 @@ export class StateStore implements GroupFacts {
   maybeCheck (out: Outbox, now: number): void {
     if (this.#inFlight !== undefined || now < this.checkAt) return
     this.#ask(
-      { kind: 'check-share-state', ...this.#key, holders: this.#asked(noHolders), stateEpoch: this.#stateEpoch },
+      { kind: 'check-share-state', ...this.#key, holders: this.#ifAllowed(emptyReport), stateEpoch: this.#stateEpoch },
       out,
       now
     )
@@ -196,8 +198,7 @@ export class StateStore implements GroupFacts {
     if (reply.kind === 'undeliverable' || errorCode !== ErrorCode.NONE) return
     this.settings = reply.settings
     this.members = reply.members
-    this.leaders = reply.holders?.leaders ?? 0
-    for (const memberId of reply.holders?.gone ?? noHolders) this.goneHolders.add(memberId)
+    this.holders.receive(reply.holders)
     this.isCoordinatorFull = reply.isFull
     if (reply.kind === 'share-state-opened') this.#confirm(reply, out, now)
   }
@@ -209,7 +210,7 @@ export class StateStore implements GroupFacts {
     this.#confirming.add({ startOffset, saved: whole.length === 0 ? undefined : decodeState(whole, changes, now) }, out)
   }
 
-  #asked (holders: readonly string[]): readonly string[] | undefined {
+  #ifAllowed (holders: HolderReport): HolderReport | undefined {
     return this.#ports.featureLevel() >= parkedKeysLevel ? holders : undefined
   }
 

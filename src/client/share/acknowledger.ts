@@ -123,7 +123,7 @@ export class Acknowledger {
       this.#repeat(batch)
     } else if (batch.length === 1) this.#end(batch, error)
     else {
-      // A leader applies all acknowledgements of a partition or none, so one expired lock has failed the others too.
+      // One lost lock fails the whole partition. At most its accepts and rejects apply, and those can be repeated.
       this.#request(node, batch.slice(0, batch.length >> 1))
       this.#request(node, batch.slice(batch.length >> 1))
     }

@@ -85,7 +85,7 @@ export class MessageLock {
     this.#controllers?.abandoned.abort()
   }
 
-  /** Abandons the message because the leader has refused a renewal, or has delivered the message again. */
+  /** Abandons the message because its lock has certainly ended, as when the leader has delivered it again. */
   expire (cause?: Error): void {
     this.#hasEnded = true
     this.#lose(cause)
@@ -104,11 +104,13 @@ export class MessageLock {
     const renewal = this.#renewal = this.#acknowledgement(AcknowledgeType.renew)
     const outcome = await this.#owner.acknowledger.send(renewal)
     if (renewal.isWithdrawn) return
-    if (outcome === undefined || isError(outcome)) this.expire(outcome)
-    else this.#extend(outcome)
+    if (outcome !== undefined && !isError(outcome)) this.#extend(outcome)
+    else if (this.#controllers === undefined) this.expire(outcome)
+    // The leader keeps the message from this member until it learns that the handler has ended.
+    else this.#lose(outcome)
   }
 
-  /** Ends the lock; only the first call counts. It also tries after the lock's time, as a new leader extends locks. */
+  /** Ends the lock; only the first call counts. A late accept succeeds unless another member has had the message. */
   async settle (type: AcknowledgeType): Promise<void> {
     if (this.#state === 'settling') return await this.settled
     const isReported = this.#state === 'lost'

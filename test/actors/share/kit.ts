@@ -39,6 +39,7 @@ export class Leader {
   leaders = 1
   /** The holders that are no members of the group. */
   gone: string[] = []
+  renewing: string[] = []
   stateEpoch = 0
   featureLevel = 15
   /** A slow coordinator replies once it is up again, and requests to an absent one fail at once. */
@@ -221,7 +222,11 @@ export class Leader {
     const { correlation } = request
     if (this.coordinator === 'absent') return undeliverable(correlation, 'moved')
     const holders = request.holders &&
-      { leaders: this.leaders, gone: request.holders.filter(id => this.gone.includes(id)) }
+      {
+        leaders: this.leaders,
+        gone: request.holders.overdue.filter(id => this.gone.includes(id)),
+        renewing: request.holders.overdue.filter(id => this.renewing.includes(id))
+      }
     const status = { correlation, holders, errorCode: 0, settings: this.settings, members: this.members, isFull: false }
     if (request.kind !== 'open-share-state') {
       if (request.stateEpoch !== this.stateEpoch) status.errorCode = ErrorCode.FENCED_STATE_EPOCH

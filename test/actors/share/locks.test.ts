@@ -159,3 +159,12 @@ t.test('after its first duration, a lock ends with the membership', async t => {
     }
   }
 })
+
+t.test('a buffered record stays locked while its member renews others, up to the cap', async t => {
+  const leader = ordered('ab', 3)
+  leader.takeAhead('anna')
+  leader.acknowledge('anna', 'renew', leader.takeAhead('anna'))
+  t.match(leader.saves.at(-1), { holders: { renewing: ['anna'] } })
+  leader.renewing = ['anna']
+  t.equal(secondsUntilFree(leader), 320)
+})

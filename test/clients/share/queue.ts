@@ -12,10 +12,14 @@ interface QueueOptions {
   readonly replicas: number
   readonly isOrdered: boolean
   readonly lockMs: number
+  /** By default, as long as a lock. */
+  readonly sessionMs?: number
 }
 
 export class Queue {
   readonly name: string
+  /** The topics that new hosts read. */
+  readonly topics: string[]
   readonly history: ShareHistory
   readonly file: HistoryFile
   readonly hosts: Host[] = []
@@ -24,6 +28,7 @@ export class Queue {
 
   private constructor (rig: Rig, { name, isOrdered }: QueueOptions) {
     this.name = name
+    this.topics = [name]
     this.history = new ShareHistory(isOrdered)
     this.file = new HistoryFile(rig, name, this.history)
     this.#rig = rig
@@ -37,7 +42,7 @@ export class Queue {
     await rig.client.admin().alterGroup(name, {
       'share.auto.offset.reset': 'earliest',
       'share.record.lock.duration.ms': String(lockMs),
-      'share.session.timeout.ms': String(lockMs),
+      'share.session.timeout.ms': String(options.sessionMs ?? lockMs),
       'share.heartbeat.interval.ms': '2000',
       ...isOrdered && { 'ringmq.share.order': 'key', 'ringmq.share.backoff.ms': '100' }
     })
@@ -49,7 +54,7 @@ export class Queue {
     const host = await Host.start(this.#rig, {
       client,
       name: `${name}-${hosts.length}`,
-      topic: name,
+      topic: this.topics.join(),
       group: name,
       file
     })
@@ -57,8 +62,8 @@ export class Queue {
     return host
   }
 
-  async send (tasks: readonly Task[]): Promise<void> {
-    await this.#producer.sendBatch(tasks.map(task => ({ topic: this.name, ...this.history.plan(task) })))
+  async send (tasks: readonly Task[], topic = this.name): Promise<void> {
+    await this.#producer.sendBatch(tasks.map(task => ({ topic, ...this.history.plan(task) })))
   }
 
   /** Waits until both the handlers and the brokers have finished every record, and closes the consumers. */

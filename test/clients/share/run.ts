@@ -1,7 +1,7 @@
 /**
  * `npm run trial share`: see trial.ts.
  *
- *   --part A,B    only these parts: java, franz-go, confluent-kafka, renewal, console, performance,
+ *   --part A,B    only these parts: java, franz-go, confluent-kafka, renewal, slow-polls, locks, console, performance,
  *                 restarts, restarts-franz-go, restarts-sdk, kills
  *   --restarts N  graceful restarts of one broker after another, in each part that has them; default 6
  *   --partitions N  the partitions of their topic; default 12
@@ -10,6 +10,7 @@
  *   --keys N      its keys; default 10000
  *   --kills N     its SIGKILLs, of brokers and JVMs in turn; default 50
  *   --lock-ms N   the duration of a lock, which an overloaded machine needs longer; default 10000
+ *   --rounds N    the records of each of the 90 keys in slow-polls; default 4
  *   --seed N      chooses the failing records and the killed JVMs, but not the timing
  */
 import { randomInt } from 'node:crypto'
@@ -28,6 +29,7 @@ const { values } = parseArgs({
     keys: { type: 'string', default: '10000' },
     kills: { type: 'string', default: '50' },
     'lock-ms': { type: 'string', default: '10000' },
+    rounds: { type: 'string', default: '4' },
     seed: { type: 'string', default: String(randomInt(1_000_000)) }
   }
 })
@@ -40,6 +42,9 @@ const size = {
   keyWaitMsMax: 10_000,
   jvms: wholeNumber(values.jvms),
   consumersPerJvm: 10,
+  slowConsumers: 3,
+  rounds: wholeNumber(values.rounds),
+  pollLockMs: wholeNumber(values['lock-ms']),
   keys: wholeNumber(values.keys),
   kills: wholeNumber(values.kills),
   lockMs: wholeNumber(values['lock-ms'])

@@ -2,6 +2,14 @@
 import { Rig } from '../../ecosystem/rig.ts'
 import { type ClientName, clientNames, Host } from '../groups/host.ts'
 import { acknowledges, renews } from './acknowledgements.ts'
+import {
+  acceptsLate,
+  bufferingClients,
+  outlivesDeadMember,
+  pollsSlowly,
+  type PollsSize,
+  renewsBeforeBuffer
+} from './locks.ts'
 import { type KillsSize, survivesKills } from './kills.ts'
 import { type RestartsSize, survivesRestarts } from './restarts.ts'
 import { consoleTools, performanceTool } from './tools.ts'
@@ -16,18 +24,23 @@ const parts = {
   'confluent-kafka': rig => explicitly(rig, 'confluent-kafka'),
   // confluent-kafka cannot renew a lock.
   renewal: (rig, { lockMs }) => [renews(rig, 'java', lockMs), renews(rig, 'franz-go', lockMs)],
+  'slow-polls': (rig, size) => bufferingClients.map(async client => await pollsSlowly(rig, client, size)),
+  locks: (rig, { pollLockMs }) =>
+    bufferingClients.flatMap(client =>
+      [acceptsLate, renewsBeforeBuffer, outlivesDeadMember].map(async check => await check(rig, client, pollLockMs))
+    ),
   console: rig => [consoleTools(rig)],
   performance: rig => [performanceTool(rig)],
   restarts: (rig, size) => [survivesRestarts(rig, 'java', size)],
   'restarts-franz-go': (rig, size) => [survivesRestarts(rig, 'franz-go', size)],
   'restarts-sdk': (rig, size) => [survivesRestarts(rig, 'sdk', size)],
   kills: (rig, size) => [survivesKills(rig, size)]
-} satisfies Record<string, (rig: Rig, size: KillsSize & RestartsSize) => Array<Promise<void>>>
+} satisfies Record<string, (rig: Rig, size: KillsSize & RestartsSize & PollsSize) => Array<Promise<void>>>
 
 type Part = keyof typeof parts
 export const partNames = Object.keys(parts) as Part[]
 
-export async function runShare (names: readonly Part[], size: KillsSize & RestartsSize, seed: number): Promise<void> {
+export async function runShare (names: readonly Part[], size: KillsSize & RestartsSize & PollsSize, seed: number): Promise<void> {
   await Host.prepare(clientNames)
   await Rig.run({ kills: size.kills, workers: 0, seed, flags: ['--threads=2'] }, async rig => {
     for (const name of names) {

@@ -14,15 +14,24 @@ export interface ShareStateKey {
 }
 
 interface LeaderRequest extends Request, ShareStateKey {
-  /** The lock holders whose membership the leader wants to know. It needs feature level 15. */
-  readonly holders?: readonly string[] | undefined
+  /** It needs feature level 15. */
+  readonly holders?: HolderReport | undefined
+}
+
+export interface HolderReport {
+  /** The members that hold a lock beyond its first duration. */
+  readonly overdue: readonly string[]
+  /** The members with buffering clients that have renewed a lock since the last report. */
+  readonly renewing: readonly string[]
 }
 
 export interface HolderFacts {
   /** The largest number of leaders in an assignment that contains the partition. */
   readonly leaders: number
-  /** The holders in the request that are no members of the group. */
+  /** The overdue holders that are no members of the group. */
   readonly gone: readonly string[]
+  /** The overdue holders that have renewed a lock in any partition within the last lock duration. */
+  readonly renewing: readonly string[]
 }
 
 /** The fields of every reply to a leader. Only `errorCode` is meaningful unless it is 0. */
@@ -46,7 +55,7 @@ export interface ShareStatus {
 export interface OpenShareState extends LeaderRequest {
   readonly kind: 'open-share-state'
   /** Whether a stored offset in the partition is enough, although no member subscribes to the topic. */
-  readonly isForSkip?: boolean | undefined
+  readonly needsNoMember?: boolean | undefined
 }
 
 export interface ShareStateOpened extends Reply, ShareStatus {

@@ -14,8 +14,6 @@ export interface ShareMembership {
    * subscribes to it now.
    */
   firstCount(groupId: string, topicId: TopicId): number | undefined
-  /** Returns the largest number of leaders in an assignment that contains the partition. */
-  leadersWith(groupId: string, topicId: TopicId, partition: number): number
   membersOn(groupId: string, topicId: TopicId, partition: number): number
 }
 

@@ -24,7 +24,12 @@ const isValues: Guard<GroupSettingValues> = (value): value is GroupSettingValues
   typeof value === 'object' && value !== null && Object.values(value).every(isText)
 
 const isIds = listOf(isText, listMax)
-const key = { groupId: isText, topicId: isTopicId, partition: integerOf(0, 2 ** 31 - 1), holders: optional(isIds) }
+const key = {
+  groupId: isText,
+  topicId: isTopicId,
+  partition: integerOf(0, 2 ** 31 - 1),
+  holders: optional(objectOf<Messages.HolderReport>({ overdue: isIds, renewing: isIds }))
+}
 const status = {
   errorCode: isErrorCode,
   settings: objectOf<ShareSettings>({
@@ -39,13 +44,13 @@ const status = {
     backoffMs: isCount
   }),
   members: isCount,
-  holders: optional(objectOf<Messages.HolderFacts>({ leaders: isPositive, gone: isIds })),
+  holders: optional(objectOf<Messages.HolderFacts>({ leaders: isPositive, gone: isIds, renewing: isIds })),
   isFull: isBoolean
 }
 
 export const remoteGroupKinds: RemoteKinds = new Map(Object.entries({
   'open-share-state': remoteKind<Messages.OpenShareState>(
-    { ...key, isForSkip: optional(isBoolean) },
+    { ...key, needsNoMember: optional(isBoolean) },
     'share-state-opened'
   ),
   'save-share-state': remoteKind<Messages.SaveShareState>({

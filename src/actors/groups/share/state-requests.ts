@@ -8,9 +8,9 @@ import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import { noBytes } from '../member.ts'
 import { reject } from '../replies.ts'
 import type { ShareOpened, ShareSaved } from './entries.ts'
+import type { LockHolders } from './lock-holders.ts'
 import type {
   CheckShareState,
-  HolderFacts,
   OpenShareState,
   SaveShareState,
   ShareStateChecked,
@@ -34,19 +34,21 @@ const shareStateLimits = {
 
 export class ShareStateRequests {
   readonly #ports: SharePorts
+  readonly #holders: LockHolders
   /** The last epoch that this coordinator has proposed. The table knows only the committed ones. */
   #lastEpoch = 0
   /** The bytes that uncommitted entries will add. */
   #undecidedBytes = 0
 
-  constructor (ports: SharePorts) {
+  constructor (ports: SharePorts, holders: LockHolders) {
+    this.#holders = holders
     this.#ports = ports
   }
 
   open (request: OpenShareState, out: Outbox, now: number): void {
     const { groupId, topicId, partition, replyTo } = request
     const { table, membership, budget } = this.#ports
-    const group = request.isForSkip === true ? table.groups.get(groupId) : undefined
+    const group = request.needsNoMember === true ? table.groups.get(groupId) : undefined
     const hasOffset = group?.type === 'share' && group.offsets.offsetOf(topicId, partition) >= 0
     const firstCount = membership.firstCount(groupId, topicId) ?? (hasOffset ? Infinity : undefined)
     if (firstCount === undefined) return out.tell(replyTo, this.#unopened(request, ErrorCode.GROUP_ID_NOT_FOUND))
@@ -64,6 +66,7 @@ export class ShareStateRequests {
     const { groupId, topicId, partition, stateEpoch, sequence, wholeSequence, startOffset, finishedCount } = request
     const state = this.#owned(request, stateEpoch)
     if (state === undefined) return out.tell(request.replyTo, this.#status(request, ErrorCode.FENCED_STATE_EPOCH))
+    this.#holders.note(request, this.#ports.table.groups.get(groupId)?.roster, now)
     const keptBytes = sequence === wholeSequence ? 0 : state.whole.length
     const growth = Math.max(0, shareStateBytes(keptBytes + request.bytes.length) - storedBytes(state))
     if (growth > 0 && this.#bytes + growth > shareStateLimits.bytesMax) {
@@ -157,14 +160,6 @@ export class ShareStateRequests {
     return this.#status(request, isCurrent ? ErrorCode.NONE : ErrorCode.FENCED_STATE_EPOCH)
   }
 
-  #holderFacts ({ groupId, topicId, partition, holders }: ShareStateRequest): HolderFacts | undefined {
-    const { table, membership } = this.#ports
-    return holders && {
-      leaders: membership.leadersWith(groupId, topicId, partition),
-      gone: holders.filter(memberId => table.groups.get(groupId)?.roster?.members.has(memberId) !== true)
-    }
-  }
-
   #status (request: ShareStateRequest, errorCode: number): ShareStateChecked {
     const { correlation, groupId, topicId, partition } = request
     const { table, membership } = this.#ports
@@ -174,7 +169,9 @@ export class ShareStateRequests {
       correlation,
       errorCode,
       settings,
-      holders: settings.isOrdered ? this.#holderFacts(request) : undefined,
+      holders: settings.isOrdered
+        ? this.#holders.factsFor(request, table.groups.get(groupId)?.roster, settings.lockMs)
+        : undefined,
       members: membership.membersOn(groupId, topicId, partition),
       isFull: this.#isFull
     }

@@ -52,7 +52,7 @@ export class Skips {
       locks.replace(row, finished)
       this.#events.skipped(groupId, offset, 'operator')
     } else if (step === 'hold') {
-      const held = { ...unlocked(state), memberId, until: Math.max(state.until, now + skipHoldMs) }
+      const held = { ...unlocked(state), expired: null, memberId, until: Math.max(state.until, now + skipHoldMs) }
       this.#holds.set(held, { before: isOwn ? hold!.before : state, renewedAt: now })
       // Only the latest of several abandoned holds is kept.
       if (isForeign) this.#holds.set(state, { renewedAt: hold.renewedAt })

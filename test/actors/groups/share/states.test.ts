@@ -12,7 +12,12 @@ const topicId = 'a'.repeat(32) as TopicId
 const groupId = 'g'
 const key = { groupId, topicId, partition: 0 }
 const topics = [{ id: topicId, name: 'orders', partitionCount: 2 }]
-const catalog = { ...noCatalog, revision: () => topics, topics: () => topics }
+const catalog = {
+  ...noCatalog,
+  revision: () => topics,
+  topics: () => topics,
+  leaderOf: (_id: TopicId, partition: number) => `${partition}`
+}
 const open = { kind: 'open-share-state', ...key } as const
 const reset = { kind: 'reset-share-offsets', groupId, topics: [[topicId, [[0, 3]]]] } as const
 
@@ -224,4 +229,16 @@ t.test('other brokers accept all replies, and reject malformed saves', async t =
   for (const wrong of [{ stateEpoch: 0 }, { startOffset: -1 }, { bytes: 'text' }, { topicId: 'orders' }]) {
     t.notOk(isValid({ ...valid, ...wrong }))
   }
+})
+
+t.test('a leader that asks learns how many leaders its members have, and which have left or renew', async t => {
+  const kit = new Kit()
+  kit.send(set({ 'ringmq.share.order': 'key' }))
+  const epoch = kit.start()
+  const factsOf = (request: Sent): unknown => (kit.replies.get(kit.send(request)) as { holders?: unknown }).holders
+  const holders = { overdue: ['m', 'other'], renewing: ['m', 'other'] }
+  t.equal(factsOf(save(epoch, 1, 'a')), undefined)
+  t.same(factsOf({ ...save(epoch, 2, 'a'), holders }), { leaders: 2, gone: ['other'], renewing: ['m'] })
+  kit.send(leave)
+  t.same(factsOf({ ...save(epoch, 3, 'a'), holders }), { leaders: 1, gone: ['m', 'other'], renewing: [] })
 })

@@ -209,3 +209,17 @@ t.test('share groups need their feature level', async t => {
   const kit = await ShareKit.open(t, { cluster: clusterImage([brokerImage(1)]) })
   t.equal((await kit.fetch()).errorCode, ErrorCode.UNSUPPORTED_VERSION)
 })
+
+t.test('partitions learn of a new session, and of its unacknowledged responses from any partition', async t => {
+  const kit = await ShareKit.open(t)
+  const openAt = async (index: number, fields = {}): Promise<unknown> => {
+    kit.available[index] = 2
+    await kit.fetch(fields)
+    return kit.received('share-acquire').at(-1)!.openResponses
+  }
+  t.same([await openAt(0), await openAt(1)], [0, 1])
+  t.equal(await openAt(2, { topics: acknowledging(0, [0, 0, 1]) }), 2, 'half of a response is not enough')
+  t.equal(await openAt(2, { topics: acknowledging(0, [1, 1, 2]) }), 2)
+  t.equal(await openAt(0, { acknowledgesElsewhere: true }), undefined, 'the SDK buffers nothing')
+  t.same(kit.opened, [0, 1, 2])
+})

@@ -1,7 +1,9 @@
-/** Counts the leaders from which the members of a share group fetch, because ordered locks last longer with each. */
+/** Tells the leaders of an ordered share group what decides the length of a lock, and none of them can see alone. */
 import type { TopicId } from '../../../base/ids.ts'
 import type { TopicCatalog } from '../assigned/topic-index.ts'
 import type { Roster } from '../assigned/roster.ts'
+import type { RosterMember } from '../assigned/entries.ts'
+import type { HolderFacts, ShareStateRequest } from './messages.ts'
 
 interface Counts {
   readonly revision: object | undefined
@@ -10,17 +12,41 @@ interface Counts {
   readonly largest: ReadonlyMap<TopicId, readonly number[]>
 }
 
-export class LeaderCounts {
+export class LockHolders {
   readonly #catalog: TopicCatalog
   /** Every save asks, so the counts are kept until the roster or the metadata changes. */
   readonly #counts = new WeakMap<Roster, Counts>()
+  /** A new coordinator or assignment forgets the time, until the member's next renewal. */
+  readonly #renewedAt = new WeakMap<RosterMember, number>()
+  #notedAt = 0
 
   constructor (catalog: TopicCatalog) {
     this.#catalog = catalog
   }
 
+  /** Takes the report in a save. */
+  note ({ holders }: ShareStateRequest, roster: Roster | undefined, now: number): void {
+    this.#notedAt = now
+    for (const memberId of holders?.renewing ?? []) {
+      const member = roster?.members.get(memberId)
+      if (member !== undefined) this.#renewedAt.set(member, now)
+    }
+  }
+
+  factsFor (request: ShareStateRequest, roster: Roster | undefined, lockMs: number): HolderFacts | undefined {
+    if (request.holders === undefined) return undefined
+    const gone: string[] = []
+    const renewing: string[] = []
+    for (const memberId of request.holders.overdue) {
+      const member = roster?.members.get(memberId)
+      if (member === undefined) gone.push(memberId)
+      else if (this.#notedAt - (this.#renewedAt.get(member) ?? -Infinity) < lockMs) renewing.push(memberId)
+    }
+    return { leaders: this.#leadersWith(roster, request), gone, renewing }
+  }
+
   /** Returns the largest number of leaders in an assignment that contains the partition, and at least 1. */
-  of (roster: Roster | undefined, topicId: TopicId, partition: number): number {
+  #leadersWith (roster: Roster | undefined, { topicId, partition }: ShareStateRequest): number {
     if (roster === undefined) return 1
     const { changeCount } = roster
     const revision = this.#catalog.revision()
