@@ -37,6 +37,7 @@ export class Leader {
   settings: ShareSettings
   members = 1
   leaders = 1
+  isGroupEmpty = false
   /** The holders that are no members of the group. */
   gone: string[] = []
   renewing: string[] = []
@@ -233,6 +234,7 @@ export class Leader {
       else if (request.kind === 'save-share-state') this.saves.push(request)
       return { kind: 'share-state-checked', ...status }
     }
+    if (this.isGroupEmpty && request.needsNoMember !== true) status.errorCode = ErrorCode.GROUP_ID_NOT_FOUND
     const last = this.saves.at(-1)
     const whole = this.saves.findLast(save => save.sequence === save.wholeSequence)
     assert.equal(last?.wholeSequence, whole?.sequence)

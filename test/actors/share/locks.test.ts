@@ -36,6 +36,16 @@ t.test('a late accept counts for each record that no other member has had', asyn
   }
 })
 
+t.test('it counts after the group has become empty and its state was closed', async t => {
+  const leader = afterExpiry('aa')
+  leader.isGroupEmpty = true
+  leader.pass(120_000)
+  t.same(leader.take('anna'), [])
+  const reply = leader.acknowledge('anna', 'accept', [0])
+  leader.pass(1000)
+  t.same([reply.errorCode, leader.saves.at(-1)!.startOffset], [0, 1])
+})
+
 t.test('without order, it counts after an expiry or a change of leader, and no member is barred', async t => {
   const leader = new Leader('none', { lockMs }).append('ab')
   leader.take('anna')

@@ -1,10 +1,11 @@
 /** Handlers that keep the event loop from renewing their locks. */
 import t from 'tap'
-import { openBroker } from '../../broker/kit.ts'
+import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { Stage } from './kit.ts'
 
 t.test('a handler that computes for longer than its lock runs once, and the other keys follow', async t => {
-  const broker = await openBroker(t, { threads: 1 })
+  // The broker needs a thread of its own, on which the lock expires meanwhile.
+  const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 1 })
   const stage = new Stage(t, broker.address)
   await stage.lockFor(1000)
   await stage.send(['a1', 'b1', 'a2', 'b2'])

@@ -69,7 +69,7 @@ export class Queue {
   /** Waits until both the handlers and the brokers have finished every record, and closes the consumers. */
   async drain (retryTopics: readonly string[] = []): Promise<void> {
     await this.#rig.eventually(() => this.history.assertFinished())
-    await hasNoLag(this.#rig, this.name, [this.name, ...retryTopics])
+    await hasNoLag(this.#rig, this.name, [...this.topics, ...retryTopics])
     await hasType(this.#rig, this.name, 'share')
     await Promise.all(this.hosts.map(async host => await host.close()))
     console.log(`${this.name}: ${listCounts(this.history.counts)}`)
