@@ -109,6 +109,12 @@ export const groupProtocolsLevel = 14
  */
 export const healthLevel = 15
 
+/**
+ * From this feature level on, members of consumer groups can have long patterns. An older coordinator would find no
+ * topic for one, and revoke the member's partitions.
+ */
+export const longPatternsLevel = 15
+
 /** From this feature level on, schedules can have `overlap: 'wait'`. An older leader would take that for `allow`. */
 export const waitingRunsLevel = 15
 

@@ -1,7 +1,7 @@
 /** Maps certificate subjects to user names, with the syntax and results of Kafka's `ssl.principal.mapping.rules`. */
-import { Pattern } from '../base/text/pattern.ts'
+import { Pattern, shortPatterns } from '../base/text/pattern.ts'
 
-const patternLengthMax = 2000
+const patternLimits = { ...shortPatterns, lengthMax: 2000 }
 const ruleSyntax = /(?:DEFAULT|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))?\s*(?:,\s*|$)/y
 
 /** Maps a certificate subject to a user name, or returns undefined if the rule does not match the subject. */
@@ -49,7 +49,7 @@ function ruleOf (source: string, replacement: string, letters: string): Rule {
   // Java allows character classes such as `[a[b]]` and `[a-z&&b]`. Reject them, because the RE2 regex engine takes the
   // inner `[` and `&&` for plain characters, so the rule would match different subjects than in Kafka.
   const hasNestedClass = /\[[^\]]*(\[|&&)/.test(source.replaceAll(/\\./g, '_'))
-  const pattern = hasNestedClass ? undefined : Pattern.compile(source, patternLengthMax)
+  const pattern = hasNestedClass ? undefined : Pattern.compile(source, patternLimits)
   if (pattern === undefined) {
     throw new SyntaxError(
       `the pattern "${source}" is invalid or too large; RE2 has no lookaround, back references or nested classes`

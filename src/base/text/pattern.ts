@@ -6,9 +6,23 @@
 import type * as Re2 from 're2js'
 import { loadPackage } from '../load-package.ts'
 
-/** The longest pattern a client may send. This bounds compile time: even `x{1000}` compiles to 1,000 copies of `x`. */
-const clientLengthMax = 200
-const instructionsMax = 1000
+export interface PatternLimits {
+  readonly lengthMax: number
+  /** One text is matched without a pause, so longer texts need a lower limit. */
+  readonly instructionsMax: number
+}
+
+/** A node of the syntax tree of re2js, in which repetitions share their operand. */
+interface SyntaxNode {
+  readonly subs: readonly SyntaxNode[] | null
+  readonly runes: readonly number[] | null
+}
+
+export const shortPatterns: PatternLimits = { lengthMax: 200, instructionsMax: 1000 }
+/** For the names of topics. librdkafka and franz-go join all patterns of a subscription into one. */
+export const longPatterns: PatternLimits = { lengthMax: 4096, instructionsMax: 5000 }
+/** The limits on a long pattern's Unicode classes and characters, and on its syntax tree with repetitions expanded. */
+const [unicodePartsMax, nodesMax, runesMax] = [8, 10_000, 50_000]
 const stepsPerSlice = 200_000
 
 export class Pattern {
@@ -19,10 +33,11 @@ export class Pattern {
   }
 
   /** Returns undefined if the pattern is invalid or too large. */
-  static compile (source: string, lengthMax = clientLengthMax): Pattern | undefined {
+  static compile (source: string, { lengthMax, instructionsMax } = shortPatterns): Pattern | undefined {
     if (source.length > lengthMax) return undefined
     const { RE2JS, RE2JSException } = loadPackage<typeof Re2>('re2js')
     try {
+      if (instructionsMax > shortPatterns.instructionsMax && !isCheapToCompile(source)) return undefined
       const compiled = RE2JS.compile(source)
       return compiled.programSize() > instructionsMax ? undefined : new Pattern(compiled)
     } catch (error) {
@@ -68,4 +83,28 @@ export class Pattern {
     }
     return matching
   }
+}
+
+/**
+ * Compiling cannot pause, and a few characters can stand for a large Unicode table or for 1,000 copies of a group. Each
+ * check bounds the time that the next one takes.
+ * @throws RE2JSException  if the pattern is invalid
+ */
+function isCheapToCompile (source: string): boolean {
+  if (source.length <= shortPatterns.lengthMax) return true
+  if ((source.match(/\\[pP]|\\x\{|\P{ASCII}/gu)?.length ?? 0) > unicodePartsMax) return false
+  const copies = source.matchAll(/(?<=[{,])(\d+),?\}/g).reduce((sum, [, count]) => sum + Number(count), 0)
+  if (copies > nodesMax) return false
+  const parsed = new (loadPackage<typeof Re2>('re2js').RE2Set)()
+  // The parser would copy the contents of a repeated group that does not capture.
+  parsed.add(source.replaceAll(/\(\?[imsU-]*:/g, '(:'))
+  const open = [...parsed.regexps as SyntaxNode[]]
+  for (let nodeCount = 0, runeCount = 0; open.length > 0;) {
+    const { subs, runes } = open.pop()!
+    nodeCount += subs?.length ?? 0
+    runeCount += runes?.length ?? 0
+    if (nodeCount > nodesMax || runeCount > runesMax) return false
+    open.push(...subs ?? [])
+  }
+  return true
 }

@@ -15,6 +15,7 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
       const image = current()?.metadata.byId(topicId)?.partitions[partition]
       return `${image?.leader}/${image?.thread}`
     },
+    featureLevel: () => current()!.metadata.cluster.featureLevel,
     aclVersion: () => current()?.security?.tables.version ?? 0,
     canDecide: caller => current()!.rights?.restricts(caller) !== true || current()!.security!.isCurrent,
     mayDescribe: (caller, topic) =>

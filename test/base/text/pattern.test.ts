@@ -1,6 +1,6 @@
 /** The patterns of clients: their meaning, their limits, and the bound on the work between two pauses. */
 import t from 'tap'
-import { Pattern } from '../../../src/base/text/pattern.ts'
+import { longPatterns, Pattern } from '../../../src/base/text/pattern.ts'
 
 function run (source: string, texts: readonly string[]): { matching: string[], pauses: number } {
   const filter = Pattern.compile(source)!.filter(texts, text => text)
@@ -32,4 +32,13 @@ t.test('a pattern that makes other engines backtrack ends, and larger patterns p
   const texts = Array.from({ length: 5 }, () => `${'a'.repeat(1000)}cb`)
   t.same(run('(a+)+b', texts), { matching: [], pauses: 0 })
   t.same(run('(a+){60}b', texts), { matching: [], pauses: 4 })
+})
+
+t.test('long patterns may have many small repetitions, but nothing that takes long to compile', async t => {
+  const joined = Array.from({ length: 50 }, (_, index) => `(^team${index}(?:\\.[a-z]+){2,5}-\\d{4})`).join('|')
+  for (const source of [joined, 'a'.repeat(4096)]) t.ok(Pattern.compile(source, longPatterns))
+  const nested = `${'(?:'.repeat(100)}(?:${'.'.repeat(1300)}){1000}${'a){1}'.repeat(100)}`
+  for (const source of ['a'.repeat(4097), 'a{999}'.repeat(6), 'a{0,999}'.repeat(500), '\\pL'.repeat(99), nested]) {
+    t.equal(Pattern.compile(source, longPatterns), undefined, source.slice(0, 20))
+  }
 })

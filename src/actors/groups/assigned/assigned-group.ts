@@ -3,7 +3,8 @@
  * committed {@link Roster} into a {@link Change}, and gets its next request only after that has been committed.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { Pattern } from '../../../base/text/pattern.ts'
+import { longPatterns, Pattern, shortPatterns } from '../../../base/text/pattern.ts'
+import { longPatternsLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { SessionSettings } from '../../../domain/group-settings.ts'
 import type { Deadlines } from '../../../runtime/deadlines.ts'
@@ -193,8 +194,10 @@ export class AssignedGroup {
     }
     if (index.hasPattern(pattern)) return undefined
     if (index.patternCount >= allPatternsMax) return full
-    if (Pattern.compile(pattern) !== undefined) return undefined
-    return rejection(ErrorCode.INVALID_REGULAR_EXPRESSION, 'the pattern is not valid RE2 syntax, or is too large')
+    const allowsLong = index.catalog.featureLevel() >= longPatternsLevel
+    if (Pattern.compile(pattern, allowsLong ? longPatterns : shortPatterns) !== undefined) return undefined
+    const hint = allowsLong ? '' : ` for a cluster below feature level ${longPatternsLevel}`
+    return rejection(ErrorCode.INVALID_REGULAR_EXPRESSION, `the pattern is not valid RE2 syntax, or is too large${hint}`)
   }
 
   /** A topic that has no count although a member already subscribes to it was created after that subscription. */

@@ -1,6 +1,6 @@
 /** A coordinator's view of the topics that members can subscribe to, and of the names that match their patterns. */
 import type { TopicId } from '../../../base/ids.ts'
-import { Pattern } from '../../../base/text/pattern.ts'
+import { longPatterns, Pattern } from '../../../base/text/pattern.ts'
 import type { AuditedClient } from '../../../security/audit.ts'
 
 export interface KnownTopic {
@@ -17,6 +17,7 @@ export interface TopicCatalog {
   topics(): Iterable<KnownTopic>
   /** Names the broker and thread that lead a partition. Clients see a thread with its own port as a broker. */
   leaderOf(topicId: TopicId, partition: number): string
+  featureLevel(): number
   /** Returns a number that changes whenever the ACLs do. */
   aclVersion(): number
   /** Whether the ACLs are current enough to decide about this caller. Right after startup, they may be stale. */
@@ -29,10 +30,14 @@ export const noCatalog: TopicCatalog = {
   revision: () => undefined,
   topics: () => [],
   leaderOf: () => '',
+  featureLevel: () => 0,
   aclVersion: () => 0,
   canDecide: () => false,
   mayDescribe: () => false
 }
+
+/** The most searches in progress. Each holds a compiled pattern, which can take a megabyte. */
+const searchesMax = 32
 
 interface Matches {
   /** The number of members that subscribe to the pattern. */
@@ -117,7 +122,8 @@ export class TopicIndex {
 
   /** Does a bounded amount of matching. Patterns take turns, so an expensive one does not hold up the others. */
   matchSlice (): void {
-    const [source] = this.#due
+    const started = [...this.#due].filter(source => this.#patterns.get(source)!.search !== undefined)
+    const [source] = started.length < searchesMax ? this.#due : started
     if (source === undefined) return
     const matches = this.#patterns.get(source)!
     matches.search ??= search(source, matches, this.#topics)
@@ -139,7 +145,7 @@ export class TopicIndex {
 /** Tries a pattern on the names that are new to it. The compiled pattern is not kept, because it can be large. */
 function* search (source: string, matches: Matches, topics: ReadonlyMap<string, KnownTopic>): Generator<void, void> {
   const untried = topics.keys().filter(name => matches.tried?.has(name) !== true)
-  const pattern = Pattern.compile(source)
+  const pattern = Pattern.compile(source, longPatterns)
   const found = pattern === undefined ? [] : yield* pattern.filter(untried, name => name)
   matches.names = matches.names.filter(name => topics.has(name)).concat(found)
   matches.tried = topics

@@ -14,6 +14,7 @@ class Surroundings {
   readonly denied: string[] = []
   areAclsCurrent = true
   isDiskFull = false
+  featureLevel = 15
 }
 
 export class MemberKit extends LogKit {
@@ -29,6 +30,7 @@ export class MemberKit extends LogKit {
           Object.entries(world.topics)
             .map(([id, partitionCount]) => ({ id: id as TopicId, name: id.replace("'", ''), partitionCount })),
         leaderOf: () => '',
+        featureLevel: () => world.featureLevel,
         aclVersion: () => world.denied.length,
         canDecide: () => world.areAclsCurrent,
         mayDescribe: ({ principal }, topic) => !world.denied.includes(`${principal} ${topic}`)
