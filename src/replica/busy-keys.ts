@@ -100,6 +100,11 @@ export class BusyKeys<Entry, Request> {
     return { key, busySince: queue.busySince }
   }
 
+  /** Returns the key's oldest waiting request without removing it, or undefined while the key is busy. */
+  peek (key: string): Request | undefined {
+    return this.isBusy(key) ? undefined : this.#queues.get(key)?.waiting[0]
+  }
+
   /**
    * Removes and returns the key's oldest waiting request.
    * @param canOverlap  tells whether a request may run while changes to the key are in flight; by default none may

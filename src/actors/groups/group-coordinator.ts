@@ -22,6 +22,7 @@ import { type Actor, type Outbox, type Reply, type Request, undeliverable } from
 import { Deadline, Deadlines } from '../../runtime/deadlines.ts'
 import { type ReplySink, HeldReplies, reject, rejectJoin, rejectSync } from './replies.ts'
 import { AssignedGroups } from './assigned/assigned-groups.ts'
+import type { MemberHeartbeat } from './assigned/messages.ts'
 import { Reconciler } from './assigned/reconciler.ts'
 import { noCatalog, type TopicCatalog } from './assigned/topic-index.ts'
 import { Budget, type Usage } from './budget.ts'
@@ -50,6 +51,7 @@ import type {
 import { OffsetExpiry } from './offset-expiry.ts'
 import { OffsetFetches } from './offset-fetches.ts'
 import { OffsetRequests } from './offset-requests.ts'
+import { ReplacedMembers } from './replaced-members.ts'
 import { GroupAdminRequests } from './share/admin-requests.ts'
 import { LockHolders } from './share/lock-holders.ts'
 import type { ShareMembership } from './share/ports.ts'
@@ -62,6 +64,10 @@ const expiryCheckMs = 60_000
 const groupTimer: GroupTimer = { kind: 'group-timer' }
 /** The most groups that one expiry check removes. If it is reached, the next check follows a second later. */
 const expiredMax = 1000
+/** The most heartbeats whose changes are committed together. They are handled without a pause. */
+const heartbeatsMax = 250
+/** Frequent requests that neither change a group's members nor make it busy, so they may overtake heartbeats. */
+const overtakingKinds: ReadonlySet<string> = new Set(['offset-commit', 'open-share-state'])
 
 export interface GroupCoordinatorOptions {
   readonly table: GroupTable
@@ -113,6 +119,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   readonly #deadlines = new Deadlines(groupTimer)
   readonly #context: GroupContext
   readonly #live = new Map<string, LiveGroup>()
+  readonly #replaced = new ReplacedMembers()
   readonly #busy: BusyKeys<GroupEntry, GroupRequest>
   readonly #expiry = new Deadline('', () => {})
   /** The number of proposals to remove expired groups or offsets that are still waiting to be committed. */
@@ -139,7 +146,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const { random, catalog = noCatalog, canDecide = () => true } = options
     const shared = { table, busy: this.#busy, budget: this.#budget, wallMs }
     const hasClassicMembers = (groupId: string): boolean => this.#live.get(groupId)?.group.isUnused === false
-    this.#assigned = new AssignedGroups({ ...shared, random, catalog, canDecide, hasClassicMembers })
+    const classic = { hasClassicMembers, replaceClassic: this.#replaceClassic.bind(this), replaced: this.#replaced }
+    this.#assigned = new AssignedGroups({ ...shared, ...classic, random, catalog, canDecide })
     this.#descriptions = new GroupDescriptions(table, this.#live, this.#assigned)
     const membership: ShareMembership = {
       hasMembers: groupId => this.#live.has(groupId) || table.groups.get(groupId)?.isEmpty === false,
@@ -208,7 +216,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   /** Resumes groups whose log entries have now committed. Call this whenever something may have been committed. */
   settle (out: Outbox, now: number): void {
     for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) {
-      this.#resume(step.key, now - step.busySince, out, now)
+      if (!this.#busy.isBusy(step.key)) this.#resume(step.key, now - step.busySince, out, now)
     }
     this.#fetches.settle(out)
     this.#assigned.settle(out, now)
@@ -341,11 +349,25 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     }
     if (live !== undefined) this.#count(live)
     live?.group.postpone(busyMs)
-    this.#assigned.resume(groupId, busyMs)
+    this.#assigned.resume(groupId, busyMs, now)
     for (let request = this.#busy.take(groupId); request !== undefined; request = this.#busy.take(groupId)) {
-      this.#handle(request, out, now)
+      if (request.kind === 'member-heartbeat') this.#handleHeartbeats(request, out, now)
+      else this.#handle(request, out, now)
     }
     if (live !== undefined) this.#drop(live)
+  }
+
+  /** Handles a heartbeat and those that wait behind it in one turn, so that the log writes their changes together. */
+  #handleHeartbeats (first: MemberHeartbeat, out: Outbox, now: number): void {
+    const heartbeats = [first]
+    while (heartbeats.length < heartbeatsMax) {
+      const request = this.#busy.peek(first.groupId)
+      if (request === undefined || (request.kind !== first.kind && !overtakingKinds.has(request.kind))) break
+      this.#busy.take(first.groupId)
+      if (request.kind === 'member-heartbeat') heartbeats.push(request)
+      else this.#handle(request, out, now)
+    }
+    for (const heartbeat of heartbeats) this.#assigned.heartbeat(heartbeat, out, now)
   }
 
   #passDeadlines (out: Outbox, now: number): void {
@@ -411,19 +433,35 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #join (request: JoinGroup, out: Outbox, now: number): void {
     const rejection = this.#checkJoin(request)
     if (rejection !== ErrorCode.NONE) return rejectJoin(request, request.memberId, rejection, out)
+    if (this.#assigned.hasMembers(request.groupId)) return this.#joinAssigned(request, out, now)
     const live = this.#live.get(request.groupId) ?? this.#open(request.groupId, now)
     const newMemberId = request.memberId === '' ? this.#newMemberId(request) : ''
     this.#step(live, replies => live.group.join(request, newMemberId, replies, now), out, now)
+  }
+
+  /** The client retries until the members of the newer protocol have left, as in a deployment that is rolled back. */
+  #joinAssigned (request: JoinGroup, out: Outbox, now: number): void {
+    const { groupId, memberId, instanceId, protocolType } = request
+    if (memberId !== '') return rejectJoin(request, memberId, ErrorCode.UNKNOWN_MEMBER_ID, out)
+    const isStatic = instanceId !== null && protocolType === 'consumer'
+    if (isStatic && this.#assigned.replaceStatic(groupId, instanceId, out, now)) this.#wait(request, out)
+    else rejectJoin(request, memberId, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, out)
+  }
+
+  /** A static member does not leave when it stops, so its successor would otherwise wait for its session to end. */
+  #replaceClassic (groupId: string, instanceId: string, out: Outbox, now: number): void {
+    const live = this.#live.get(groupId)
+    const memberId = live?.group.members.staticMemberId(instanceId)
+    if (live?.group.protocolType !== 'consumer' || memberId === undefined) return
+    this.#replaced.add(groupId, memberId)
+    this.#step(live, replies => live.group.fence(memberId, replies, now), out, now)
   }
 
   #checkJoin (request: JoinGroup): number {
     const { groupId, memberId, sessionTimeoutMs } = request
     if (groupId === '') return ErrorCode.INVALID_GROUP_ID
     if (this.#table.groups.get(groupId)?.type === 'share') return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
-    // The client retries until the members of the newer protocol have left, as in a deployment that is rolled back.
-    if (this.#assigned.hasMembers(groupId)) {
-      return memberId === '' ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.UNKNOWN_MEMBER_ID
-    }
+    if (this.#replaced.has(request)) return ErrorCode.FENCED_INSTANCE_ID
     const { sessionTimeoutMinMs, sessionTimeoutMaxMs, groupsMax, allMembersMax, entryBytesMax } = this.#config
     if (sessionTimeoutMs < sessionTimeoutMinMs || sessionTimeoutMs > sessionTimeoutMaxMs) {
       return ErrorCode.INVALID_SESSION_TIMEOUT
@@ -451,6 +489,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const bytes = request.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
     const growth = live?.group.state === 'CompletingRebalance' ? bytes : 0
     if (request.groupId === '') rejectSync(request, ErrorCode.INVALID_GROUP_ID, out)
+    else if (this.#replaced.has(request)) rejectSync(request, ErrorCode.FENCED_INSTANCE_ID, out)
     else if (live === undefined) rejectSync(request, ErrorCode.UNKNOWN_MEMBER_ID, out)
     else if (!this.#budget.hasCapacityFor(growth)) rejectSync(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     else if (bytes > this.#config.entryBytesMax) rejectSync(request, ErrorCode.UNKNOWN_SERVER_ERROR, out)
@@ -460,6 +499,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #heartbeat (request: Heartbeat, out: Outbox, now: number): void {
     const errorCode = request.groupId === ''
       ? ErrorCode.INVALID_GROUP_ID
+      : this.#replaced.has(request)
+      ? ErrorCode.FENCED_INSTANCE_ID
       : this.#live.get(request.groupId)?.group.heartbeat(request, now) ?? ErrorCode.UNKNOWN_MEMBER_ID
     respond(request, { kind: 'heartbeat-taken', correlation: request.correlation, errorCode }, out)
   }
@@ -498,6 +539,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const { groupId, generation } = request
     const roster = this.#table.groups.get(groupId)?.roster
     if (roster?.type === 'share') return ErrorCode.GROUP_ID_NOT_FOUND
+    if (this.#replaced.has(request)) return ErrorCode.FENCED_INSTANCE_ID
     if (roster !== undefined && roster.members.size > 0) {
       return new Reconciler(roster).checkCommit(request, 'transaction' in request)
     }

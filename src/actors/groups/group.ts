@@ -498,6 +498,14 @@ export class Group {
     return replies
   }
 
+  /** Removes a static member whose successor uses the consumer protocol. */
+  fence (memberId: string, out: ReplySink, now: number): void {
+    const member = this.members.get(memberId)!
+    this.#dismiss(member, ErrorCode.FENCED_INSTANCE_ID, out)
+    this.members.remove(member)
+    this.#rebalance(out, now)
+  }
+
   #remove (member: Member, out: ReplySink): void {
     this.#dismiss(member, ErrorCode.UNKNOWN_MEMBER_ID, out)
     this.members.remove(member)

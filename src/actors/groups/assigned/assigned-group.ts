@@ -1,6 +1,6 @@
 /**
- * One consumer group or share group while it has members. It keeps no copy of them: it turns a request and the
- * committed {@link Roster} into a {@link Change}, and gets its next request only after that has been committed.
+ * One consumer group or share group while it has members. It turns each request into a {@link Change}, which the next
+ * request already sees, so that the changes of many requests can be committed together.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { longPatterns, Pattern, shortPatterns } from '../../../base/text/pattern.ts'
@@ -12,13 +12,14 @@ import type { Budget } from '../budget.ts'
 import type { GroupTable } from '../group-table.ts'
 import { textBytes } from '../member.ts'
 import { type AssignedType, MemberEpoch, type MemberSaved, type RosterEntry, type RosterMember } from './entries.ts'
-import { rejection, unknownMember, updatedMember } from './heartbeat-checks.ts'
+import { fencedInstance, rejection, unknownMember, updatedMember } from './heartbeat-checks.ts'
+import { HeartbeatPace } from './heartbeat-pace.ts'
 import { MemberSessions } from './member-sessions.ts'
 import type { MemberHeartbeat, MemberHeartbeatTaken, Rejection } from './messages.ts'
 import { merged } from './partitions.ts'
 import { Reconciler } from './reconciler.ts'
 import { ownershipBytes, profileBytes, Roster } from './roster.ts'
-import { Target, targetTimes } from './target.ts'
+import { Target } from './target.ts'
 import type { TopicIndex } from './topic-index.ts'
 
 /** Assignments may exceed the memory limit by this much, so that groups can still rebalance at the limit. */
@@ -46,7 +47,10 @@ export interface Outcome {
 export class AssignedGroup {
   readonly groupId: string
   readonly type: AssignedType
+  /** The members once all proposed changes are committed. Only the committed roster has `firstCounts`. */
+  readonly roster: Roster
   readonly target: Target
+  readonly pace = new HeartbeatPace()
   readonly sessions: MemberSessions
   readonly #context: AssignedContext
   /** The members whose last heartbeat lacked the partitions that they must revoke, but had an older epoch. */
@@ -58,11 +62,14 @@ export class AssignedGroup {
     this.target = new Target(groupId, type, context.index)
     this.sessions = new MemberSessions(groupId, context.deadlines)
     this.#context = context
+    const saved = context.table.groups.get(groupId)?.roster ?? new Roster(type)
+    this.roster = Roster.restore([type, saved.epoch, saved.at, [...saved.members.values()], []])
     for (const after of this.roster.members.values()) this.follow({ before: [], after }, now)
   }
 
-  get roster (): Roster {
-    return this.#context.table.groups.get(this.groupId)?.roster ?? new Roster(this.type)
+  /** Whether the group is neither committed nor proposed, so that its first member adds to the number of groups. */
+  get isNew (): boolean {
+    return this.roster.epoch === 0 && !this.#context.table.groups.has(this.groupId)
   }
   get #settings (): SessionSettings {
     return this.#context.table.settings.of(this.groupId).sessions[this.type]
@@ -93,7 +100,7 @@ export class AssignedGroup {
       return rejection(ErrorCode.UNRELEASED_INSTANCE_ID, 'another member still has this instance id')
     }
     if (present === undefined) return unknownMember
-    if (present !== known) return rejection(ErrorCode.FENCED_INSTANCE_ID, 'another member has this instance id')
+    if (present !== known) return fencedInstance
     if (request.epoch <= MemberEpoch.Join || new Reconciler(this.roster).acceptsEpoch(present, request)) {
       return undefined
     }
@@ -110,18 +117,30 @@ export class AssignedGroup {
       this.sessions.end(memberId)
       if (memberId === after?.memberId) continue
       this.target.invalidate(memberId)
+      this.pace.forget(memberId)
       this.#reportedEarly.delete(memberId)
     }
     budget.live.members += (after === undefined ? 0 : 1) - before.length
     if (after !== undefined) this.sessions.renew(after, this.#settings.sessionTimeoutMs, now)
   }
 
-  entriesOf ({ before, after }: Change, at: number): RosterEntry[] {
+  /** Applies a change to the roster, and returns its log entries. */
+  propose ({ before, after }: Change, at: number): RosterEntry[] {
     const fields = { id: this.groupId, type: this.type, at }
     const gone = before.filter(({ memberId }) => memberId !== after?.memberId)
       .map(({ memberId }): RosterEntry => ({ kind: 'member-gone', ...fields, memberId }))
+    for (const entry of gone) this.roster.apply(entry)
     if (after === undefined) return gone
-    return [...gone, { kind: 'member', ...fields, member: after, firstCounts: this.#firstCounts(after) }]
+    const firstCounts = this.#firstCounts(after)
+    const saved: MemberSaved = { kind: 'member', ...fields, member: after, firstCounts: [] }
+    this.roster.apply(saved)
+    return [...gone, { ...saved, firstCounts }]
+  }
+
+  /** Forgets a change that cannot be proposed. */
+  abandon ({ after }: Change): void {
+    this.target.discard()
+    if (after !== undefined) this.pace.forget(after.memberId)
   }
 
   #stay (request: MemberHeartbeat, present: RosterMember | undefined, now: number): Outcome {
@@ -134,8 +153,11 @@ export class AssignedGroup {
     if (problem !== undefined) return { reply: problem }
     if (isUpdated) target.invalidate(updated.memberId)
     if (target.isDue(now)) {
-      const members = new Map(roster.members).set((present ?? updated).memberId, updated)
-      target.compute([...members.values()], now)
+      const members = [...roster.members.values()]
+      target.compute(
+        present === undefined ? [...members, updated] : members.with(members.indexOf(present), updated),
+        now
+      )
     }
     const reconciler = new Reconciler(roster)
     const after = this.#step(reconciler, updated, request)
@@ -149,7 +171,7 @@ export class AssignedGroup {
     const reply = {
       memberId: after.memberId,
       epoch: after.epoch,
-      intervalMs: Math.min(heartbeatIntervalMs, target.state === 'Stable' ? Infinity : targetTimes.reconcileIntervalMs),
+      intervalMs: this.pace.nextIntervalMs(after.memberId, heartbeatIntervalMs, target.state === 'Stable', now),
       assignment: reconciler.sendsAssignment(after, request) ? merged(after.assigned) : null
     }
     if (!isUpdated && after === updated) return { reply }
@@ -173,15 +195,14 @@ export class AssignedGroup {
   }
 
   #checkLimits (member: RosterMember, present: RosterMember | undefined): Rejection | undefined {
-    const { budget, budget: { config }, table } = this.#context
-    const isNewGroup = !table.groups.has(this.groupId)
-    const bytes = profileBytes(member) + (isNewGroup ? textBytes(this.groupId) : 0)
+    const { budget, budget: { config } } = this.#context
+    const bytes = profileBytes(member) + (this.isNew ? textBytes(this.groupId) : 0)
     if (present === undefined && this.roster.members.size >= config.membersMax) {
       return rejection(ErrorCode.GROUP_MAX_SIZE_REACHED, `a group has at most ${config.membersMax} members`)
     }
     if (bytes > config.entryBytesMax) return rejection(ErrorCode.INVALID_REQUEST, 'the subscription is too large')
     if (present === undefined && budget.live.members >= config.allMembersMax) return full
-    if (isNewGroup && budget.groups >= config.groupsMax) return full
+    if (this.isNew && budget.groups >= config.groupsMax) return full
     return budget.hasCapacityFor(bytes - profileBytes(present)) ? undefined : full
   }
 
@@ -197,7 +218,10 @@ export class AssignedGroup {
     const allowsLong = index.catalog.featureLevel() >= longPatternsLevel
     if (Pattern.compile(pattern, allowsLong ? longPatterns : shortPatterns) !== undefined) return undefined
     const hint = allowsLong ? '' : ` for a cluster below feature level ${longPatternsLevel}`
-    return rejection(ErrorCode.INVALID_REGULAR_EXPRESSION, `the pattern is not valid RE2 syntax, or is too large${hint}`)
+    return rejection(
+      ErrorCode.INVALID_REGULAR_EXPRESSION,
+      `the pattern is not valid RE2 syntax, or is too large${hint}`
+    )
   }
 
   /** A topic that has no count although a member already subscribes to it was created after that subscription. */

@@ -1,6 +1,6 @@
 /**
  * Coordinates the groups whose partitions the coordinator assigns: consumer groups (KIP-848) and share groups
- * (KIP-932). It commits each group's changes one at a time, and responds to a heartbeat once its change is committed.
+ * (KIP-932). It responds to a heartbeat once all changes that the response depends on are committed.
  */
 import type { TopicId } from '../../../base/ids.ts'
 import { type RandomSource, uuidHex } from '../../../base/prng.ts'
@@ -13,14 +13,15 @@ import type { GroupEntry } from '../group-entry.ts'
 import type { GroupTable } from '../group-table.ts'
 import { textBytes } from '../member.ts'
 import type { GroupRequest, GroupTimer, LeaveGroup, Left, OffsetCommit } from '../messages.ts'
+import type { ReplacedMembers } from '../replaced-members.ts'
 import { HeldReplies, reject } from '../replies.ts'
 import { type AssignedContext, AssignedGroup, type Change, type Outcome } from './assigned-group.ts'
 import { MemberEpoch, type RosterMember } from './entries.ts'
-import { checkFields, rejection, unknownMember } from './heartbeat-checks.ts'
+import { checkFields, fencedInstance, rejection, unknownMember } from './heartbeat-checks.ts'
 import type { AssignedState, GroupMembers, MemberHeartbeat, MemberHeartbeatTaken, Rejection } from './messages.ts'
 import { merged } from './partitions.ts'
 import { heldBy, ownershipBytes, profileBytes, type Roster } from './roster.ts'
-import { assignorOf } from './target.ts'
+import { assignorOf, type Target } from './target.ts'
 import { type TopicCatalog, TopicIndex } from './topic-index.ts'
 
 const groupTimer: GroupTimer = { kind: 'group-timer' }
@@ -37,6 +38,9 @@ export interface AssignedGroupsOptions {
   /** Whether the log accepts entries. */
   readonly canDecide: () => boolean
   readonly hasClassicMembers: (groupId: string) => boolean
+  /** Removes the classic member with this instance id, if there is one. */
+  readonly replaceClassic: (groupId: string, instanceId: string, out: Outbox, now: number) => void
+  readonly replaced: ReplacedMembers
 }
 
 export class AssignedGroups {
@@ -44,7 +48,9 @@ export class AssignedGroups {
   readonly #context: AssignedContext
   readonly #index: TopicIndex
   readonly #deadlines = new Deadlines(groupTimer)
-  readonly #matching = new Deadline('', () => this.#index.matchSlice())
+  readonly #slice = new Deadline('', (_, now) => this.#runSlices(now))
+  /** The targets that are being computed, in the order in which they get their next slice. */
+  readonly #computing = new Set<Target>()
   /** The groups that have members, or whose first member is being committed. */
   readonly #groups = new Map<string, AssignedGroup>()
 
@@ -55,7 +61,10 @@ export class AssignedGroups {
   }
 
   get memberCount (): number {
-    return this.#groups.values().reduce((count, { roster }) => count + roster.members.size, 0)
+    return this.#groups.values().reduce(
+      (count, { groupId }) => count + (this.#committed(groupId)?.members.size ?? 0),
+      0
+    )
   }
 
   hasMembers (groupId: string): boolean {
@@ -80,21 +89,26 @@ export class AssignedGroups {
 
   /** Sets the timer. Call it after any change. */
   settle (out: Outbox, now: number): void {
-    if (this.#index.isMatching && this.#matching.dueMs === Infinity) this.#deadlines.set(this.#matching, now + 1)
+    const hasWork = this.#index.isMatching || this.#computing.size > 0
+    if (hasWork && this.#slice.dueMs === Infinity) this.#deadlines.set(this.#slice, now + 1)
     this.#deadlines.arm(out, now)
   }
 
   /** Called when a group's log entries have been committed, before its waiting requests are handled. */
-  resume (groupId: string, busyMs: number): void {
+  resume (groupId: string, busyMs: number, now: number): void {
     const group = this.#groups.get(groupId)
-    if (group?.roster.members.size === 0) this.#groups.delete(groupId)
-    else group?.sessions.postpone(busyMs)
+    if (group === undefined) return
+    group.pace.noteCommit(busyMs, now)
+    group.sessions.postpone(busyMs)
+    if (group.roster.members.size > 0) return
+    this.#groups.delete(groupId)
+    this.#computing.delete(group.target)
   }
 
   passDeadlines (out: Outbox, now: number): void {
     this.#deadlines.fired(now)
     for (let deadline = this.#deadlines.take(now); deadline !== undefined; deadline = this.#deadlines.take(now)) {
-      if (deadline === this.#matching) deadline.pass(out, now)
+      if (deadline === this.#slice) deadline.pass(out, now)
       else if (!this.#options.canDecide()) this.#deadlines.set(deadline, now + retryMs)
       // A busy group sets its deadlines again when it resumes.
       else if (!this.#options.busy.isBusy(deadline.key)) {
@@ -109,17 +123,19 @@ export class AssignedGroups {
     for (const { target } of this.#groups.values()) target.forgetTopic(id)
   }
 
+  /** The group may be busy only with the changes of other heartbeats of this turn. */
   heartbeat (received: MemberHeartbeat, out: Outbox, now: number): void {
     const { groupId, type, replyTo } = received
     const needsId = received.memberId === '' && received.epoch === MemberEpoch.Join
     const request = needsId ? { ...received, memberId: uuidHex(this.#options.random) } : received
-    const problem = checkFields(request) ?? this.checkGroup(request)
-    if (problem !== undefined) return out.tell(replyTo, taken(request, problem))
+    const problem = checkFields(request) ?? this.#handleSuccession(request, out, now) ?? this.checkGroup(request)
+    if (problem !== undefined) return this.#respond(request, problem, out, now)
     const group = this.#groups.get(groupId) ?? new AssignedGroup(groupId, type, this.#context, now)
     const { change, reply } = group.heartbeat(request, now)
-    if (change === undefined) return out.tell(replyTo, taken(request, reply))
+    if (group.target.isComputing) this.#computing.add(group.target)
+    if (change === undefined) return this.#respond(request, reply, out, now)
     if (!this.#options.canDecide()) {
-      group.target.discard()
+      group.abandon(change)
       return reject(request, out)
     }
     const replies = new HeldReplies()
@@ -127,10 +143,21 @@ export class AssignedGroups {
     this.commit(group, change, replies, out, now)
   }
 
+  /** Removes the member whose instance id a classic member has joined with. Returns false if there is none. */
+  replaceStatic (groupId: string, instanceId: string, out: Outbox, now: number): boolean {
+    const group = this.#groups.get(groupId)
+    const member = group?.roster.staticMember(instanceId)
+    if (group === undefined || member === undefined) return false
+    this.#options.replaced.add(groupId, member.memberId)
+    this.commit(group, { before: [member] }, new HeldReplies(), out, now)
+    return true
+  }
+
   /** Keeps members of different protocols out of one group, where they would read the same partitions. */
   checkGroup ({ groupId, type, epoch }: MemberHeartbeat): Rejection | undefined {
     const isClassic = this.#options.hasClassicMembers(groupId)
-    const present = isClassic ? 'classic' : this.#options.table.groups.get(groupId)?.type ?? type
+    const group = this.#groups.get(groupId) ?? this.#options.table.groups.get(groupId)
+    const present = isClassic ? 'classic' : group?.type ?? type
     if ((present === 'share') !== (type === 'share')) {
       return rejection(ErrorCode.GROUP_ID_NOT_FOUND, `this id belongs to a ${present} group, not to a ${type} group`)
     }
@@ -171,17 +198,17 @@ export class AssignedGroups {
 
   /** Withholds the replies until the change is committed, because the next coordinator might not know it otherwise. */
   commit (group: AssignedGroup, change: Change, replies: HeldReplies, out: Outbox, now: number): void {
-    const { table, budget, busy, wallMs } = this.#options
+    const { budget, busy, wallMs } = this.#options
     const { groupId } = group
     const added = new Usage()
-    added.groups = table.groups.has(groupId) ? 0 : 1
+    added.groups = group.isNew ? 1 : 0
     added.bytes = Math.max(0, bytesOf(change.after) - bytesOf(change.before[0])) + added.groups * textBytes(groupId)
     budget.undecided.change(added, 1)
     this.#groups.set(groupId, group)
     group.follow(change, now)
     busy.decide(
       groupId,
-      group.entriesOf(change, wallMs(now)),
+      group.propose(change, wallMs(now)),
       (committed, out) => {
         budget.undecided.change(added, -1)
         if (committed) replies.release(out)
@@ -195,9 +222,8 @@ export class AssignedGroups {
   stateOf (groupId: string, now: number): AssignedState {
     const group = this.#groups.get(groupId)
     if (group === undefined) return 'Empty'
-    // The roster of a busy group lacks a change that the target must include.
-    const isDue = !this.#options.busy.isBusy(groupId) && group.target.isDue(now)
-    if (isDue) group.target.compute([...group.roster.members.values()], now)
+    if (group.target.isDue(now)) group.target.compute([...group.roster.members.values()], now)
+    if (group.target.isComputing) this.#computing.add(group.target)
     // Kafka's tools know no other state of a share group with members.
     return group.type === 'share' ? 'Stable' : group.target.state
   }
@@ -214,9 +240,45 @@ export class AssignedGroups {
 
   /** Returns a topic's entry in {@link Roster.firstCounts}, or undefined if no member subscribes to the topic. */
   firstCount (groupId: string, id: TopicId): number | undefined {
-    const roster = this.#groups.get(groupId)?.roster
+    const roster = this.#committed(groupId)
     const isRead = roster?.holdsTopic(id) || roster?.topicsRead().some(name => this.#index.byName(name)?.id === id)
     return isRead ? roster!.firstCounts.get(id) : undefined
+  }
+
+  #committed (groupId: string): Roster | undefined {
+    return this.#options.table.groups.get(groupId)?.roster
+  }
+
+  /** Lets a joining static member replace its classic predecessor, and rejects a member that was itself replaced. */
+  #handleSuccession (request: MemberHeartbeat, out: Outbox, now: number): Rejection | undefined {
+    const { groupId, memberId, instanceId, epoch } = request
+    const { replaced, replaceClassic, canDecide } = this.#options
+    if (epoch !== MemberEpoch.Join) return replaced.has(request) ? fencedInstance : undefined
+    replaced.delete(groupId, memberId)
+    if (instanceId !== null && canDecide()) replaceClassic(groupId, instanceId, out, now)
+    return undefined
+  }
+
+  /** Responds to a heartbeat that changes nothing. It waits if it could reveal an uncommitted change of another. */
+  #respond (request: MemberHeartbeat, reply: Outcome['reply'], out: Outbox, now: number): void {
+    const { groupId, memberId, replyTo } = request
+    const { busy, canDecide } = this.#options
+    const send = (committed: boolean, out: Outbox): void =>
+      committed ? out.tell(replyTo, taken(request, reply)) : reject(request, out)
+    const isCommitted = !busy.isBusy(groupId) ||
+      (reply.errorCode === undefined &&
+        this.#groups.get(groupId)!.roster.members.get(memberId) === this.#committed(groupId)?.members.get(memberId))
+    if (isCommitted || !canDecide()) send(isCommitted, out)
+    else busy.decide(groupId, [], send, out, now)
+  }
+
+  #runSlices (now: number): void {
+    if (this.#index.isMatching) this.#index.matchSlice()
+    const [target] = this.#computing
+    if (target === undefined) return
+    this.#computing.delete(target)
+    target.computeSlice(now)
+    if (target.isComputing) this.#computing.add(target)
   }
 }
 

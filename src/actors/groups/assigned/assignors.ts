@@ -5,7 +5,8 @@
 import type { TopicId } from '../../../base/ids.ts'
 import { rangeShifts } from '../../../domain/dead-letters.ts'
 import type { RosterMember } from './entries.ts'
-import { merged, type NamedPartitions } from './partitions.ts'
+import type { NamedPartitions } from './partitions.ts'
+import { addTo, itemCost, type Work } from './work.ts'
 
 export type Subscriber = Pick<RosterMember, 'memberId' | 'instanceId' | 'assigned'>
 
@@ -19,6 +20,7 @@ export interface SubscribedTopic {
 
 /** A partition and a member that should read it. */
 type Pair = readonly [topic: SubscribedTopic, partition: number, member: Subscriber]
+type Give = (...pair: Pair) => void
 
 const assignors = { uniform, range, simple }
 export type AssignorName = keyof typeof assignors
@@ -29,35 +31,46 @@ export const consumerAssignors: readonly AssignorName[] = ['uniform', 'range']
 const comparisonsMax = 50_000_000
 
 /** Returns the partitions by member id. Members without partitions are omitted. */
-export function assign (
+export function* assign (
   assignor: AssignorName,
   topics: readonly SubscribedTopic[],
   group = ''
-): Map<string, NamedPartitions[]> {
-  const byMember = Map.groupBy(assignors[assignor](topics, group), ([, , { memberId }]) => memberId)
-  return new Map(Array.from(byMember, ([memberId, pairs]) => [
-    memberId,
-    merged(pairs.map(([{ id, name }, partition]) => ({ id, name, partitions: [partition] })))
-  ]))
+): Work<Map<string, NamedPartitions[]>> {
+  const given = new Map<string, Map<SubscribedTopic, number[]>>()
+  const give: Give = (topic, partition, { memberId }) => {
+    if (!given.has(memberId)) given.set(memberId, new Map())
+    addTo(given.get(memberId)!, topic, partition)
+  }
+  yield* assignors[assignor](topics, give, group)
+  const assignment = new Map<string, NamedPartitions[]>()
+  for (const [memberId, byTopic] of given) {
+    for (const [{ id, name }, partitions] of byTopic) {
+      addTo(assignment, memberId, { id, name, partitions: partitions.sort((a, b) => a - b) })
+      yield partitions.length * itemCost
+    }
+  }
+  return assignment
 }
 
 /**
  * Gives each member consecutive partitions, which are the same in topics of equal size and equal subscribers. The small
  * topics of retrying consumers are the exception.
  */
-function* range (topics: readonly SubscribedTopic[], group: string): Generator<Pair> {
+function* range (topics: readonly SubscribedTopic[], give: Give, group: string): Work {
   const small = topics.filter(({ partitionCount, subscribers }) => partitionCount < subscribers.length)
   const shifts = rangeShifts(group, new Map(small.map(({ name, partitionCount }) => [name, partitionCount])))
   const keyOf = ({ instanceId, memberId }: Subscriber): string =>
     instanceId === null ? `1${memberId}` : `0${instanceId}`
   for (const [subscribers, same] of bySubscribers(topics)) {
     const members = subscribers.toSorted((a, b) => keyOf(a) < keyOf(b) ? -1 : 1)
+    yield 10 * members.length * itemCost
     for (const topic of same) {
       const shift = shifts.get(topic.name) ?? 0
       for (let partition = 0, index = 0; partition < topic.partitionCount; index++) {
         const end = partition + Math.ceil((topic.partitionCount - partition) / (members.length - index))
-        while (partition < end) yield [topic, partition++, members[(index + shift) % members.length]!]
+        while (partition < end) give(topic, partition++, members[(index + shift) % members.length]!)
       }
+      yield topic.partitionCount * itemCost
     }
   }
 }
@@ -72,8 +85,7 @@ class Load {
   count = 0
 
   push (pool: Pool, partition: Partition): void {
-    if (!this.byPool.has(pool)) this.byPool.set(pool, [])
-    this.byPool.get(pool)!.push(partition)
+    addTo(this.byPool, pool, partition)
     this.count++
   }
 
@@ -86,44 +98,62 @@ class Load {
 }
 
 /** Evens out the members' numbers of partitions, and moves a partition only if that improves the balance. */
-function* uniform (topics: readonly SubscribedTopic[]): Generator<Pair> {
-  const loads = new Map(Array.from(membersOf(topics), member => [member, new Load()]))
+function* uniform (topics: readonly SubscribedTopic[], give: Give): Work {
+  const loads = new Map(Array.from(yield* membersOf(topics), member => [member, new Load()]))
   const pools = new Map<SubscribedTopic, Pool>()
   for (const [subscribers, same] of bySubscribers(topics)) {
     const pool = subscribers.map(member => loads.get(member)!)
     for (const topic of same) pools.set(topic, pool)
+    yield (pool.length + same.length) * itemCost
   }
-  const current = currentPairs(topics)
+  const current = yield* currentPairs(topics)
   // Members give up their last partitions first. In this order those come from all topics, so a busy one is shared.
-  for (const [topic, partition, member] of [...current.values()].flat().sort((a, b) => a[1] - b[1])) {
-    loads.get(member)!.push(pools.get(topic)!, [topic, partition])
+  for (const pairs of yield* byPartitionNumber(current.values())) {
+    for (const [topic, partition, member] of pairs) loads.get(member)!.push(pools.get(topic)!, [topic, partition])
+    yield pairs.length * itemCost
   }
   for (const [topic, pool] of [...pools].sort((a, b) => a[1].length - b[1].length)) {
     const owned = new Set(current.get(topic)!.map(([, partition]) => partition))
     for (const partition of partitionsOf(topic)) {
-      if (!owned.has(partition)) lightest(pool).push(pool, [topic, partition])
+      if (owned.has(partition)) continue
+      lightest(pool).push(pool, [topic, partition])
+      yield pool.length + itemCost
     }
+    yield owned.size * itemCost
   }
-  balance([...loads.values()])
-  for (const [member, { byPool }] of loads) {
-    for (const [topic, partition] of [...byPool.values()].flat()) yield [topic, partition, member]
+  yield* balance([...loads.values()])
+  for (const [member, { byPool, count }] of loads) {
+    for (const [topic, partition] of [...byPool.values()].flat()) give(topic, partition, member)
+    yield count * itemCost
   }
 }
 
+function* byPartitionNumber (lists: Iterable<readonly Pair[]>): Work<Pair[][]> {
+  const byNumber = new Map<number, Pair[]>()
+  for (const pairs of lists) {
+    for (const pair of pairs) addTo(byNumber, pair[1], pair)
+    yield pairs.length * itemCost
+  }
+  return Array.from(Int32Array.from(byNumber.keys()).sort(), partition => byNumber.get(partition)!)
+}
+
 /** Moves partitions from the most loaded members to subscribers that have at least two fewer. */
-function balance (loads: readonly Load[]): void {
+function* balance (loads: readonly Load[]): Work {
   let comparisons = 0
   for (let hasMoved = true; hasMoved;) {
     hasMoved = false
-    for (const donors = [...loads]; donors.length > 0 && comparisons < comparisonsMax; comparisons += donors.length) {
-      const donor = donors.reduce((most, load) => load.count > most.count ? load : most)
+    for (const donors = [...loads]; donors.length > 0 && comparisons < comparisonsMax;) {
+      let compared = donors.length
+      const donor = heaviest(donors)
       const pool = donor.byPool.keys().find(pool => {
-        comparisons += pool.length
+        compared += pool.length
         return lightest(pool).count < donor.count - 1
       })
       if (pool === undefined) donors.splice(donors.indexOf(donor), 1)
       else lightest(pool).push(pool, donor.pop(pool))
       hasMoved ||= pool !== undefined
+      comparisons += compared
+      yield compared + itemCost
     }
   }
 }
@@ -132,20 +162,25 @@ function lightest (pool: Pool): Load {
   return pool.reduce((least, load) => load.count < least.count ? load : least)
 }
 
+function heaviest (pool: Pool): Load {
+  return pool.reduce((most, load) => load.count > most.count ? load : most)
+}
+
 /**
  * The assignor of share groups. It pairs the partitions and subscribers of each topic until all have a partner. Topics
  * are handled separately, or a member could end up with only an idle topic.
  */
-function* simple (topics: readonly SubscribedTopic[]): Generator<Pair> {
-  for (const [topic, pairs] of currentPairs(topics)) {
+function* simple (topics: readonly SubscribedTopic[], give: Give): Work {
+  for (const [topic, pairs] of yield* currentPairs(topics)) {
     const [partitions, members] = [partitionsOf(topic), topic.subscribers]
     if (partitions.length >= members.length) {
       const current = pairs.map(([, partition, member]) => [partition, member] as const)
-      for (const [partition, member] of spread(partitions, members, current)) yield [topic, partition, member]
+      for (const [partition, member] of spread(partitions, members, current)) give(topic, partition, member)
     } else {
       const current = pairs.map(([, partition, member]) => [member, partition] as const)
-      for (const [member, partition] of spread(members, partitions, current)) yield [topic, partition, member]
+      for (const [member, partition] of spread(members, partitions, current)) give(topic, partition, member)
     }
+    yield 2 * (partitions.length + members.length) * itemCost
   }
 }
 
@@ -175,24 +210,39 @@ function spread<Item, Bin> (
 }
 
 /** Returns the part of the current assignment that the subscriptions still allow. */
-function currentPairs (topics: readonly SubscribedTopic[]): Map<SubscribedTopic, Pair[]> {
-  const grants = membersOf(topics).values().flatMap(member => member.assigned.map(grant => ({ ...grant, member })))
-  const byTopic = Map.groupBy(grants, ({ id }) => id)
-  return new Map(topics.map(topic => [
-    topic,
-    (byTopic.get(topic.id) ?? [])
-      .filter(({ member }) => topic.subscribers.includes(member))
-      .flatMap(({ member, partitions }) => partitions.map((partition): Pair => [topic, partition, member]))
-      .filter(([, partition]) => partition < topic.partitionCount)
-  ]))
+function* currentPairs (topics: readonly SubscribedTopic[]): Work<Map<SubscribedTopic, Pair[]>> {
+  const holders = new Map<TopicId, Array<readonly [member: Subscriber, partitions: readonly number[]]>>()
+  for (const member of yield* membersOf(topics)) {
+    for (const { id, partitions } of member.assigned) addTo(holders, id, [member, partitions])
+    yield member.assigned.length * itemCost
+  }
+  const current = new Map(topics.map(topic => [topic, [] as Pair[]]))
+  for (const [subscribers, same] of bySubscribers(topics)) {
+    const allowed = new Set(subscribers)
+    yield allowed.size * itemCost
+    for (const topic of same) {
+      const pairs = current.get(topic)!
+      for (const [member, partitions] of holders.get(topic.id) ?? []) {
+        if (!allowed.has(member)) continue
+        for (const partition of partitions) if (partition < topic.partitionCount) pairs.push([topic, partition, member])
+      }
+      yield pairs.length * itemCost
+    }
+  }
+  return current
 }
 
 function bySubscribers (topics: readonly SubscribedTopic[]): Map<readonly Subscriber[], SubscribedTopic[]> {
   return Map.groupBy(topics, ({ subscribers }) => subscribers)
 }
 
-function membersOf (topics: readonly SubscribedTopic[]): Set<Subscriber> {
-  return new Set([...bySubscribers(topics).keys()].flat())
+function* membersOf (topics: readonly SubscribedTopic[]): Work<Set<Subscriber>> {
+  const members = new Set<Subscriber>()
+  for (const subscribers of bySubscribers(topics).keys()) {
+    for (const member of subscribers) members.add(member)
+    yield subscribers.length * itemCost
+  }
+  return members
 }
 
 function partitionsOf ({ partitionCount }: SubscribedTopic): number[] {

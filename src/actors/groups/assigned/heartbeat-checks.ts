@@ -10,6 +10,7 @@ const textBytesMax = 0x7fff
 
 export const rejection = (errorCode: number, errorMessage: string): Rejection => ({ errorCode, errorMessage })
 export const unknownMember = rejection(ErrorCode.UNKNOWN_MEMBER_ID, 'the group has no such member')
+export const fencedInstance = rejection(ErrorCode.FENCED_INSTANCE_ID, 'another member has this instance id')
 
 /** Returns why a heartbeat is invalid in any group, or undefined if it is valid. */
 export function checkFields (request: MemberHeartbeat): Rejection | undefined {

@@ -1,6 +1,6 @@
 /**
  * Moves one member towards its target assignment, and decides which of its requests still count. These rules keep a
- * partition of a consumer group from having two owners. They read only committed state.
+ * partition of a consumer group from having two owners. They read only state that is logged.
  *
  * ```
  *   free ──▶ assigned to A ── the target changes ──▶ A is revoking ── A reports it gone, or is removed ──▶ free

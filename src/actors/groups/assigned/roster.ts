@@ -1,4 +1,4 @@
-/** The committed members of a consumer group or share group. It is the same on all replicas. */
+/** The members of a consumer group or share group. It depends only on the log entries that it has applied. */
 import type { TopicId } from '../../../base/ids.ts'
 import { objectBytes, textBytes } from '../member.ts'
 import type {

@@ -8,14 +8,13 @@ import type { AssignedType, RosterMember } from './entries.ts'
 import type { AssignedState } from './messages.ts'
 import { areSame, type NamedPartitions } from './partitions.ts'
 import { heldBy } from './roster.ts'
-import { subscribersByTopic } from './subscriptions.ts'
+import { isResolved, subscribersByTopic, type Subscriptions } from './subscriptions.ts'
 import type { KnownTopic, TopicIndex } from './topic-index.ts'
+import { addTo, itemCost, runSlice, type Work } from './work.ts'
 
 export const targetTimes = {
   /** The shortest time between two computations of a group's target. */
-  computeIntervalMs: 1000,
-  /** The heartbeat interval until all members have reached the target. librdkafka also uses it as its timeout. */
-  reconcileIntervalMs: 500
+  computeIntervalMs: 1000
 }
 
 export class Target {
@@ -26,10 +25,12 @@ export class Target {
   /** The members that have not reached their target. */
   readonly #reconciling = new Set<string>()
   /** The topics whose deletion the controller has confirmed. They are forgotten once no member holds them. */
-  #deleted = new Set<TopicId>()
+  readonly #deleted = new Set<TopicId>()
   /** The version of the topic index for which the target was computed, or -1 if the members have changed since. */
   #version = -1
   #computedAt = -Infinity
+  /** The computation in progress, and the members that have not left or changed their subscription since it began. */
+  #running: { readonly work: Work, readonly covered: Set<string> } | undefined
 
   constructor (groupId: string, type: AssignedType, index: TopicIndex) {
     this.#groupId = groupId
@@ -38,7 +39,12 @@ export class Target {
   }
 
   get state (): AssignedState {
-    return this.#version !== this.#index.version ? 'Assigning' : this.#reconciling.size > 0 ? 'Reconciling' : 'Stable'
+    if (this.isComputing || this.#version !== this.#index.version) return 'Assigning'
+    return this.#reconciling.size > 0 ? 'Reconciling' : 'Stable'
+  }
+  /** Whether {@link computeSlice} has work to do. */
+  get isComputing (): boolean {
+    return this.#running !== undefined
   }
 
   /** A member that the last computation did not cover keeps what it has. */
@@ -48,6 +54,7 @@ export class Target {
 
   /** Discards the target of a member that has joined, left or changed its subscription. */
   invalidate (memberId: string): void {
+    this.#running?.covered.delete(memberId)
     this.#byMember.delete(memberId)
     this.#reconciling.delete(memberId)
     this.#version = -1
@@ -55,6 +62,7 @@ export class Target {
 
   /** Discards all targets after a rejected change, or members would give up partitions for one that never joined. */
   discard (): void {
+    this.#running = undefined
     this.#byMember.clear()
     this.#reconciling.clear()
     this.#version = -1
@@ -73,24 +81,29 @@ export class Target {
   }
 
   isDue (now: number): boolean {
-    return this.#index.refresh() && this.state === 'Assigning' &&
+    return this.#index.refresh() && this.state === 'Assigning' && !this.isComputing &&
       now - this.#computedAt >= targetTimes.computeIntervalMs
   }
 
-  /** Does nothing while a subscription cannot be resolved, because a guess would move partitions needlessly. */
+  /**
+   * Starts a computation, which a small group finishes at once. Until it ends, members keep what they have. Does
+   * nothing while a subscription cannot be resolved, because a guess would move partitions needlessly.
+   */
   compute (members: readonly RosterMember[], now: number): void {
     const index = this.#index
-    const isResolved = ({ pattern, caller }: RosterMember): boolean =>
-      index.matching(pattern) !== undefined && (caller === null || index.catalog.canDecide(caller))
-    if (!members.every(isResolved)) return
-    const assignment = assign(assignorOf(this.#type, members), this.#subscribedTopics(members), this.#groupId)
-    for (const member of members) {
-      this.#byMember.set(member.memberId, assignment.get(member.memberId) ?? [])
-      this.track(member)
-    }
-    this.#version = members.some(({ pattern }) => index.isDue(pattern)) ? -1 : index.version
+    if (!members.every(member => isResolved(member, index))) return
+    this.discard()
+    if (!members.some(({ pattern }) => index.isDue(pattern))) this.#version = index.version
+    const covered = new Set(members.map(({ memberId }) => memberId))
+    this.#running = { work: this.#computation(members, covered), covered }
+    this.computeSlice(now)
+  }
+
+  computeSlice (now: number): void {
+    if (this.#running === undefined) return
     this.#computedAt = now
-    this.#deleted = this.#deleted.intersection(new Set(members.flatMap(heldBy).map(({ id }) => id)))
+    if (!this.#index.refresh()) this.discard()
+    else if (runSlice(this.#running.work)) this.#running = undefined
   }
 
   /**
@@ -109,12 +122,41 @@ export class Target {
     return topic
   }
 
-  #subscribedTopics (members: readonly RosterMember[]): SubscribedTopic[] {
-    const held = Map.groupBy(members.flatMap(heldBy).filter(({ id }) => !this.#deleted.has(id)), ({ name }) => name)
-    return subscribersByTopic(members, this.#index).flatMap(([name, subscribers]) => {
-      const topic = this.resolve(this.#index.byName(name), held.get(name) ?? [])
-      return topic === undefined || this.#deleted.has(topic.id) ? [] : [{ ...topic, subscribers }]
-    })
+  *#computation (members: readonly RosterMember[], covered: ReadonlySet<string>): Work {
+    const subscriptions = yield* subscribersByTopic(members, this.#index)
+    if (subscriptions === undefined) return this.discard()
+    const topics = yield* this.#subscribedTopics(members, subscriptions)
+    const assignment = yield* assign(assignorOf(this.#type, members), topics, this.#groupId)
+    for (const member of members) {
+      if (!covered.has(member.memberId)) continue
+      const target = assignment.get(member.memberId) ?? []
+      this.#byMember.set(member.memberId, target)
+      this.track(member)
+      yield target.reduce((count, { partitions }) => count + 4 + partitions.length, 4) * itemCost
+    }
+  }
+
+  *#subscribedTopics (members: readonly RosterMember[], subscriptions: Subscriptions): Work<SubscribedTopic[]> {
+    const held = new Map<string, NamedPartitions[]>()
+    const released = new Set(this.#deleted)
+    for (const grants of members.values().map(heldBy)) {
+      for (const grant of grants) {
+        if (this.#deleted.has(grant.id)) released.delete(grant.id)
+        else addTo(held, grant.name, grant)
+      }
+      yield grants.length * itemCost
+    }
+    const topics: SubscribedTopic[] = []
+    for (const [names, subscribers] of subscriptions) {
+      for (const name of names) {
+        const grants = held.get(name) ?? []
+        const topic = this.resolve(this.#index.byName(name), grants)
+        if (topic !== undefined && !this.#deleted.has(topic.id)) topics.push({ ...topic, subscribers })
+        yield (1 + grants.length) * itemCost
+      }
+    }
+    for (const id of released) this.#deleted.delete(id)
+    return topics
   }
 }
 

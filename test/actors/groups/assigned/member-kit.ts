@@ -106,7 +106,12 @@ export class TestMember {
   }
 
   beat (fields: Fields = {}): void {
-    const { errorCode, epoch, assignment } = this.peek(fields)
+    this.take(this.send(fields))
+  }
+
+  /** Acts on the response to a heartbeat. */
+  take (correlation: number): void {
+    const { errorCode, epoch, assignment } = this.#kit.respond('member-heartbeat-taken', correlation)
     this.errorCode = errorCode
     this.epoch = epoch
     this.owned = errorCode === 0 ? assignment ?? this.owned : []

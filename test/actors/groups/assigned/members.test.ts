@@ -191,6 +191,38 @@ t.test('a pattern follows the topics and the rights of each member', async t => 
   t.same(kit.run(a, b), ['t0 t1', 'other0'])
 })
 
+t.test('a long pattern needs feature level 15, and then works at every coordinator', async t => {
+  const kit = new MemberKit()
+  kit.world.topics = { 'prod.eu-west.team99.x': 1, other: 1 }
+  kit.world.featureLevel = 14
+  const pattern = Array.from({ length: 100 }, (_, index) => `(^prod\\.eu-west\\.team${index}\\..*)`).join('|')
+  const a = new TestMember(kit, 'a', { topics: [], pattern })
+  t.match(a.peek(), { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION, errorMessage: /below feature level 15/ })
+  t.same(kit.log.entries, [])
+  kit.world.featureLevel = 15
+  t.same(kit.run(a), ['prod.eu-west.team99.x0'])
+  kit.world.featureLevel = 14
+  kit.takeOver()
+  t.same(kit.run(a), ['prod.eu-west.team99.x0'], 'even if its metadata lags')
+})
+
+t.test('the interval of a rebalance grows while responses or commits are slow', async t => {
+  const { kit, a, b } = pair()
+  const intervalAfter = (ms: number): number => {
+    kit.advance(ms)
+    a.peek({ epoch: 0 })
+    return b.peek().intervalMs
+  }
+  t.same([510, 600, 800, 4000].map(intervalAfter), [500, 800, 800, 5000])
+  for (let round = 0; round < 12; round++) intervalAfter(5000)
+  t.equal(intervalAfter(0), 500, 'the delay is forgotten')
+  kit.commits = false
+  new TestMember(kit, 'c').send()
+  kit.advance(400)
+  kit.commitAll()
+  t.equal(b.peek().intervalMs, 1700)
+})
+
 t.test('an empty group changes its protocol, and keeps its offsets', async t => {
   const kit = new MemberKit()
   kit.commit()

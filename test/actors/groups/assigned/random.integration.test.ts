@@ -27,7 +27,10 @@ function reassign (assignor: AssignorName, counts: Record<string, number>, membe
   const topics = Object.entries(counts).map(([name, partitionCount]) => (
     { id: name as TopicId, name, partitionCount, subscribers: members.filter(({ topics }) => topics.includes(name)) }
   )).filter(({ subscribers }) => subscribers.length > 0)
-  const result = assign(assignor, topics)
+  const work = assign(assignor, topics)
+  let step = work.next()
+  while (step.done !== true) step = work.next()
+  const result = step.value
   let taken = 0
   for (const member of members) {
     const before = new Set(labels(member.assigned))

@@ -1,0 +1,37 @@
+/**
+ * The static members whose successor joined with the other group protocol. If such a member still runs, it must get
+ * FENCED_INSTANCE_ID. After UNKNOWN_MEMBER_ID it would join again, and the two would replace each other forever.
+ */
+import { objectBytes, textBytes } from './member.ts'
+
+/** Beyond this size, the oldest members are forgotten. */
+const bytesMax = 1024 * 1024
+
+export class ReplacedMembers {
+  readonly #keys = new Set<string>()
+  #bytes = 0
+
+  has ({ groupId, memberId }: { readonly groupId: string, readonly memberId: string }): boolean {
+    return this.#keys.size > 0 && this.#keys.has(keyOf(groupId, memberId))
+  }
+
+  add (groupId: string, memberId: string): void {
+    const key = keyOf(groupId, memberId)
+    this.#forget(key)
+    this.#keys.add(key)
+    this.#bytes += objectBytes + textBytes(key)
+    while (this.#bytes > bytesMax) this.#forget(this.#keys.values().next().value!)
+  }
+
+  delete (groupId: string, memberId: string): void {
+    this.#forget(keyOf(groupId, memberId))
+  }
+
+  #forget (key: string): void {
+    if (this.#keys.delete(key)) this.#bytes -= objectBytes + textBytes(key)
+  }
+}
+
+function keyOf (groupId: string, memberId: string): string {
+  return `${groupId.length} ${groupId}${memberId}`
+}
