@@ -38,6 +38,10 @@ const trial: Choices = {
     about: "redeploys four clients' consumers with the protocol of KIP-848 while brokers are killed",
     command: 'test/clients/groups/run.ts'
   },
+  crowd: {
+    about: 'starts 100 consumers of librdkafka at once, and measures when all have work',
+    command: 'test/clients/groups/run-crowd.ts'
+  },
   rebalances: {
     about: "redeploys the SDK's consumers beside a slow handler, and measures how long partitions pause",
     command: 'test/clients/rebalances/run.ts'
