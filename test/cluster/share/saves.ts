@@ -14,7 +14,11 @@ export async function savesOf (cluster: Cluster, group: string): Promise<ShareSa
   const { topicId, partitions } = (await cluster.check([groupsTopic.name])).topics[0]!
   const partition = groupPartition(group, partitions.length)
   const { dataDir } = cluster.nodes[await cluster.leaderOf(groupsTopic.name, partition) ?? 0]!
-  return storedBatches(join(dataDir, 'topics', `${topicId}-${partition}`))
+  return savesIn(storedBatches(join(dataDir, 'topics', `${topicId}-${partition}`)), group)
+}
+
+export function savesIn (batches: Iterable<Uint8Array>, group: string): ShareSaved[] {
+  return Iterator.from(batches)
     .filter(batch => !isControl(batch, 0))
     .flatMap(batch => readRecords(batch.subarray(batchHeaderBytes), recordCountOf(batch, 0)))
     .map(({ value }) => decode<ShareEntry>(value!))

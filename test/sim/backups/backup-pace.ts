@@ -1,4 +1,5 @@
 /** Lowers the sizes and waits of backups, so that a few seconds hold several runs with several chunks for each log. */
+import { shareLimits } from '../../../src/actors/share/limits.ts'
 import { clusterWaits } from '../../../src/backup/cluster/brokers.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { cutLimits } from '../../../src/domain/cut-steps.ts'
@@ -18,6 +19,7 @@ export function paceBackups (shape: BackupsShape | undefined): () => void {
     adjust(clusterWaits, { holderMs: 500 }),
     adjust(clusterWaits.retry, { msMax: 200 }),
     adjust(clusterWaits.repeat, { firstMs: 200 }),
+    adjust(shareLimits, { windowMax: 6, parkAfterMs: 0 }),
     // A broker loads these handlers on their first request, which takes real time.
     override(routes, 'backupRead', () => handleBackupRead),
     override(routes, 'backupStep', () => handleBackupStep)

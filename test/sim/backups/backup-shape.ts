@@ -117,7 +117,8 @@ function drawBackups (random: RandomSource, brokers: number, { compaction, workf
       // The invariants of workflows expect a result from every job.
       ...workflows === undefined ? ['worker'] as const : [],
       pick('transfers-1', 'transfers-2'),
-      pick('transfers-1', 'transfers-2', 'reminders')
+      pick('transfers-1', 'transfers-2', 'reminders'),
+      ...pick([], [], ['slow-key'])
     ],
     pauseMs: compaction === undefined ? pick(150, 300) : 500,
     founders: pick(...[1, 1, 1, 1, 1, 2, 2, 2, 3, 3, 4].filter(count => count !== brokers)),

@@ -23,6 +23,7 @@ import { Relay, Worker } from './progress.ts'
 import { Reminders } from './reminders.ts'
 import { Restoration } from './restoration.ts'
 import { salvage } from './salvage.ts'
+import { SlowKey } from './slow-key.ts'
 import { Transfers } from './transfers.ts'
 import { WatchedStore } from './watched-store.ts'
 
@@ -46,7 +47,8 @@ const pipelines = {
   'transfers-2': (index: number) => new Transfers(`transfer-${index}`, 2),
   relay: () => new Relay(),
   worker: () => new Worker(),
-  reminders: () => new Reminders()
+  reminders: () => new Reminders(),
+  'slow-key': () => new SlowKey()
 }
 export type PipelineName = keyof typeof pipelines
 

@@ -1,7 +1,8 @@
 /**
- * Sequences of requests and faults that chance seldom produces. They assert nothing: the judges of every run watch
- * them. Their topic has one partition.
+ * Sequences of requests and faults that chance seldom produces. The judges of every run watch them, so they check
+ * only what holds without other faults. Their topic has one partition.
  */
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { recordsOf } from '../compaction-view.ts'
 import type { SimBroker } from '../sim-broker.ts'
@@ -89,6 +90,43 @@ export async function loseAcceptedRecords (stage: Stage, team: ShareTeam): Promi
   const consumer = await team.join()
   for (const key of 'abcde') await pass(stage, consumer, key)
   await team.intervene('power-loss')
+}
+
+export async function restartWhileRangeGrows (stage: Stage, team: ShareTeam): Promise<void> {
+  const [slow, other] = await Promise.all([team.join(), team.join()])
+  await writeKeys(stage, ...'aaaaaaaa')
+  await take(stage, slow)
+  // The last saves are sometimes whole, and sometimes changes.
+  for (let left = 2 + stage.admin.client.below(4); left > 0; left--) {
+    await writeKeys(stage, 'a', `b${left}`)
+    await take(stage, other)
+  }
+  stage.strike('kill', stage.leader)()
+}
+
+/** HandoverDrains: a leader that hands over takes the acknowledgements of all records that it has delivered. */
+export async function handOverDuringWork (stage: Stage, team: ShareTeam): Promise<void> {
+  const { leader: first, admin: { client } } = stage
+  const consumers = await Promise.all([team.join(), team.join(), team.join()])
+  await writeKeys(stage, ...'abcde'.repeat(15))
+  let isOver = false
+  const work = consumers.map(async consumer => {
+    while (!isOver) {
+      const { leader } = stage
+      for (const delivery of await consumer.fetch(leader)) {
+        await stage.sleep(300 + client.below(600))
+        const errorCode = await consumer.acknowledge(leader, delivery, AcknowledgeType.accept)
+        if (errorCode === ErrorCode.NONE) continue
+        stage.world.violate('HandoverDrains', `the acceptance of offset ${delivery.offset} got error ${errorCode}`)
+      }
+    }
+  })
+  for (const next of [bystander(stage), first]) {
+    await stage.sleep(500)
+    await stage.handOver(next)
+  }
+  isOver = true
+  await Promise.all(work)
 }
 
 /** Returns a broker that neither leads the partition nor coordinates the group. */

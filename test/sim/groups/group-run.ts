@@ -6,6 +6,7 @@ import type { Ledger } from '../clients/ledger.ts'
 import { Operator } from '../clients/operator.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { MemberTeam } from './member-team.ts'
+import { countParking } from './parking-counts.ts'
 import { ShareTeam } from './share-team.ts'
 import { progressMsMax, type Stage } from './stage.ts'
 import { runWriters } from './writers.ts'
@@ -14,6 +15,15 @@ type HaveFaults = (target: { drawLeader(): SimBroker | undefined }) => void
 
 /** @throws Violation */
 export function runGroups (stage: Stage, ledger: Ledger, haveFaults: HaveFaults): void {
+  const endCounting = countParking(stage)
+  try {
+    play(stage, ledger, haveFaults)
+  } finally {
+    endCounting()
+  }
+}
+
+function play (stage: Stage, ledger: Ledger, haveFaults: HaveFaults): void {
   const { world, load, admin } = stage
   const teams = [load.share && new ShareTeam(stage), load.members && new MemberTeam(stage)].filter(team => !!team)
   world.complete('the groups are set up', progressMsMax, async () => {
@@ -50,6 +60,7 @@ async function createTopic (stage: Stage, ledger: Ledger): Promise<void> {
   const admin = new Admin(stage.admin.client, ledger)
   const configs = Object.entries({
     'min.insync.replicas': 1,
+    ...stage.load.retentionMs > 0 && { 'retention.ms': stage.load.retentionMs, 'segment.ms': 500 },
     'ringmq.delay': stage.load.delayedShare > 0,
     ...stage.load.isCompacted &&
       { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0, 'max.compaction.lag.ms': 300 }

@@ -12,6 +12,8 @@ export type Intervention = 'reset' | 'delete-offsets' | 'change-order' | 'power-
 
 export interface ShareShape {
   readonly consumers: number
+  /** Whether each consumer works on only one record of a leader at a time. */
+  readonly isSerial?: boolean
   readonly isOrdered: boolean
   readonly inheritsLocks: boolean
   readonly start: 'earliest' | 'latest'
@@ -28,6 +30,9 @@ export interface ShareShape {
   /** The shares of the deliveries whose work fails, and whose work takes about as long as a lock. */
   readonly failingShare: number
   readonly slowShare: number
+  /** The number of keys whose work fails until all other keys are finished, and how long it takes to fail. */
+  readonly brokenKeys: number
+  readonly brokenMs: number
   readonly intervention?: Intervention | undefined
   /** A scenario's own sequence of requests and faults. The usual consumers start after it, and finish the rest. */
   readonly drill?: (stage: Stage, team: ShareTeam) => Promise<void>
@@ -50,6 +55,10 @@ export interface GroupProtocolsShape {
   readonly members?: MembersShape | undefined
   readonly isCompacted: boolean
   readonly keys: number
+  /** The share of the batches that are a burst of one key. */
+  readonly burstShare: number
+  /** -1 keeps all records. */
+  readonly retentionMs: number
   readonly writePauseMs: number
   readonly transactionPauseMs: number
   readonly deletePauseMs: number
@@ -73,7 +82,7 @@ export function groupShapeOf (world: World, mayBeAlone = true): Shape {
   const losesWrites = apart && kind === 'share' && pick(true, false, false, false)
   const feature = kind === 'members' || losesWrites
     ? 'none'
-    : pick('none', 'compaction', 'compaction', 'transactions', 'delays', 'deletions')
+    : pick('none', 'compaction', 'compaction', 'transactions', 'delays', 'deletions', 'retention')
   const faults = [
     losesWrites ? 'kill' : pick('crash', 'crash', 'kill', 'stop', apart ? 'crash' : 'blackout'),
     apart ? pick('pause', 'clients-cut-off') : pick('isolated', 'isolated', 'mute', 'deaf', 'link-cut', 'pause'),
@@ -85,6 +94,7 @@ export function groupShapeOf (world: World, mayBeAlone = true): Shape {
   // A window renumbers its rows only after 64 records.
   const isBulky = apart && pick(true, false, false, false)
   const hasTransactions = feature === 'transactions' || (feature !== 'none' && pick(true, false, false, false))
+  const hasBursts = pick(true, true, false)
   return shapeOfScenario({
     shape: {
       apart,
@@ -107,10 +117,12 @@ export function groupShapeOf (world: World, mayBeAlone = true): Shape {
       recordsMax: isBulky ? 16 : pick(1, 3, 6),
       changePauseMs: apart ? Infinity : pick(Infinity, 1200),
       groupProtocols: {
-        share: kind === 'members' ? undefined : drawShare(pick, losesWrites),
+        share: kind === 'members' ? undefined : drawShare(pick, losesWrites, hasBursts),
         members: kind === 'share' ? undefined : drawMembers(pick),
         isCompacted: feature === 'compaction',
         keys: isBulky ? 20 : pick(1, 3, 3, 10),
+        burstShare: hasBursts ? 0.4 : 0,
+        retentionMs: feature === 'retention' ? pick(1000, 3000) : -1,
         writePauseMs: kind === 'members' ? Infinity : pick(200, 400),
         transactionPauseMs: hasTransactions ? 500 : Infinity,
         deletePauseMs: feature === 'deletions' ? 1000 : Infinity,
@@ -123,10 +135,10 @@ export function groupShapeOf (world: World, mayBeAlone = true): Shape {
   })
 }
 
-function drawShare (pick: Picker, losesWrites: boolean): ShareShape {
+function drawShare (pick: Picker, losesWrites: boolean, hasBursts: boolean): ShareShape {
   return {
     consumers: pick(2, 2, 3),
-    isOrdered: pick(true, true, false),
+    isOrdered: pick(true, true, hasBursts, hasBursts, false),
     inheritsLocks: pick(true, false),
     start: losesWrites ? 'earliest' : pick('earliest', 'earliest', 'latest'),
     isolation: pick('read_committed', 'read_committed', 'read_uncommitted'),
@@ -134,7 +146,8 @@ function drawShare (pick: Picker, losesWrites: boolean): ShareShape {
     deliveriesMax: pick(0, 0, 0, 0, 3),
     locksMax: pick(2, 2000, 2000),
     limits: {
-      ...pick({}, { windowMax: 6 }),
+      ...hasBursts ? { windowMax: pick(6, 6, 10, 24), parkAfterMs: pick(0, 0, 500) } : pick({}, {}, { windowMax: 6 }),
+      ...pick({}, {}, { parkedKeysMax: 3, passedBytesPerSecond: 100_000 }),
       ...pick({}, { scanBytes: 200, rereadBytes: 100, readsMax: 2 }),
       ...pick({}, {}, { cacheBytesMax: 4000 }),
       ...pick({}, {}, { idleMs: 500 })
@@ -143,9 +156,11 @@ function drawShare (pick: Picker, losesWrites: boolean): ShareShape {
     repeatedShare: pick(0, 0.1),
     failingShare: pick(0, 0.1, 0.3),
     slowShare: pick(0, 0.1, 0.3),
+    brokenKeys: pick(0, 1, 1, 3),
+    brokenMs: pick(10, 200),
     intervention: losesWrites
       ? 'power-loss'
-      : pick(undefined, undefined, pick('reset', 'reset', 'delete-offsets', 'change-order'))
+      : pick(undefined, pick('reset', 'reset', 'delete-offsets', 'change-order', 'change-order'))
   }
 }
 

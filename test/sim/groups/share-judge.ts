@@ -12,7 +12,7 @@
  * A consumer *holds* a record from its arrival until the consumer sends its verdict or the lock may have ended.
  */
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
-import { committedRecords, type KeyedRecord, markersOf, recordsOf } from '../compaction-view.ts'
+import { committedRecords, type KeyedRecord, markersOf, recordsOf, tableOf } from '../compaction-view.ts'
 import { reliableShare, type Stage } from './stage.ts'
 
 export interface Delivery extends KeyedRecord {
@@ -109,24 +109,22 @@ export class ShareJudge {
   /** Takes the start offset that the coordinator reports. */
   startSeen (startOffset: number): void {
     this.dueFrom = Math.min(this.dueFrom, startOffset)
-    const first = this.firstDue()
+    const [first] = this.due()
     if (first !== undefined && first.offset < startOffset) {
       this.#violate('NothingSkipped', `the group is at ${startOffset}, but no consumer has finished ${first.offset}`)
     }
   }
 
-  /** Returns the first record that the group must still get. */
-  firstDue (records = this.#records()): KeyedRecord | undefined {
+  /** Returns the records that the group must still get. */
+  due (records = this.#records()): KeyedRecord[] {
     const { removedEnd = 0, cleanTo = 0, committed = [] } = this.#stage.logOf(this.#partition) ?? {}
     const { deliveriesMax } = this.#stage.load.share!
-    const survivesCompaction = (record: KeyedRecord): boolean =>
-      committedRecords(committed, markersOf(committed))
-        .findLast(({ key, offset }) => key === record.key && offset < cleanTo) === record
-    return records.find(record => {
+    const compacted = tableOf(cleanTo === 0 ? [] : committedRecords(committed, markersOf(committed)), 0, cleanTo)
+    return records.filter(record => {
       const { mayBeFinished, deliveries } = this.#historyOf(record)
       if (mayBeFinished || record.offset < Math.max(this.dueFrom, removedEnd)) return false
       if (deliveriesMax > 0 && deliveries.length + this.doubtfulFetches >= deliveriesMax) return false
-      return record.offset >= cleanTo || survivesCompaction(record)
+      return record.offset >= cleanTo || compacted.get(record.key) === record
     })
   }
 
@@ -147,7 +145,7 @@ export class ShareJudge {
   #checkOrder ({ member, offset, key }: Delivery, others: readonly Delivery[], records: readonly KeyedRecord[]): void {
     const got = `${member} got offset ${offset} of key ${key}`
     const later = others.find(other => other.offset > offset)
-    const first = this.firstDue(records.filter(record => record.key === key && record.offset < offset))
+    const [first] = this.due(records.filter(record => record.key === key && record.offset < offset))
     if (later !== undefined) this.#violate('KeyOrder', `${got} after ${later.member} got ${later.offset}`)
     if (first !== undefined) this.#violate('KeyOrder', `${got} before ${first.offset} is finished`)
     this.#stage.count('ordered-deliveries')

@@ -2,6 +2,7 @@
 import { alterShareGroupOffsets } from '../../../src/protocol/apis/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../../src/protocol/apis/delete-share-group-offsets.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
+import { savesIn } from '../../cluster/share/saves.ts'
 import { type Caller, outputTopic } from '../clients/caller.ts'
 import { visibleEndOf } from '../offset-view.ts'
 import type { Intervention, ShareShape } from './group-shape.ts'
@@ -18,12 +19,14 @@ export class ShareTeam {
   readonly #consumers = new Set<ShareConsumer>()
   /** By partition. A reset replaces the list, and earlier consumers keep theirs. */
   #judges: readonly ShareJudge[]
+  #isOrdered: boolean
   #starts: readonly number[] = []
 
   constructor (stage: Stage) {
     const { start, isOrdered } = this.#shape = stage.load.share!
     const { length } = stage.partitions
     this.#stage = stage
+    this.#isOrdered = isOrdered
     this.#operator = stage.connect('operator', shareGroup)
     this.#judges = Array.from(
       { length: length + Number(stage.load.addsPartition) },
@@ -71,8 +74,9 @@ export class ShareTeam {
     await drill?.(stage, this)
     await this.#closeAll()
     this.#fill()
-    if (intervention !== undefined) {
-      const atMs = stage.world.nowMs + 1000 + this.#operator.client.below(3000)
+    const times = intervention === 'change-order' ? this.#operator.client.pick(1, 2) : 1
+    for (let left = times; intervention !== undefined && left > 0; left--) {
+      const atMs = stage.world.nowMs + (1000 + this.#operator.client.below(3000)) / times
       await this.#churn(() => stage.world.nowMs > atMs)
       await this.intervene(intervention)
       this.#fill()
@@ -83,10 +87,14 @@ export class ShareTeam {
   /** Progress: after the faults, the group finishes all records, and its start offsets reach the ends. */
   finish (): void {
     const stage = this.#stage
+    if (stage.brokenKeys.size > 0) {
+      stage.world.complete('the healthy keys are judged', 2 * progressMsMax, () => this.#finishHealthyKeys())
+      stage.brokenKeys.clear()
+    }
     const untilMs = stage.world.nowMs + progressMsMax
     const endOf = (index: number): number => visibleEndOf(stage.logOf(index)!, Infinity)
     const isBehind = (index: number): boolean =>
-      !(this.#starts[index]! >= endOf(index)) || this.#judges[index]!.firstDue() !== undefined
+      !(this.#starts[index]! >= endOf(index)) || this.#judges[index]!.due().length > 0
     stage.world.complete('the start offsets are read', 2 * progressMsMax, async () => {
       do await this.#observe(100)
       while (stage.partitions.some(isBehind) && stage.world.nowMs < untilMs)
@@ -100,13 +108,15 @@ export class ShareTeam {
 
   async intervene (what: Intervention): Promise<void> {
     const stage = this.#stage
-    const { isOrdered, start } = this.#shape
+    const { start } = this.#shape
+    const isOrdered = this.#isOrdered
     const operator = this.#operator
     await this.#closeAll()
     const lostBefore = operator.unanswered
     if (what === 'power-loss') await this.#loseWrites()
     else if (what === 'change-order') {
       await stage.configure(operator, { 'ringmq.share.order': isOrdered ? 'none' : 'key' })
+      this.#isOrdered = !isOrdered
       for (const judge of this.#judges) judge.restartOrder(!isOrdered)
     } else if (what === 'reset') {
       const startOffset = operator.client.below(visibleEndOf(stage.logOf(0)!, Infinity) + 1)
@@ -125,6 +135,38 @@ export class ShareTeam {
     if (operator.unanswered > lostBefore) await stage.until(() => stage.isCalm)
     stage.world.note(what, 0, () => `from ${this.#judges[0]!.dueFrom}`)
     stage.count(what)
+  }
+
+  /** HealthyKeysProgress: while the broken keys keep failing, all other keys finish, however much waits before them. */
+  async #finishHealthyKeys (): Promise<void> {
+    const stage = this.#stage
+    const { isOrdered, intervention, limits } = this.#shape
+    // Without order, all records of a broken key are delivered, and only undelivered ones can be parked.
+    if ((!isOrdered || intervention === 'change-order') && limits.windowMax !== undefined) return
+    const untilMs = stage.world.nowMs + progressMsMax
+    await writeKeys(stage, ...Array<string>(limits.windowMax ?? 0).fill('k0'), 'healthy', 'healthy')
+    for (const index of stage.partitions) {
+      const waiting = () => this.#judges[index]!.due().find(({ key }) => !stage.brokenKeys.has(key))
+      while (waiting() !== undefined && stage.world.nowMs < untilMs) await this.#observe(100)
+      const { key, offset } = waiting() ?? {}
+      if (offset === undefined) continue
+      stage.world.violate('HealthyKeysProgress', `partition ${index}: offset ${offset} of key ${key} still waits`)
+    }
+    this.#judgeLag(0)
+    stage.count('healthy-keys-judged')
+  }
+
+  /** LagCoversBacklog: the newest save leaves at least as many offsets unfinished as the group must still get. */
+  #judgeLag (index: number): void {
+    const stage = this.#stage
+    const save = savesIn(stage.coordinatorLog!.committed.map(({ batch }) => batch!), shareGroup)
+      .filter(({ partition }) => partition === index)
+      .sort((a, b) => a.stateEpoch - b.stateEpoch || a.sequence - b.sequence).at(-1)
+    const lag = stage.logOf(index)!.committedEnd - (save === undefined ? 0 : save.startOffset + save.finishedCount)
+    const { length } = this.#judges[index]!.due()
+    if (lag < length) {
+      stage.world.violate('LagCoversBacklog', `partition ${index}: ${length} wait, but the lag is ${lag}`)
+    }
   }
 
   /** The only broker loses its power. Other records take the lost offsets, sometimes before the next fetch. */

@@ -21,9 +21,10 @@ export class ShareWorker {
     const { client } = consumer.fetcher
     this.#stage = stage
     this.#consumer = consumer
-    this.#isConcurrent = client.pick(true, false)
+    const { isSerial } = stage.load.share!
+    this.#isConcurrent = !isSerial && client.pick(true, false)
     consumer.options = {
-      maxRecords: client.pick(1, 3, 500),
+      maxRecords: isSerial ? 1 : client.pick(1, 3, 500),
       maxBytes: client.pick(100, 1 << 20, 1 << 20),
       acknowledgesElsewhere: this.#isConcurrent
     }
@@ -41,9 +42,9 @@ export class ShareWorker {
       const partitions = consumer.assigned.filter(index => fetcher.client.leaderOf(index) === server)
       const deliveries = partitions.length === 0 ? [] : await consumer.fetch(server, partitions, verdicts)
       if (this.#isConcurrent) { for (const delivery of deliveries) this.#stage.world.spawn(() => this.#work(delivery)) }
-      else verdicts = deliveries.map(delivery => ({ delivery, type: this.#drawVerdict() }))
+      else verdicts = deliveries.map(delivery => ({ delivery, type: this.#drawVerdict(delivery) }))
       if (deliveries.length === 0) await fetcher.pause(100)
-      else if (!this.#isConcurrent) await this.#stage.sleep(this.#drawWorkMs())
+      else if (!this.#isConcurrent) await this.#stage.sleep(this.#drawWorkMs(deliveries))
       if (consumer.assigned.some(index => fetcher.client.leaderOf(index) === undefined)) await fetcher.refresh()
     }
   }
@@ -51,14 +52,14 @@ export class ShareWorker {
   async #work (delivery: Delivery): Promise<void> {
     const stage = this.#stage
     const renewMs = stage.load.share!.lockMs / 3
-    const endMs = stage.world.nowMs + this.#drawWorkMs()
+    const endMs = stage.world.nowMs + this.#drawWorkMs([delivery])
     const renews = !stage.mishap(0.2)
     while (stage.world.nowMs + renewMs < endMs && !stage.isCalm) {
       await stage.sleep(renewMs)
       if (renews) await this.#send(delivery, renew)
     }
     await stage.sleep(Math.min(renewMs, Math.max(0, endMs - stage.world.nowMs)))
-    await this.#send(delivery, this.#drawVerdict())
+    await this.#send(delivery, this.#drawVerdict(delivery))
   }
 
   async #send (delivery: Delivery, type: AcknowledgeType): Promise<void> {
@@ -73,12 +74,15 @@ export class ShareWorker {
     }
   }
 
-  #drawWorkMs (): number {
-    const { slowShare, lockMs } = this.#stage.load.share!
-    return this.#consumer.fetcher.client.below(this.#stage.mishap(slowShare) ? 2 * lockMs : 20)
+  #drawWorkMs (deliveries: readonly Delivery[]): number {
+    const { slowShare, lockMs, brokenMs } = this.#stage.load.share!
+    const { client } = this.#consumer.fetcher
+    if (this.#stage.mishap(slowShare)) return client.below(2 * lockMs)
+    return deliveries.some(({ key }) => this.#stage.brokenKeys.has(key)) ? brokenMs : client.below(20)
   }
 
-  #drawVerdict (): AcknowledgeType {
+  #drawVerdict ({ key }: Delivery): AcknowledgeType {
+    if (this.#stage.brokenKeys.has(key)) return release
     const fails = this.#stage.mishap(this.#stage.load.share!.failingShare)
     return fails ? this.#consumer.fetcher.client.pick(release, release, giveBack, reject) : accept
   }

@@ -25,6 +25,14 @@ export const progressMsMax = 40_000
 const pollMs = 20
 const groupResource = 32
 
+type Settings = Readonly<Record<string, string | number>>
+
+export async function configureGroup (group: Caller, settings: Settings): Promise<void> {
+  const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value: `${value}` }))
+  const resources = [{ resourceType: groupResource, resourceName: group.name, configs }]
+  await group.insist('any', incrementalAlterConfigs, 1, { resources, validateOnly: false })
+}
+
 export class Stage {
   readonly world: World
   readonly brokers: readonly SimBroker[]
@@ -37,6 +45,8 @@ export class Stage {
   partitions: number[]
   /** Whether the faults have ended. Clients then stop making mistakes. */
   isCalm = false
+  /** The keys whose work always fails, even after the faults. */
+  readonly brokenKeys: Set<string | undefined>
   readonly #field: Battlefield
   readonly #groups: Caller
   #serial = 0
@@ -47,6 +57,7 @@ export class Stage {
     this.brokers = field.brokers
     this.shape = shape
     this.load = shape.groupProtocols!
+    this.brokenKeys = new Set(Array.from({ length: this.load.share?.brokenKeys ?? 0 }, (_, index) => `k${index}`))
     this.watch = watch
     this.nemesis = nemesis
     this.partitions = [...Array(shape.partitions).keys()]
@@ -107,7 +118,11 @@ export class Stage {
 
   /** The newest coordinator of all groups. */
   get coordinator (): SimBroker {
-    return this.#leaderOf(this.watch.groupIn(`${this.#groups.client.topicId}-0`))
+    return this.#leaderOf(this.coordinatorLog)
+  }
+
+  get coordinatorLog (): GroupView | undefined {
+    return this.watch.groupIn(`${this.#groups.client.topicId}-0`)
   }
 
   /** Begins a fault, and returns the function that ends it. */
@@ -124,10 +139,8 @@ export class Stage {
     while (this.leader !== broker) await this.admin.attempt('any', electLeaders, 2, election)
   }
 
-  async configure (group: Caller, settings: Readonly<Record<string, string | number>>): Promise<void> {
-    const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value: `${value}` }))
-    const resources = [{ resourceType: groupResource, resourceName: group.name, configs }]
-    await group.insist('any', incrementalAlterConfigs, 1, { resources, validateOnly: false })
+  async configure (group: Caller, settings: Settings): Promise<void> {
+    await configureGroup(group, settings)
     while (this.#groups.client.topicId === '') await this.#groups.refresh()
   }
 

@@ -10,6 +10,8 @@ import { compactedTimeoutMs } from '../clients/compacted.ts'
 import { transactional } from '../clients/transaction-batches.ts'
 import type { Stage } from './stage.ts'
 
+const burstMax = 16
+
 /** Works until the faults have ended. */
 export async function runWriters (stage: Stage): Promise<void> {
   const { writePauseMs, transactionPauseMs, deletePauseMs } = stage.load
@@ -62,8 +64,11 @@ async function send (caller: Caller, index: number, batch: BatchInput): Promise<
 }
 
 function draw (stage: Stage, { client }: Caller, delayedShare: number): RecordInput[] {
-  return Array.from({ length: 1 + client.below(stage.shape.recordsMax) }, () => ({
-    key: !stage.load.isCompacted && client.below(10) === 0 ? null : `k${client.below(stage.load.keys)}`,
+  const { keys, burstShare, isCompacted } = stage.load
+  const burstKey = client.random.next() < burstShare ? `k${client.below(Math.min(keys, 5))}` : undefined
+  const drawKey = (): string | null => !isCompacted && client.below(10) === 0 ? null : `k${client.below(keys)}`
+  return Array.from({ length: 1 + client.below(burstKey === undefined ? stage.shape.recordsMax : burstMax) }, () => ({
+    key: burstKey ?? drawKey(),
     value: `v${stage.unique()}`,
     headers: client.random.next() < delayedShare ? [{ key: 'ringmq-delay-ms', value: `${client.below(800)}` }] : []
   }))

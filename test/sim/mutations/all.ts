@@ -17,6 +17,7 @@ import { keepCutProducers, keepCutTermAtStart, keepCutTerms } from './forget-on-
 import { endReservationsEarly, forgetNumbers } from './jobs.ts'
 import { diskFailures } from './disk-failures.ts'
 import { groups } from './groups.ts'
+import { keyOrder } from './key-order.ts'
 import { journal } from './journal.ts'
 import { health } from './health.ts'
 import { ignoreLease } from './ignore-lease.ts'
@@ -114,6 +115,7 @@ export const mutations: readonly Mutation[] = [
   ...workflows,
   ...backups,
   ...groups,
+  ...keyOrder,
   ...health
 ]
 

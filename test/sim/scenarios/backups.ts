@@ -37,6 +37,10 @@ export const backups = {
       rounds: [[{ afterMs: 0, lagMs: 100 }]]
     })
   },
+  'restored-parked-key': {
+    story: 'a share group is backed up and restored while most records of one key are parked',
+    ...backedUp({ pipelines: ['slow-key'], pauseMs: 150 })
+  },
   'cut-at-deposed-leader': {
     story: 'a leader takes a hold, and is then replaced without noticing it',
     ...backedUp(

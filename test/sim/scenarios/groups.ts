@@ -11,6 +11,8 @@ type Load = Partial<GroupProtocolsShape>
 function setting (load: Load, more: Partial<Shape>): Setting {
   const groupProtocols: GroupProtocolsShape = {
     keys: 3,
+    burstShare: 0,
+    retentionMs: -1,
     isCompacted: false,
     writePauseMs: Infinity,
     transactionPauseMs: Infinity,
@@ -51,10 +53,15 @@ function shared (changes: Partial<ShareShape>, load: Load = {}, more: Partial<Sh
     repeatedShare: 0,
     failingShare: 0,
     slowShare: 0,
+    brokenKeys: 0,
+    brokenMs: 10,
     ...changes
   }
   return setting({ ...load, share }, more)
 }
+
+const limits = { windowMax: 6, parkAfterMs: 0, scanBytes: 200, cacheBytesMax: 2000 }
+const bursts = { writePauseMs: 150, burstShare: 0.5 }
 
 export const groups = {
   'restless-members': {
@@ -113,6 +120,38 @@ export const groups = {
   'restart-at-latest': {
     story: 'a broker restarts between the first fetch of a group at `latest` and its first record',
     ...shared({ drill: drills.restartBeforeFirstRecord, start: 'latest', lockMs: 1000 }, {}, alone)
+  },
+  'parked-keys': {
+    story: 'a broker restarts while a broken key and bursts of healthy keys are parked',
+    ...shared({ limits, brokenKeys: 1, lockMs: 1000, readMs: 50 }, bursts, alone),
+    script: [{ waitMs: 1500 }, { fault: 'kill', on: 'first' }, { waitMs: 500 }]
+  },
+  'slow-refills': {
+    story: 'parked keys run out of rows while the second scan waits for the disk',
+    ...shared({ limits: { ...limits, passedBytesPerSecond: 10_000 }, lockMs: 1000, readMs: 200 }, bursts, alone),
+    script: [{ waitMs: 1500 }, { fault: 'kill', on: 'first' }]
+  },
+  'parked-keys-deleted': {
+    story: 'retention removes the oldest records of a parked key',
+    ...shared({ limits, brokenKeys: 1, lockMs: 1000 }, { ...bursts, retentionMs: 2000 }, alone),
+    script: [{ waitMs: 4000 }]
+  },
+  'growing-parked-range': {
+    story: 'a broker restarts just after the scan has passed another record of a parked key',
+    ...shared({ limits, drill: drills.restartWhileRangeGrows }, {}, alone)
+  },
+  'slow-failures': {
+    story: 'so many keys fail slowly that a retry is due whenever the only consumer is free',
+    ...shared(
+      { consumers: 1, isSerial: true, brokenKeys: 8, brokenMs: 300, failingShare: 0.5 },
+      { keys: 12, writePauseMs: 60, lifeMs: Infinity },
+      alone
+    ),
+    script: [{ waitMs: 6000 }]
+  },
+  'busy-handover': {
+    story: 'leadership moves away and back while consumers acknowledge only where they have fetched',
+    ...shared({ drill: drills.handOverDuringWork })
   },
   'accepted-records-lost': {
     story: 'a power loss takes accepted records, and others get their offsets',

@@ -1,0 +1,111 @@
+/** Planted bugs in what keeps the keys of a share group moving and in order: parking, fairness, locks and draining. */
+import { ParkedKeys } from '../../../src/actors/share/parking/parked-keys.ts'
+import { Parking } from '../../../src/actors/share/parking/parking.ts'
+import { Locks } from '../../../src/actors/share/locks.ts'
+import { ShareState } from '../../../src/actors/share/share-state.ts'
+import { StateStore } from '../../../src/actors/share/state-store.ts'
+import { Window } from '../../../src/actors/share/window.ts'
+import { Drain } from '../../../src/replica/drain.ts'
+import { undoAll } from '../undo.ts'
+import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
+
+const dropRanges = (): () => void => override(ParkedKeys.prototype, 'add', () => () => {})
+
+const ofParking: readonly Mutation[] = [
+  {
+    name: 'never-park',
+    bug: 'the backlog of a failing key fills the window',
+    scenario: 'parked-keys',
+    inject: () => override(Parking.prototype, 'makeRoom', () =>
+      function (this: Parking) {
+        this.retryAt = Infinity
+      })
+  },
+  {
+    name: 'forget-parked-keys',
+    bug: 'a new leader takes parked records as finished',
+    scenario: 'parked-keys',
+    inject: () => overrideWithin(StateStore.prototype, 'takeWindow', dropRanges)
+  },
+  {
+    name: 'leave-range-unsaved',
+    bug: 'a save of changes omits that a parked range has grown',
+    scenario: 'growing-parked-range',
+    inject: () => override(ParkedKeys.prototype, 'append', append =>
+      function (this: ParkedKeys, hash, offset) {
+        const isParked = append.call(this, hash, offset)
+        if (isParked) this.get(hash)!.isChanged = false
+        return isParked
+      })
+  },
+  {
+    name: 'overtake-parked-records',
+    bug: 'the first scan gives rows to a parked key',
+    scenario: 'parked-keys',
+    inject: () => override(ParkedKeys.prototype, 'append', () => () => false)
+  },
+  {
+    name: 'start-beyond-parked',
+    bug: 'the start offset passes the records of a parked key that has no rows',
+    scenario: 'slow-refills',
+    inject: () => overrideGetter(Window.prototype, 'start', () =>
+      function (this: Window) {
+        return this.rowStart
+      })
+  },
+  {
+    name: 'omit-parked-from-lag',
+    bug: 'the lag counts parked records as finished',
+    scenario: 'parked-keys',
+    inject: () => overrideGetter(Window.prototype, 'finishedCount', finishedCount =>
+      function (this: Window) {
+        return finishedCount.call(this) + this.parkedCount
+      })
+  },
+  {
+    name: 'drop-whole-range',
+    bug: 'a parked range is dropped when only its beginning is deleted',
+    scenario: 'parked-keys-deleted',
+    inject: () => override(ParkedKeys.prototype, 'dropBelow', dropBelow =>
+      function (this: ParkedKeys) {
+        return dropBelow.call(this, Infinity)
+      })
+  },
+  {
+    name: 'restore-without-parked',
+    bug: 'a restore takes parked records as finished',
+    scenario: 'restored-parked-key',
+    inject: () => {
+      const { add } = ParkedKeys.prototype
+      const keepRanges = (): () => void => override(ParkedKeys.prototype, 'add', () => add)
+      return undoAll(dropRanges(), overrideWithin(ShareState.prototype, 'advance', keepRanges))
+    }
+  }
+]
+
+const ofDraining: readonly Mutation[] = [
+  {
+    name: 'hand-over-undrained',
+    bug: 'a planned change of leader does not wait for acknowledgements',
+    scenario: 'busy-handover',
+    inject: () => overrideGetter(ShareState.prototype, 'awaitsAcknowledgements', () => () => false)
+  },
+  {
+    name: 'grant-while-draining',
+    bug: 'a leader keeps locking records while it waits for acknowledgements',
+    scenario: 'busy-handover',
+    inject: () => overrideGetter(Locks.prototype, 'freeCount', freeCount =>
+      function (this: Locks) {
+        this.isDraining = false
+        return freeCount.call(this)
+      })
+  },
+  {
+    name: 'drain-for-ever',
+    bug: 'a replica that has drained grants nothing when it leads again',
+    scenario: 'busy-handover',
+    inject: () => override(Drain.prototype, 'maybeEnd', () => () => false)
+  }
+]
+
+export const keyOrder: readonly Mutation[] = [...ofParking, ...ofDraining]
