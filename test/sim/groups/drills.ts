@@ -9,7 +9,7 @@ import type { SimBroker } from '../sim-broker.ts'
 import type { ShareConsumer } from './share-consumer.ts'
 import type { Delivery } from './share-judge.ts'
 import type { ShareTeam } from './share-team.ts'
-import type { Stage } from './stage.ts'
+import { reliableShare, type Stage } from './stage.ts'
 import { writeKeys } from './writers.ts'
 
 export async function renewBeforeLeaderChange (stage: Stage, team: ShareTeam): Promise<void> {
@@ -102,6 +102,34 @@ export async function restartWhileRangeGrows (stage: Stage, team: ShareTeam): Pr
     await take(stage, other)
   }
   stage.strike('kill', stage.leader)()
+}
+
+/** LateAcceptCounts: an acceptance succeeds while no other member has had the record, also at the next leader. */
+export async function acceptAfterExpiry (stage: Stage, team: ShareTeam): Promise<void> {
+  const [slow, other] = await Promise.all([team.join(), team.join()])
+  const next = bystander(stage)
+  // A session that opened later would lift the bar.
+  await Promise.all([slow.fetch(stage.leader), slow.fetch(next, [])])
+  await writeKeys(stage, 'a', 'a')
+  const held = await take(stage, slow)
+  await stage.sleep(1.05 * stage.load.share!.lockMs)
+  await stage.handOver(next)
+  for (let fetches = 0; fetches < 3; fetches++) await slow.fetch(next)
+  const errorCode = await slow.acknowledge(next, held, AcknowledgeType.accept)
+  if (errorCode !== ErrorCode.NONE) stage.world.violate('LateAcceptCounts', `the acceptance got error ${errorCode}`)
+  await take(stage, other)
+}
+
+export async function fetchAhead (stage: Stage, team: ShareTeam): Promise<void> {
+  const [eager, other] = await Promise.all([team.join(), team.join()])
+  eager.options.acknowledgesElsewhere = false
+  await writeKeys(stage, 'a', 'b')
+  await take(stage, eager)
+  const buffered = await take(stage, eager)
+  buffered.heldUntilMs += reliableShare * stage.load.share!.lockMs
+  await stage.handOver(bystander(stage))
+  await accept(stage, other)
+  await accept(stage, other)
 }
 
 /** HandoverDrains: a leader that hands over takes the acknowledgements of all records that it has delivered. */

@@ -34,6 +34,8 @@ export interface ShareShape {
   readonly brokenKeys: number
   readonly brokenMs: number
   readonly intervention?: Intervention | undefined
+  /** Whether an operator skips records. A run with an intervention has no skips, because a late one could outlive it. */
+  readonly hasSkips?: boolean
   /** A scenario's own sequence of requests and faults. The usual consumers start after it, and finish the rest. */
   readonly drill?: (stage: Stage, team: ShareTeam) => Promise<void>
 }
@@ -158,6 +160,7 @@ function drawShare (pick: Picker, losesWrites: boolean, hasBursts: boolean): Sha
     slowShare: pick(0, 0.1, 0.3),
     brokenKeys: pick(0, 1, 1, 3),
     brokenMs: pick(10, 200),
+    hasSkips: pick(true, false),
     intervention: losesWrites
       ? 'power-loss'
       : pick(undefined, pick('reset', 'reset', 'delete-offsets', 'change-order', 'change-order'))

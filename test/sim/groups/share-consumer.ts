@@ -31,6 +31,7 @@ export class ShareConsumer {
   readonly #ids: { readonly groupId: string, readonly memberId: string }
   readonly #sessions = new Map<Server, { readonly epoch: number, readonly partitions: readonly number[] }>()
   readonly #deliveries: Delivery[] = []
+  readonly #openings = { sent: 0, answered: 0 }
 
   constructor (stage: Stage, judges: readonly ShareJudge[]) {
     this.#stage = stage
@@ -42,6 +43,12 @@ export class ShareConsumer {
     stage.world.spawn(() => this.#stayInGroup())
   }
 
+  /** Is equal at two times only if no request can have opened a session between them. */
+  get #sessionMark (): number {
+    const { sent, answered } = this.#openings
+    return sent === answered ? sent : NaN
+  }
+
   async fetch (server: Server, partitions = [0], sent: readonly Acknowledgement[] = []): Promise<Delivery[]> {
     const { topicId, world: { nowMs: sentMs } } = this.#stage
     const { epoch, partitions: known = [] } = this.#sessions.get(server) ?? { epoch: ShareSessionEpoch.open }
@@ -49,16 +56,18 @@ export class ShareConsumer {
     const acknowledgements = sent.filter(({ delivery }) => epoch > 0 && partitions.includes(delivery.partition))
     const answers = acknowledgements.map(one => this.#judges[one.delivery.partition]!.acknowledges(one))
     for (const index of partitions) this.#judges[index]!.doubtfulFetches++
-    const response = this.#stage.mayLose(
-      await this.fetcher.send(server, shareFetch, 2, {
-        ...this.#ids,
-        ...this.options,
-        shareSessionEpoch: epoch,
-        maxWaitMs,
-        topics: this.#topicsOf(acknowledgements, partitions.filter(index => !known.includes(index))),
-        forgottenTopics: [{ topicId, partitions: known.filter(index => !partitions.includes(index)) }]
-      })
-    )
+    const sessionMark = this.#sessionMark
+    if (epoch === ShareSessionEpoch.open) this.#openings.sent++
+    const arrived = await this.fetcher.send(server, shareFetch, 2, {
+      ...this.#ids,
+      ...this.options,
+      shareSessionEpoch: epoch,
+      maxWaitMs,
+      topics: this.#topicsOf(acknowledgements, partitions.filter(index => !known.includes(index))),
+      forgottenTopics: [{ topicId, partitions: known.filter(index => !partitions.includes(index)) }]
+    })
+    if (epoch === ShareSessionEpoch.open && arrived !== undefined) this.#openings.answered++
+    const response = this.#stage.mayLose(arrived)
     const replies = response?.topics[0]?.partitions ?? []
     this.#trace('fetched', server, acknowledgements, response?.errorCode, replies)
     if (!this.isAlive) return []
@@ -68,7 +77,7 @@ export class ShareConsumer {
       const reply = replies.find(({ index }) => index === delivery.partition)
       if (reply !== undefined) answers[at]!(reply.acknowledgeErrorCode === ErrorCode.NONE, true)
     }
-    const deliveries = replies.flatMap(reply => this.#receive(reply, sentMs))
+    const deliveries = replies.flatMap(reply => this.#receive(reply, sentMs, sessionMark))
     if (!this.#sessions.has(server) || replies.some(({ errorCode }) => errorCode !== 0)) await this.fetcher.refresh()
     else for (const index of partitions) this.#judges[index]!.doubtfulFetches--
     return deliveries
@@ -118,7 +127,11 @@ export class ShareConsumer {
     }
   }
 
-  #receive ({ index: partition, records: bytes, acquiredRecords }: Fetched, sentMs: number): Delivery[] {
+  #receive (
+    { index: partition, records: bytes, acquiredRecords }: Fetched,
+    sentMs: number,
+    sessionMark: number
+  ): Delivery[] {
     const member = this.#ids.memberId
     const entries = entriesIn(bytes, bytes.length, true)
     const records = typeof entries === 'number' ? [] : entries.flatMap(recordsOf)
@@ -135,6 +148,7 @@ export class ShareConsumer {
       member,
       partition,
       sentMs,
+      sessionMarks: [sessionMark, this.#sessionMark] as const,
       heldUntilMs
     }))
     for (const delivery of deliveries) this.#judges[partition]!.delivered(delivery)

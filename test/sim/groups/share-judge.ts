@@ -8,8 +8,10 @@
  * - OneOfKey: in an ordered group, no two records of a key are held at once. In any group that inherits locks, no
  *   record is held twice.
  * - KeyOrder: in an ordered group, a record is held only after all earlier ones of its key, and before all later ones.
+ * - SkipIsExact: an operator's skip finishes only the first record of a key, and calls no waiting record finished.
  *
- * A consumer *holds* a record from its arrival until the consumer sends its verdict or the lock may have ended.
+ * A consumer *holds* a record from its arrival until the consumer sends its verdict or the lock may have ended, but
+ * not while an operator may have skipped it.
  */
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { committedRecords, type KeyedRecord, markersOf, recordsOf, tableOf } from '../compaction-view.ts'
@@ -21,7 +23,11 @@ export interface Delivery extends KeyedRecord {
   readonly deliveryCount: number
   /** When its fetch was sent. */
   readonly sentMs: number
+  /** The member's session mark when the fetch was sent, and when its response arrived. */
+  readonly sessionMarks: readonly [number, number]
   heldUntilMs: number
+  /** The member's previous delivery of the record, if the leader had to wait for a verdict between the two. */
+  follows?: Delivery | undefined
 }
 
 export interface Acknowledgement {
@@ -37,6 +43,8 @@ interface History {
   /** The members that have sent verdicts, and until when each verdict may have been on its way. */
   readonly verdicts: Array<{ readonly member: string, untilMs: number }>
   mayBeFinished: boolean
+  /** The skips that were not refused. */
+  skips: number
   confirmedMs: number
 }
 
@@ -73,8 +81,11 @@ export class ShareJudge {
     if (!records.some(record => record.offset === offset && record.value === delivery.value && record.key === key)) {
       this.#violate('AbortedNeverRead', `${member} got offset ${offset}, which is no committed record`)
     }
-    // A verdict names no attempt, so one that the member has sent for an earlier delivery may end this one.
-    if (verdicts.some(verdict => verdict.member === member && verdict.untilMs > sentMs)) delivery.heldUntilMs = 0
+    const previous = deliveries.findLast(other => other.member === member)
+    if (previous !== undefined && this.#wasBarred(previous, delivery)) delivery.follows = previous
+    if (verdicts.some(verdict => verdict.member === member && verdict.untilMs > sentMs)) {
+      this.#meetsLateVerdict(delivery)
+    }
     const ofKey = key === undefined ? undefined : this.#byKey?.get(key) ?? this.#byKey?.set(key, []).get(key)
     if (this.#isHeld(delivery)) {
       const inheritsLocks = this.#byKey !== undefined || this.#stage.load.share!.inheritsLocks
@@ -97,12 +108,28 @@ export class ShareJudge {
     const finishes = type === AcknowledgeType.accept || type === AcknowledgeType.reject
     history.verdicts.push(verdict)
     history.mayBeFinished ||= finishes
-    for (const one of history.deliveries) if (one.member === delivery.member) one.heldUntilMs = 0
+    delivery.heldUntilMs = 0
+    for (const one of history.deliveries) if (one.member === delivery.member) this.#meetsLateVerdict(one)
     const sentMs = world.nowMs
     return (isConfirmed, isInFetch) => {
       // A fetch applies its acknowledgements before it acquires.
       verdict.untilMs = isInFetch ? sentMs : world.nowMs
       if (isConfirmed && finishes) history.confirmedMs = Math.min(history.confirmedMs, world.nowMs)
+    }
+  }
+
+  /** Call it when an operator's request to finish a record is sent, and its result if the outcome is known. */
+  skips (record: KeyedRecord): (refusal: string | null) => void {
+    const { offset, key } = record
+    const history = this.#historyOf(record)
+    history.skips++
+    return refusal => {
+      if (refusal !== null) history.skips--
+      else history.confirmedMs = Math.min(history.confirmedMs, this.#stage.world.nowMs)
+      const due = this.due()
+      const first = this.#byKey && due.find(other => key !== undefined && other.key === key && other.offset < offset)
+      if (refusal === null && first) this.#violate('SkipIsExact', `${offset} was skipped before ${first.offset}`)
+      if (refusal === 'finished' && due.includes(record)) this.#violate('SkipIsExact', `${offset} is not finished`)
     }
   }
 
@@ -121,11 +148,27 @@ export class ShareJudge {
     const { deliveriesMax } = this.#stage.load.share!
     const compacted = tableOf(cleanTo === 0 ? [] : committedRecords(committed, markersOf(committed)), 0, cleanTo)
     return records.filter(record => {
-      const { mayBeFinished, deliveries } = this.#historyOf(record)
-      if (mayBeFinished || record.offset < Math.max(this.dueFrom, removedEnd)) return false
+      const { mayBeFinished, skips, deliveries } = this.#historyOf(record)
+      if (mayBeFinished || skips > 0 || record.offset < Math.max(this.dueFrom, removedEnd)) return false
       if (deliveriesMax > 0 && deliveries.length + this.doubtfulFetches >= deliveriesMax) return false
       return record.offset >= cleanTo || compacted.get(record.key) === record
     })
+  }
+
+  /** In an ordered group, only a verdict or a new session lets a member have a record again within two lock times. */
+  #wasBarred (previous: Delivery, next: Delivery): boolean {
+    const { world, load } = this.#stage
+    return this.#byKey !== undefined && previous.sessionMarks[0] === next.sessionMarks[1] &&
+      world.nowMs < previous.sentMs + 2 * reliableShare * load.share!.lockMs
+  }
+
+  /** A verdict names no delivery, so it may end a later one, unless it is the only verdict that could lift a bar. */
+  #meetsLateVerdict (delivery: Delivery): void {
+    const { member, follows } = delivery
+    const own = this.#historyOf(delivery).verdicts.filter(verdict => verdict.member === member)
+    if (follows === undefined || own.filter(({ untilMs }) => untilMs > follows.sentMs).length > 1) {
+      delivery.heldUntilMs = 0
+    }
   }
 
   #renews (delivery: Delivery): Answered {
@@ -151,8 +194,8 @@ export class ShareJudge {
     this.#stage.count('ordered-deliveries')
   }
 
-  #isHeld ({ heldUntilMs }: Delivery): boolean {
-    return this.#stage.world.nowMs < heldUntilMs
+  #isHeld (delivery: Delivery): boolean {
+    return this.#stage.world.nowMs < delivery.heldUntilMs && this.#historyOf(delivery).skips === 0
   }
 
   /** Returns the records that the group may read, as they were first committed. */
@@ -168,7 +211,7 @@ export class ShareJudge {
     if (history === undefined) {
       this.#histories.set(
         value,
-        history = { deliveries: [], verdicts: [], mayBeFinished: false, confirmedMs: Infinity }
+        history = { deliveries: [], verdicts: [], mayBeFinished: false, skips: 0, confirmedMs: Infinity }
       )
     }
     return history

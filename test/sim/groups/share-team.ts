@@ -9,6 +9,7 @@ import type { Intervention, ShareShape } from './group-shape.ts'
 import { ShareConsumer, shareGroup } from './share-consumer.ts'
 import { ShareJudge } from './share-judge.ts'
 import { ShareWorker } from './share-worker.ts'
+import { runSkipper } from './skipper.ts'
 import { heartbeatMs, progressMsMax, sessionMs, type Stage } from './stage.ts'
 import { writeKeys } from './writers.ts'
 
@@ -70,7 +71,7 @@ export class ShareTeam {
   /** Works until the faults have ended. */
   async work (): Promise<void> {
     const stage = this.#stage
-    const { intervention, drill } = this.#shape
+    const { intervention, drill, hasSkips = false } = this.#shape
     await drill?.(stage, this)
     await this.#closeAll()
     this.#fill()
@@ -81,7 +82,8 @@ export class ShareTeam {
       await this.intervene(intervention)
       this.#fill()
     }
-    await this.#churn(() => stage.isCalm)
+    const skips = hasSkips && intervention === undefined
+    await Promise.all([this.#churn(() => stage.isCalm), skips && runSkipper(stage, this.#judges[0]!)])
   }
 
   /** Progress: after the faults, the group finishes all records, and its start offsets reach the ends. */

@@ -1,7 +1,9 @@
 /** Planted bugs in what keeps the keys of a share group moving and in order: parking, fairness, locks and draining. */
 import { ParkedKeys } from '../../../src/actors/share/parking/parked-keys.ts'
 import { Parking } from '../../../src/actors/share/parking/parking.ts'
+import { LockDurations } from '../../../src/actors/share/lock-durations.ts'
 import { Locks } from '../../../src/actors/share/locks.ts'
+import { type RecordState, unbarred } from '../../../src/actors/share/record-state.ts'
 import { ShareState } from '../../../src/actors/share/share-state.ts'
 import { StateStore } from '../../../src/actors/share/state-store.ts'
 import { Window } from '../../../src/actors/share/window.ts'
@@ -72,6 +74,12 @@ const ofParking: readonly Mutation[] = [
       })
   },
   {
+    name: 'call-parked-finished',
+    bug: 'a skip of a parked record says that it is finished',
+    scenario: 'skipped-records',
+    inject: () => override(ParkedKeys.prototype, 'mayHold', () => () => false)
+  },
+  {
     name: 'restore-without-parked',
     bug: 'a restore takes parked records as finished',
     scenario: 'restored-parked-key',
@@ -80,6 +88,43 @@ const ofParking: readonly Mutation[] = [
       const keepRanges = (): () => void => override(ParkedKeys.prototype, 'add', () => add)
       return undoAll(dropRanges(), overrideWithin(ShareState.prototype, 'advance', keepRanges))
     }
+  }
+]
+
+/** Changes the state that a record gets when its lock expires. */
+const changeExpired = (change: (state: RecordState) => RecordState): () => void =>
+  override(Window.prototype, 'set', set =>
+    function (this: Window, row, state) {
+      set.call(this, row, state.expired === null ? state : change(state))
+    })
+
+const ofLocks: readonly Mutation[] = [
+  {
+    name: 'redeliver-to-late-holder',
+    bug: 'a member gets a record again before it has acknowledged the expired lock',
+    scenario: 'late-acceptance',
+    inject: () => changeExpired(unbarred)
+  },
+  {
+    name: 'refuse-late-acceptance',
+    bug: 'an acceptance is refused although no other member has had the record',
+    scenario: 'late-acceptance',
+    inject: () => changeExpired(state => ({ ...state, expired: { ...state.expired!, deliveryCount: 0 } }))
+  },
+  {
+    name: 'forget-late-holder',
+    bug: 'a new leader does not know whose lock has expired',
+    scenario: 'late-acceptance',
+    inject: () => override(StateStore.prototype, 'inherit', inherit =>
+      function (this: StateStore, state) {
+        return inherit.call(this, state.expired === null ? state : { ...state, expired: null })
+      })
+  },
+  {
+    name: 'lock-for-one-poll',
+    bug: 'a lock does not allow for the responses that its member has buffered',
+    scenario: 'buffered-response',
+    inject: () => override(LockDurations.prototype, 'countFor', () => () => 1)
   }
 ]
 
@@ -108,4 +153,4 @@ const ofDraining: readonly Mutation[] = [
   }
 ]
 
-export const keyOrder: readonly Mutation[] = [...ofParking, ...ofDraining]
+export const keyOrder: readonly Mutation[] = [...ofParking, ...ofLocks, ...ofDraining]

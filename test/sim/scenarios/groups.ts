@@ -149,6 +149,19 @@ export const groups = {
     ),
     script: [{ waitMs: 6000 }]
   },
+  'skipped-records': {
+    story: 'an operator skips records of a broken key, most of which are parked',
+    ...shared({ limits, brokenKeys: 1, hasSkips: true }, bursts, alone),
+    script: [{ waitMs: 4000 }]
+  },
+  'late-acceptance': {
+    story: 'a lock expires and the leader changes, and then the consumer fetches again and accepts the record',
+    ...shared({ drill: drills.acceptAfterExpiry })
+  },
+  'buffered-response': {
+    story: 'a consumer fetches ahead and needs a lock time for each response, while the leader changes',
+    ...shared({ drill: drills.fetchAhead })
+  },
   'busy-handover': {
     story: 'leadership moves away and back while consumers acknowledge only where they have fetched',
     ...shared({ drill: drills.handOverDuringWork })
