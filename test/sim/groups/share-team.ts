@@ -142,7 +142,8 @@ export class ShareTeam {
   /** HealthyKeysProgress: while the broken keys keep failing, all other keys finish, however much waits before them. */
   async #finishHealthyKeys (): Promise<void> {
     const stage = this.#stage
-    const { isOrdered, intervention, limits } = this.#shape
+    const { isOrdered, intervention, limits, deliveriesMax } = this.#shape
+    if (deliveriesMax > 0) return
     // Without order, all records of a broken key are delivered, and only undelivered ones can be parked.
     if ((!isOrdered || intervention === 'change-order') && limits.windowMax !== undefined) return
     const untilMs = stage.world.nowMs + progressMsMax
