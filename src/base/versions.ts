@@ -133,6 +133,9 @@ export const keyPartitionsLevel = 15
 /** From this feature level on, a share state may have form 2. An older leader would take parked records as finished. */
 export const parkedKeysLevel = 15
 
+/** From this feature level on, suspects come in groups. An older leader would count a group's crash against each. */
+export const suspectGroupsLevel = 15
+
 /** From this level on, an operator can skip a record of a share group. */
 export const shareSkipLevel = 15
 

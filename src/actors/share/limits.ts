@@ -42,6 +42,8 @@ export const shareLimits = {
   /** How often a leader asks whether the holders of locks beyond their first duration are still members. */
   holderCheckMs: 1000,
   backoffMsMax: 30_000,
+  /** A key with this many rows behind its head takes turns with other keys, although its offsets are lower. */
+  backlogRows: 256,
   /** How long a woken fetch has to acquire before the next one is woken. */
   wakeMs: 20,
   /** How long a fetch waits while others need its member's acknowledgements. */

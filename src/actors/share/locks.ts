@@ -1,6 +1,6 @@
 /** Grants, renews and ends the locks on a window's records, and decides what becomes of a record that has failed. */
 import { backOffMs } from '../../base/back-off.ts'
-import { AcknowledgeType } from '../../record/acknowledge-type.ts'
+import { AcknowledgeType, renews } from '../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ShareSettings } from '../../domain/group-settings.ts'
 import type { HolderNews } from './holder-news.ts'
@@ -15,13 +15,13 @@ import {
   unbarred,
   finished,
   givenBack,
-  lapsesMax,
   type RecordState,
   shared,
   type Transition,
   unlocked
 } from './record-state.ts'
 import { noRow } from './rows.ts'
+import { isolated, lapsed, survived } from './turns/suspects.ts'
 import type { Window } from './window.ts'
 
 /** Ending locks and back-offs takes a walk over the window, which happens at most this often. */
@@ -74,13 +74,6 @@ export class Locks {
     return this.#countByMember.get(memberId) ?? 0
   }
 
-  /** Whether a record is delivered without others, so that it cannot use up their attempts by killing its consumer. */
-  isDeliveredAlone ({ deliveryCount, lapses }: RecordState): boolean {
-    if (deliveryCount === 0) return false
-    const { deliveryLimit } = this.#group.settings
-    return lapses >= lapsesMax || (deliveryLimit > 0 && deliveryCount >= deliveryLimit - 2)
-  }
-
   /** Counts the available records that the member must not get. */
   barredCount (memberId: string): number {
     if (this.#barred.size === 0 || !this.#barred.has(memberId)) return 0
@@ -90,15 +83,6 @@ export class Locks {
       if (barredMemberOf(states[row]!) === memberId) count++
     }
     return count
-  }
-
-  /** Whether a record is available from which no member is barred. */
-  get hasUnbarred (): boolean {
-    const { available, firstRow, states } = this.#window
-    if (this.#barred.size === 0) return available.count > 0
-    let row = available.next(firstRow)
-    while (row !== noRow && barredMemberOf(states[row]!) !== null) row = available.next(row + 1)
-    return row !== noRow
   }
 
   /** Locks available rows, which must ascend. */
@@ -182,7 +166,7 @@ export class Locks {
         rows.push(row)
       } else if (state === finished) continue
       else if (state.expired === null && state.lapses === 0) worst = Validity.wrong
-      else if (type !== AcknowledgeType.renew) {
+      else if (!renews(type)) {
         if (lastHolderOf(state) === memberId) rows.push(row)
         else worst ||= Validity.lost
         late ??= this.#lateTransition(memberId, type, now)
@@ -190,7 +174,7 @@ export class Locks {
       }
     }
     if (type === AcknowledgeType.giveBack) return Validity.valid
-    if (type === AcknowledgeType.renew && !this.#group.settings.canRenew) return Validity.wrong
+    if (renews(type) && !this.#group.settings.canRenew) return Validity.wrong
     // A finished record may be finished again, because clients repeat requests. A parked one passes, and stays parked.
     return finishes(type) || rows.length - before > last - first ? worst : Math.max(worst, Validity.lost)
   }
@@ -336,6 +320,8 @@ export class Locks {
           isRenewed: true
         })
       }
+      case AcknowledgeType.isolate:
+        return state => isolated(this.#transitionOf(AcknowledgeType.renew, now)(state))
       case AcknowledgeType.giveBack:
         // An expired lock stays counted, or a record that always outlasts its lock would never reach a limit.
         return state => state.memberId === null ? { ...unlocked(state), expired: null } : givenBack(state)
@@ -351,9 +337,9 @@ export class Locks {
     const { deliveryLimit, backoffMs } = this.#group.settings
     if (deliveryLimit > 0 && state.deliveryCount >= deliveryLimit) return finished
     const failed = { ...unlocked(state), failedAt: Math.min(state.failedAt, now) }
-    if (hasLapsed) return { ...failed, lapses: Math.min(lapsesMax, state.lapses + 1) }
+    if (hasLapsed) return lapsed(failed)
     const waitMs = backOffMs({ firstMs: backoffMs, msMax: shareLimits.backoffMsMax }, state.deliveryCount)
-    return waitMs === 0 ? failed : { ...failed, until: this.#deadline(now + waitMs) }
+    return survived(waitMs === 0 ? failed : { ...failed, until: this.#deadline(now + waitMs) })
   }
 
   #apply (memberId: string, rows: readonly number[], type: AcknowledgeType, transition: Transition): void {

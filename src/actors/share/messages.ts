@@ -57,6 +57,8 @@ export interface ShareWatch extends MemberRequest {
    * connection cannot acknowledge while its fetch waits.
    */
   readonly yields: boolean
+  /** Whether only first attempts end the wait. */
+  readonly skipsRetries?: boolean
 }
 
 export interface ShareReady extends Reply {
@@ -82,6 +84,9 @@ export interface ShareAcquire extends MemberRequest {
   readonly bytesMax: number
   /** How many responses of its session the member has yet to acknowledge. Undefined if it buffers no records. */
   readonly openResponses?: number | undefined
+  /** How many of the records may be retries, and how many handlers the member has. Only the SDK states these. */
+  readonly retriesMax?: number | undefined
+  readonly handlers?: number | undefined
 }
 
 export interface ShareAcquired extends Reply {
@@ -90,8 +95,12 @@ export interface ShareAcquired extends Reply {
   readonly lockMs: number
   /** Exactly the offsets in `records`. The value of a range is its delivery count. */
   readonly ranges: OffsetRanges
-  /** For each range, how many locks of its records ended by expiry or with a session, up to 2. */
+  /** For each range, how many locks of its records ended unacknowledged, and do not count as their failures. */
   readonly lapses: readonly number[]
+  /** If the records are suspects, the limit on their group. They may then exceed the limits of the SDK's request. */
+  readonly suspectsMax?: number | undefined
+  /** How many retries are left for the member. */
+  readonly retryCount?: number | undefined
   /** Whole record batches. The bytes are borrowed, and valid only inside `receive`. */
   readonly records: Uint8Array
 }

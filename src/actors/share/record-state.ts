@@ -10,8 +10,10 @@
  */
 export interface RecordState {
   readonly deliveryCount: number
-  /** How many of its locks ended by expiry or with a session, up to {@link lapsesMax}. */
+  /** How many of its locks ended by expiry or with a session, except while it was a suspect that ran alone. */
   readonly lapses: number
+  /** The size of a suspect's group, or 0 before it has one. Only turns/suspects.ts changes it. */
+  readonly groupSize: number
   /** The holder of the lock, if there is one. */
   readonly memberId: string | null
   /** The monotonic time at which the lock or the back-off ends, or 0 if there is neither. */
@@ -47,12 +49,11 @@ export interface ExpiredLock {
 
 /** The protocol has 16 signed bits for the count. */
 export const deliveryCountMax = 32_767
-/** A record with this many lapses may be what kills its consumers. */
-export const lapsesMax = 2
 
 export const undelivered: RecordState = {
   deliveryCount: 0,
   lapses: 0,
+  groupSize: 0,
   memberId: null,
   until: 0,
   firmUntil: 0,

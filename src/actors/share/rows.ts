@@ -45,6 +45,11 @@ export class RowSet {
     return (at << 5) + 31 - Math.clz32(word & -word)
   }
 
+  /** For paths that are not hot. */
+  *rows (): Generator<number> {
+    for (let row = this.count === 0 ? noRow : this.next(0); row !== noRow; row = this.next(row + 1)) yield row
+  }
+
   clear (): void {
     this.#words.fill(0)
     this.count = 0

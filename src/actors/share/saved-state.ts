@@ -33,6 +33,8 @@ interface Extras {
   extended?: number[]
   /** Four numbers for each expired lock: index of its state, index of the member, delivery count, ms of the bar. */
   expired?: number[]
+  /** Two numbers for each state of suspects: its index, and its group size. */
+  suspects?: number[]
 }
 
 type Fields = [start: number, term: number, members: string[], states: number[], runs: Uint8Array]
@@ -61,9 +63,10 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
   const indexOf = (id: string): number => members.get(id) ?? members.set(id, members.size).size - 1
   const msTo = (time: number): number => time === 0 ? 0 : Math.max(1, Math.ceil(time - now))
   for (let index = fixedStates.length; index < runs.states.length; index++) {
-    const { deliveryCount, lapses, memberId, until, firmUntil, expired } = runs.states[index]!
+    const { deliveryCount, lapses, groupSize, memberId, until, firmUntil, expired } = runs.states[index]!
     states.push(deliveryCount, lapses, memberId === null ? -1 : indexOf(memberId), msTo(until))
     if (firmUntil !== 0 && firmUntil < until) (extras.extended ??= []).push(index, Math.floor(until - firmUntil))
+    if (groupSize !== 0) (extras.suspects ??= []).push(index, groupSize)
     if (expired === null || !allowsExtras) continue
     extras.expired ??= []
     extras.expired.push(index, indexOf(expired.memberId), expired.deliveryCount, msTo(expired.barredUntil))
@@ -137,7 +140,10 @@ function decodeRecord (numbers: readonly number[], members: readonly string[], n
 }
 
 function decodeLocks (extras: Extras, states: RecordState[], members: readonly string[], now: number): void {
-  const { extended = [], expired = [] } = extras
+  const { extended = [], expired = [], suspects = [] } = extras
+  for (let at = 0; at < suspects.length; at += 2) {
+    states[suspects[at]!] = { ...states[suspects[at]!]!, groupSize: suspects[at + 1]! }
+  }
   for (let at = 0; at < extended.length; at += 2) {
     const state = states[extended[at]!]!
     states[extended[at]!] = { ...state, firmUntil: Math.max(now + 1, state.until - extended[at + 1]!) }

@@ -22,6 +22,8 @@ const isWhole = ({ batch, count }: Part): boolean =>
 export class Selection {
   /** The window's rows of the records. */
   readonly rows: number[] = []
+  /** The limit on the group if the records are suspects, or else 0. */
+  suspectsMax = 0
   readonly #parts: Part[] = []
   #chunk: Chunk | undefined
   #part: Part | undefined
@@ -31,10 +33,10 @@ export class Selection {
     this.#bytesLeft = bytesMax
   }
 
-  /** Adds the next record, unless it exceeds the size limit and is not the first. */
+  /** Adds a record, unless it exceeds the size limit and is not the first. Only ascending records can be sent. */
   add (row: number, chunk: Chunk, index: number): boolean {
     let part = this.#part
-    if (part === undefined || chunk !== this.#chunk || index >= part.batch.endIndex) {
+    if (part === undefined || chunk !== this.#chunk || index >= part.batch.endIndex || index < part.batch.firstIndex) {
       part = { batch: chunk.batchOf(index), runs: [], count: 0, bytes: batchHeaderBytes }
       // The stored batch is larger than its payload by the header, and by more if compression did not pay.
       this.#bytesLeft -= Math.max(batchHeaderBytes, part.batch.stored.length - part.batch.payload.length)

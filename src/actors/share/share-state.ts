@@ -277,7 +277,9 @@ export class ShareState {
       errorCode: ErrorCode.NONE,
       lockMs,
       records: selection.toBatches(this.#ports.memory.buffers),
-      ...dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses)
+      ...dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses),
+      suspectsMax: selection.suspectsMax,
+      retryCount: dispatcher.retryCount(request.memberId)
     }
     // An empty reply waits only for the first save, which fixes where a new group starts.
     if (selection.rows.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)
@@ -289,14 +291,14 @@ export class ShareState {
     return true
   }
 
-  #account ({ window, reader }: Dispatcher, now: number): void {
+  #account ({ window, reader, turns }: Dispatcher, now: number): void {
     reader.evictBelow(window.start)
     if (now >= this.#shrinkAt) {
       window.shrink()
       this.errors.dropFinished(window)
       this.#shrinkAt = now + shareLimits.checkMs
     }
-    const bytes = stateBytes + window.bytes + this.errors.bytes
+    const bytes = stateBytes + window.bytes + turns.bytes + this.errors.bytes
     this.#ports.memory.windowBytes += bytes - this.#bytes
     this.#bytes = bytes
   }

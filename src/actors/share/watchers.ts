@@ -28,7 +28,11 @@ export class Watchers {
   wake (dispatcher: Dispatcher, out: Outbox, now: number): void {
     if (this.count === 0 || !dispatcher.prepare(out, now) || now < this.wokenUntil) return
     for (let at = 0; at < this.count; at++) {
-      const count = dispatcher.allowance(this.#waiting[at]!.watch.memberId, now)
+      const { memberId, skipsRetries } = this.#waiting[at]!.watch
+      const count = Math.min(
+        dispatcher.allowance(memberId, now),
+        skipsRetries ? dispatcher.window.firstCount : Infinity
+      )
       if (count === 0) continue
       this.wokenUntil = now + shareLimits.wakeMs
       return this.#reply(at, count, out)

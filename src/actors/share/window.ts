@@ -42,6 +42,9 @@ export class Window {
   changed!: RowSet
   /** The heads that are neither locked nor backing off. */
   available!: RowSet
+  /** The available rows that have been delivered before, and the retries that this leader has locked. */
+  retries!: RowSet
+  lockedRetries!: RowSet
   chains!: KeyChains
   /** The columns, which only this class writes. Hot loops read them directly. */
   offsets!: Float64Array
@@ -65,6 +68,11 @@ export class Window {
 
   get rowStart (): number {
     return this.offsetAt(this.firstRow)
+  }
+
+  /** The number of available first attempts. */
+  get firstCount (): number {
+    return this.available.count - this.retries.count
   }
 
   get parkedCount (): number {
@@ -236,7 +244,12 @@ export class Window {
   }
 
   #offer (row: number): void {
-    this.available.put(row, this.states[row]!.until === 0 && this.chains.isHead(row))
+    const state = this.states[row]!
+    const isAvailable = state.until === 0 && this.chains.isHead(row)
+    this.available.put(row, isAvailable)
+    if (state.deliveryCount <= (state.memberId === null ? 0 : 1)) return
+    this.retries.put(row, isAvailable)
+    this.lockedRetries.put(row, state.memberId !== null && !state.isInherited)
   }
 
   #remove (row: number): void {
@@ -246,6 +259,8 @@ export class Window {
     else if (row < this.#unscannedRow) {
       this.scannedCount--
       this.available.put(row, false)
+      if (this.retries.count > 0) this.retries.put(row, false)
+      if (this.lockedRetries.count > 0) this.lockedRetries.put(row, false)
       if (this.parked.size > 0) this.parked.rowRemoved(this.chains.keyAt(row))
       const next = this.chains.remove(row)
       if (next !== noRow) this.#offer(next)
@@ -262,6 +277,8 @@ export class Window {
     this.states = new Array<RecordState>(capacity).fill(finished)
     this.chains = new KeyChains(capacity)
     this.available = new RowSet(capacity)
+    this.retries = new RowSet(capacity)
+    this.lockedRetries = new RowSet(capacity)
     this.changed = new RowSet(capacity)
   }
 
@@ -271,6 +288,8 @@ export class Window {
     if (capacity !== offsets.length) this.#allocate(capacity)
     this.chains.clear()
     this.available.clear()
+    this.retries.clear()
+    this.lockedRetries.clear()
     for (const key of this.parked.values()) key.rows = 0
     this.firstRow = this.rowEnd = this.count = 0
     for (let from = firstRow; from < rowEnd; from++) {

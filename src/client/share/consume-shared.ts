@@ -13,6 +13,7 @@ import { runOutsideSpans } from '../tracing/spans.ts'
 import { Acknowledger } from './acknowledger.ts'
 import { type FetcherOptions, LeaderFetcher } from './leader-fetcher.ts'
 import { LockHolders } from './lock-holders.ts'
+import { RetryAllowance } from './retry-allowance.ts'
 import { ShareAttempts } from './share-attempts.ts'
 import type { ShareHandler } from './share-handler.ts'
 import { ShareMember } from './share-member.ts'
@@ -62,15 +63,26 @@ class ShareRun {
     const cluster = client.router.cluster.apart()
     const partitions = new SharePartitions(cluster, topics, onError)
     const slots = new Slots(concurrency)
+    const retries = new RetryAllowance(concurrency)
     const attempts = new ShareAttempts(client, names, { handler, policy, onError })
     this.#expired = signals.expired
     this.#heartbeats = cluster.apart()
     this.#member = new ShareMember(this.#heartbeats, group, topics, assignment => partitions.assign(assignment))
     const holders = new LockHolders(this.#member.name)
     const acknowledger = this.#acknowledger = new Acknowledger(cluster, holders, partitions)
-    this.#work = new ShareWork({ acknowledger, attempts, holders, slots, concurrency, stop, onError, fail: this.#fail })
+    this.#work = new ShareWork({
+      acknowledger,
+      attempts,
+      holders,
+      slots,
+      retries,
+      concurrency,
+      stop,
+      onError,
+      fail: this.#fail
+    })
     const onAcquired = this.#work.add.bind(this.#work)
-    this.#fetching = { cluster, holders, partitions, slots, stop, onAcquired, onError }
+    this.#fetching = { cluster, holders, partitions, slots, retries, stop, onAcquired, onError }
     partitions.onChange = () => this.#startFetchers()
   }
 

@@ -21,6 +21,7 @@ import { check, topicError } from '../errors/broker-error.ts'
 import { sleep, startTimer, untilAborted } from '../timers.ts'
 import type { Lease } from './acknowledger.ts'
 import type { LockHolders } from './lock-holders.ts'
+import type { RetryAllowance } from './retry-allowance.ts'
 import type { MemberName } from './share-member.ts'
 import { byTopicId, type SharePartition, type SharePartitions } from './share-partitions.ts'
 import type { Slots } from './slots.ts'
@@ -33,6 +34,7 @@ export interface FetcherOptions {
   readonly holders: LockHolders
   readonly partitions: SharePartitions
   readonly slots: Slots
+  readonly retries: RetryAllowance
   readonly stop: AbortSignal
   readonly onAcquired: (partition: SharePartition, acquired: Acquired, lease: Lease) => void
   readonly onError: (error: unknown) => void
@@ -42,7 +44,7 @@ export interface FetcherOptions {
 const waitMs = 500
 /** A leader that responds to waiting fetches at once, and without messages, is asked at most this often. */
 const emptyMsMin = 20
-/** A leader that has not responded after this time may be frozen, so other leaders get its slots. */
+/** A leader that has not responded after this time may be frozen, so others get its slots and its retries. */
 const reservedMsMax = 1000
 const recordsMax = 10_000
 const epochMax = 2 ** 31 - 1
@@ -56,6 +58,7 @@ export class LeaderFetcher {
   #sessionHolder: MemberName | undefined
   #epoch = 0
   #isIdle = false
+  #hasRetries = false
 
   constructor (node: number, options: FetcherOptions) {
     this.#node = node
@@ -83,6 +86,7 @@ export class LeaderFetcher {
   /** Cancels a fetch that waits. */
   disconnect (): void {
     this.#connection?.close()
+    this.#options.retries.dequeue(this.#node)
   }
 
   #led (): SharePartition[] {
@@ -90,9 +94,10 @@ export class LeaderFetcher {
   }
 
   async #takeTurn (): Promise<void> {
-    const { cluster, slots, stop } = this.#options
+    const { cluster, slots, retries, stop } = this.#options
     if (this.#connection?.isOpen !== true) {
       this.#session = []
+      retries.dequeue(this.#node)
       this.#connection = await untilAborted(cluster.openTo(this.#node, cluster.responseTimeoutMs + waitMs), stop)
     }
     const count = await untilAborted(slots.reserve(), stop)
@@ -103,11 +108,15 @@ export class LeaderFetcher {
       reserved = 0
     }
     if (this.#isIdle) release()
-    const cancel = startTimer(reservedMsMax, release)
+    const cancel = startTimer(reservedMsMax, () => {
+      release()
+      retries.dequeue(this.#node)
+    })
     const pauseMs = await this.#fetch(Math.min(count, recordsMax)).finally(() => {
       cancel()
       release()
     })
+    if (pauseMs > reservedMsMax) retries.dequeue(this.#node)
     if (pauseMs > 0) await sleep(pauseMs, stop)
   }
 
@@ -115,26 +124,33 @@ export class LeaderFetcher {
   async #fetch (maxRecords: number): Promise<number> {
     const led = this.#led()
     if (led.length === 0) return 0
-    const holder = this.#options.holders.current
+    const { holders: { current: holder }, retries } = this.#options
     const isOpen = holder === this.#sessionHolder && led.length === this.#session.length &&
       led.every((each, i) => each === this.#session[i])
     this.#session = led
     this.#sessionHolder = holder
     this.#epoch = isOpen ? this.#epoch % epochMax + 1 : ShareSessionEpoch.open
     const [waits, sentAtMs, sentAtWallMs] = [this.#isIdle, systemClock.monotonicMs(), systemClock.wallMs()]
+    const maxRetries = Math.min(retries.offer(this.#node), maxRecords)
+    const maxWaitMs = !waits ? 0 : this.#hasRetries && maxRetries === 0 ? retries.waitMs : waitMs
     for (const partition of led) partition.unansweredFetches++
     const response = await this.#connection!.request(shareFetch, 2, {
       ...holder,
       shareSessionEpoch: this.#epoch,
-      maxWaitMs: waits ? waitMs : 0,
+      maxWaitMs,
       maxRecords,
+      maxRetries,
+      handlers: Math.min(retries.handlers, recordsMax),
       acknowledgesElsewhere: true,
       topics: isOpen ? [] : byTopicId(led)
     })
     for (const partition of led) partition.unansweredFetches--
+    this.#hasRetries = response.hasRetries
+    if (maxRetries > 0 || !response.hasRetries) retries.dequeue(this.#node)
+    if (response.hasRetries) retries.enqueue(this.#node)
     this.#receive(response, { holder, sentAtMs, sentAtWallMs, lockMs: response.acquisitionLockTimeoutMs })
     for (const partition of led) if (partition.leader === this.#node) partition.failingSinceMs = Infinity
-    const restMs = waits && this.#isIdle ? sentAtMs + emptyMsMin - systemClock.monotonicMs() : 0
+    const restMs = waits && this.#isIdle ? sentAtMs + Math.min(emptyMsMin, maxWaitMs) - systemClock.monotonicMs() : 0
     return Math.max(response.throttleTimeMs, restMs)
   }
 

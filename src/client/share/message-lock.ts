@@ -97,11 +97,11 @@ export class MessageLock {
     this.abandon()
   }
 
-  async renew (): Promise<void> {
+  async renew (type: AcknowledgeType = AcknowledgeType.renew): Promise<void> {
     if (!this.isHeld) return this.#lose()
     this.#stopRenewing()
     this.#at(this.#endMs, () => this.#lose())
-    const renewal = this.#renewal = this.#acknowledgement(AcknowledgeType.renew)
+    const renewal = this.#renewal = this.#acknowledgement(type)
     const outcome = await this.#owner.acknowledger.send(renewal)
     if (renewal.isWithdrawn) return
     if (outcome !== undefined && !isError(outcome)) this.#extend(outcome)

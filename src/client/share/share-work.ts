@@ -10,6 +10,7 @@
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
+import { suspectLapses } from '../../domain/share-suspects.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -20,6 +21,7 @@ import type { Lease } from './acknowledger.ts'
 import type { Acquired } from './leader-fetcher.ts'
 import type { LockHolders } from './lock-holders.ts'
 import { type LockOwner, MessageLock } from './message-lock.ts'
+import type { RetryAllowance } from './retry-allowance.ts'
 import type { Delivery, ShareAttempts } from './share-attempts.ts'
 import type { SharePartition } from './share-partitions.ts'
 import type { Slots } from './slots.ts'
@@ -28,17 +30,29 @@ export interface ShareWorkOptions extends LockOwner {
   readonly attempts: ShareAttempts
   readonly holders: LockHolders
   readonly slots: Slots
+  readonly retries: RetryAllowance
   readonly concurrency: number
   readonly stop: AbortSignal
   /** Stops the consumer with an error. */
   readonly fail: (error: unknown) => void
 }
 
+interface Work extends Delivery {
+  readonly isRetry: boolean
+  /** The leader's limit on a group of suspects. It is -1 from a leader that knows neither groups nor the allowance. */
+  readonly maxSuspects: number
+}
+
+/** Suspects that run together, and beside nothing else. Those of several partitions may join until it starts. */
+interface Group {
+  readonly members: Work[]
+  readonly ended: Promise<void>
+  room: number
+}
+
 /** A message that finds no slot within this time is given back, because another consumer may be idle. */
 const queuedMsMax = 100
-/** This many expired locks of a message count as no attempts, because any other message may have caused a crash. */
-const excusedLapses = 2
-/** How long a suspect waits for the acknowledgements of other messages, which a crash would lose. */
+/** How long the consumer waits, before and after suspects, for the acknowledgements that a crash would lose. */
 const flushMsMax = 2000
 
 export class ShareWork {
@@ -51,23 +65,31 @@ export class ShareWork {
   readonly #queued = new Set<() => void>()
   #running = 0
   #idle: PromiseWithResolvers<void> | undefined
-  #hasSuspect = false
+  #group: Group | undefined
 
   constructor (options: ShareWorkOptions) {
     this.#options = options
   }
 
-  add (partition: SharePartition, { records, acquiredRecords }: Acquired, lease: Lease): void {
+  add (partition: SharePartition, { records, acquiredRecords, maxSuspects }: Acquired, lease: Lease): void {
     const decoded = this.#decode(partition, records)
     for (const { firstOffset, lastOffset, deliveryCount, lapses } of acquiredRecords) {
-      const attempt = Math.max(1, deliveryCount - Math.min(lapses, excusedLapses))
-      const isSuspect = lapses >= excusedLapses
+      // Lapses count as no attempts, because any other message may have caused the crash.
+      const attempt = Math.max(1, deliveryCount - lapses)
+      const isSuspect = maxSuspects !== 0 && lapses >= suspectLapses
+      const isRetry = deliveryCount > 1
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
         const lock = new MessageLock(partition, offset, lease, this.#options)
         this.#locks.add(lock)
         const record = decoded?.get(offset)
         if (record === undefined) this.#settle(lock, decoded ? AcknowledgeType.gap : AcknowledgeType.giveBack)
-        else this.#process({ message: messageOf(partition, record), lock, attempt, isSuspect }, partition, lease)
+        else {
+          this.#process(
+            { message: messageOf(partition, record), lock, attempt, isSuspect, isRetry, maxSuspects },
+            partition,
+            lease
+          )
+        }
       }
     }
   }
@@ -98,8 +120,8 @@ export class ShareWork {
     }
   }
 
-  async #process (delivery: Delivery, partition: SharePartition, { holder, sentAtMs }: Lease): Promise<void> {
-    const { holders, slots } = this.#options
+  async #process (delivery: Work, partition: SharePartition, { holder, sentAtMs }: Lease): Promise<void> {
+    const { holders, slots, retries } = this.#options
     const { lock, message } = delivery
     const name = `${partition.topicId}/${message.partition}/${message.offset}`
     const previous = this.#newest.get(name)
@@ -112,11 +134,38 @@ export class ShareWork {
       if (holder === holders.current) await lock.renew()
       else lock.abandon()
     }
-    if (!this.#hasSuspect) await (delivery.isSuspect ? this.#runAlone(delivery) : this.#run(delivery))
+    if (this.#group !== undefined) await this.#join(this.#group, delivery)
+    else if (delivery.isRetry) await this.#retry(delivery)
+    else {
+      retries.noteFirstAttempt()
+      await this.#run(delivery)
+      retries.noteFirstAttempt()
+    }
     const settled = this.#settle(lock, AcknowledgeType.giveBack)
     slots.release(1)
     await settled
     if (this.#newest.get(name) === lock) this.#newest.delete(name)
+  }
+
+  async #retry (work: Work): Promise<void> {
+    const { retries, concurrency } = this.#options
+    // Several fetches may have stated the same allowance. An older leader would only send the message again at once.
+    if (retries.free === 0 && work.maxSuspects >= 0) return
+    const release = retries.take(work.isSuspect ? concurrency : 1)
+    if (work.isSuspect) {
+      const members = [work]
+      const room = work.maxSuspects > 1 ? Math.ceil(concurrency / 2) - 1 : 0
+      this.#group = { members, room, ended: this.#runApart(members) }
+      await this.#group.ended
+    } else await this.#run(work)
+    release()
+  }
+
+  async #join (group: Group, work: Work): Promise<void> {
+    if (group.room === 0 || work.maxSuspects <= 1) return
+    group.room--
+    group.members.push(work)
+    await group.ended
   }
 
   async #run (delivery: Delivery): Promise<void> {
@@ -147,17 +196,26 @@ export class ShareWork {
     })
   }
 
-  /** Processes a message while the consumer holds no other, so that another crash counts only against this one. */
-  async #runAlone (delivery: Delivery): Promise<void> {
+  /** Processes suspects while the consumer holds nothing else, so that another crash narrows the search to them. */
+  async #runApart (members: readonly Work[]): Promise<void> {
     const { slots, concurrency } = this.#options
-    this.#hasSuspect = true
     slots.take(concurrency)
     await this.#untilIdle()
-    const others = [...this.#locks].filter(lock => lock !== delivery.lock)
-    await endsWithin(Promise.all(others.map(({ settled }) => settled)), flushMsMax)
-    await this.#run(delivery)
+    this.#group!.room = 0
+    await this.#flush(this.#locks.difference(new Set(members.map(({ lock }) => lock))))
+    const { lock, maxSuspects } = members[0]!
+    if (members.length === 1 && maxSuspects > 0) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
+    await Promise.all(members.map(async work => {
+      await this.#run(work)
+      work.lock.settle(AcknowledgeType.giveBack)
+    }))
+    await this.#flush(this.#locks)
     slots.release(concurrency)
-    this.#hasSuspect = false
+    this.#group = undefined
+  }
+
+  async #flush (locks: Iterable<MessageLock>): Promise<void> {
+    await endsWithin(Promise.all(Array.from(locks, ({ settled }) => settled)), flushMsMax)
   }
 
   async #untilIdle (): Promise<void> {

@@ -13,6 +13,9 @@ export interface SessionPartition {
   readonly index: number
   /** An estimate of how many records the member could acquire. */
   expected: number
+  /** The retries that the last acquisition has left, if the client limits them. The lowest ticket has the next turn. */
+  retryCount: number
+  retryTicket: number
   /** The monotonic time at which a fetch last asked or watched the partition. */
   checkedAt: number
   /** The error in the last response, or undefined if no response has listed the partition. */
@@ -41,6 +44,10 @@ export interface ShareSession {
   recordBytes: number
   /** A limit on the response size, which falls when the thread's read memory is exhausted. */
   bytesMax: number
+  /** The last ticket that a partition got for its retries. */
+  retryTickets: number
+  /** Whether the partitions with retries were asked before the others last time. */
+  retriesLed: boolean
 }
 
 export const partitionKey = (topicId: string, index: number): string => `${topicId}/${index}`
@@ -54,7 +61,9 @@ export function openShareSession (groupId: string, memberId: string): ShareSessi
     openResponses: [],
     lockMs: 30_000,
     recordBytes: 128 * 1024,
-    bytesMax: Infinity
+    bytesMax: Infinity,
+    retryTickets: 0,
+    retriesLed: false
   }
 }
 
@@ -76,7 +85,16 @@ export function updateShareSession (
     for (const { index } of partitions) {
       const key = partitionKey(topicId, index)
       if (session.partitions.has(key)) continue
-      session.partitions.set(key, { key, topicId, index, expected: 0, checkedAt: now, sentErrorCode: undefined })
+      session.partitions.set(key, {
+        key,
+        topicId,
+        index,
+        expected: 0,
+        retryCount: 0,
+        retryTicket: 0,
+        checkedAt: now,
+        sentErrorCode: undefined
+      })
     }
   }
   for (const { topicId, partitions } of forgottenTopics) {

@@ -33,7 +33,11 @@ export const shareFetch = defineApi({
     topics: acknowledgedTopics,
     forgottenTopics: partitionsByTopicId.or([]),
     /** RingMQ's own: the client acknowledges on another connection, so the fetch need not end early to allow that. */
-    acknowledgesElsewhere: bool().tagged(10000)
+    acknowledgesElsewhere: bool().tagged(10000),
+    /** RingMQ's own: how many records the client works on at once. If it is set, `maxRetries` applies. */
+    handlers: int32().tagged(10001),
+    /** RingMQ's own: how many of the records may have been delivered before. */
+    maxRetries: int32().tagged(10002)
   },
   response: {
     throttleTimeMs: int32().or(0),
@@ -54,9 +58,13 @@ export const shareFetch = defineApi({
           deliveryCount: int16(),
           /** RingMQ's own, sent only after `acknowledgesElsewhere`: how many locks ended unacknowledged, up to 2. */
           lapses: int8().tagged(10000)
-        }).or([])
+        }).or([]),
+        /** RingMQ's own, sent only after `handlers`: the limit on the group if the records are suspects, or else 0. */
+        maxSuspects: int32().or(-1).tagged(10000)
       })
     }).or([]),
-    nodeEndpoints
+    nodeEndpoints,
+    /** RingMQ's own, sent only after `handlers`: whether further retries wait. */
+    hasRetries: bool().tagged(10000)
   }
 })

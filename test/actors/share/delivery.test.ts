@@ -32,7 +32,7 @@ t.test('only the holder acknowledges, and a request applies as a whole', async t
 
 t.test('the last two attempts are delivered alone, and then the record is skipped', async t => {
   const leader = new Leader('none').append('ab')
-  for (const ranges of [[0, 1, 1], [0, 1, 2], [0, 1, 3], [0, 0, 4], [0, 0, 5]]) {
+  for (const ranges of [[0, 1, 1], [0, 1, 2], [0, 1, 3], [0, 0, 4], [1, 1, 4], [0, 0, 5]]) {
     t.same(leader.acquire('A').ranges, ranges)
     leader.acknowledge('A', 'release', [...new Set(ranges.slice(0, 2))])
   }

@@ -153,6 +153,11 @@ export class Leader {
     return this.#send('share-acquire', { memberId, recordsMax, bytesMax })
   }
 
+  /** Acquires as the SDK does, which states further limits. */
+  acquireWith (memberId: string, limits: { recordsMax: number, retriesMax: number, handlers: number }): LaterReply {
+    return this.#send('share-acquire', { memberId, bytesMax: 1 << 20, ...limits })
+  }
+
   take (memberId: string, recordsMax?: number, bytesMax?: number): number[] {
     return offsetsOf(this.acquire(memberId, recordsMax, bytesMax))
   }
@@ -181,8 +186,8 @@ export class Leader {
     return responses
   }
 
-  watch (memberId: string, yields = true): LaterReply {
-    return this.#send('share-watch', { memberId, yields })
+  watch (memberId: string, yields = true, skipsRetries = false): LaterReply {
+    return this.#send('share-watch', { memberId, yields, skipsRetries })
   }
 
   skip (offset: number, step = 'finish', id = '1'): LaterReply {

@@ -3,6 +3,7 @@ import type { OffsetRanges, ShareAcquired } from '../../../../actors/share/messa
 import type { TopicId } from '../../../../base/ids.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
 import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
+import { suspectLapses } from '../../../../domain/share-suspects.ts'
 import { AcknowledgeType } from '../../../../protocol/group-fields.ts'
 import type { ReadLease } from '../../fetch-reader.ts'
 import type { RequestContext } from '../../request-context.ts'
@@ -16,6 +17,7 @@ const scarceBytesMax = 16 * 1024
 
 interface RecordFields {
   readonly records: Uint8Array
+  readonly maxSuspects: number
   readonly acquiredRecords: ReadonlyArray<
     { firstOffset: number, lastOffset: number, deliveryCount: number, lapses: number }
   >
@@ -30,7 +32,10 @@ export function countOf (ranges: OffsetRanges): number {
 export class AcquiredRecords {
   readonly #session: ShareSession
   readonly #context: RequestContext
-  readonly #held = new Map<PartitionResult, Pick<ShareAcquired, 'ranges' | 'lapses'> & { readonly lease: ReadLease }>()
+  readonly #held = new Map<
+    PartitionResult,
+    Pick<ShareAcquired, 'ranges' | 'lapses' | 'suspectsMax'> & { readonly lease: ReadLease }
+  >()
   #bytesMax: number
   #bytes = 0
   #recordBytes = 1
@@ -51,7 +56,7 @@ export class AcquiredRecords {
   }
 
   /** Keeps a partition's records, or gives them back and returns false if they do not fit. */
-  add (partition: PartitionResult, { records, ranges, lapses }: ShareAcquired): boolean {
+  add (partition: PartitionResult, { records, ranges, lapses, suspectsMax }: ShareAcquired): boolean {
     this.#recordBytes = Math.max(this.#recordBytes, Math.ceil(records.length / countOf(ranges)))
     this.#session.recordBytes = this.#recordBytes
     const fits = this.isEmpty || this.#bytes + records.length <= this.#bytesMax
@@ -61,7 +66,7 @@ export class AcquiredRecords {
       return false
     }
     this.#bytes += records.length
-    this.#held.set(partition, { lease, ranges, lapses })
+    this.#held.set(partition, { lease, ranges, lapses, suspectsMax })
     return true
   }
 
@@ -76,22 +81,24 @@ export class AcquiredRecords {
   }
 
   /** Returns the response fields for a partition's records, if it has any, and counts them as traffic. */
-  deliver (partition: PartitionResult, withLapses: boolean): RecordFields | undefined {
+  deliver (partition: PartitionResult, withLapses: boolean, withSuspects: boolean): RecordFields | undefined {
     const held = this.#held.get(partition)
     if (held === undefined) return undefined
-    const { lease: { bytes }, ranges, lapses } = held
+    const { lease: { bytes }, ranges, lapses, suspectsMax = 0 } = held
     this.#context.metrics.add(metrics.fetchedMemoryBytes, bytes.length)
     this.#context.options.topicMetrics?.of(partition.topicId as TopicId).add(topicMetrics.fetchedBytes, bytes.length)
     const acquiredRecords = []
     for (let i = 0; i < ranges.length; i += 3) {
+      // Every version of the SDK excuses two lapses, so the others are taken off the count.
+      const excused = withLapses ? lapses[i / 3]! : 0
       acquiredRecords.push({
         firstOffset: ranges[i]!,
         lastOffset: ranges[i + 1]!,
-        deliveryCount: ranges[i + 2]!,
-        lapses: withLapses ? lapses[i / 3]! : 0
+        deliveryCount: ranges[i + 2]! - Math.max(0, excused - suspectLapses),
+        lapses: Math.min(excused, suspectLapses)
       })
     }
-    return { records: bytes, acquiredRecords }
+    return { records: bytes, acquiredRecords, maxSuspects: withSuspects ? suspectsMax : -1 }
   }
 
   summarize (partition: PartitionResult, key: string): DeliveredRecords {

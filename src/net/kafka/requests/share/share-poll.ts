@@ -25,6 +25,7 @@ import { type DeliveredRecords, rotate, type SessionPartition, type ShareSession
 import { AcquiredRecords, countOf } from './acquired-records.ts'
 import { divide } from './division.ts'
 import { countOpenResponses, noteResponse } from './open-responses.ts'
+import { hasRetries, noteRetries, RetryTurn } from './retry-turn.ts'
 import { Acknowledgements } from './share-acknowledge.ts'
 import { locate, type PartitionResult, replyDeadlineMs, respondWith, type ShareRequest } from './share-request.ts'
 
@@ -52,8 +53,9 @@ interface Part {
   state: 'idle' | 'watching' | 'acquiring'
   /** Identifies the watch. */
   correlation: number
-  /** The limit of the acquisition. */
+  /** The limits of the acquisition. */
   recordsMax: number
+  retriesMax: number | undefined
 }
 
 const isPromising = ({ known, needsCheck, result }: Part): boolean =>
@@ -109,7 +111,17 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const wasEmpty = known.expected === 0
     const isQuiet = wasEmpty && this.#context.gateway.now - known.checkedAt < recheckMs
     const needsCheck = !isQuiet || this.#request.maxWaitMs <= 0 || this.#session.partitions.size === 1
-    const part: Part = { known, result, wasEmpty, isQuiet, needsCheck, state: 'idle', correlation: 0, recordsMax: 0 }
+    const part: Part = {
+      known,
+      result,
+      wasEmpty,
+      isQuiet,
+      needsCheck,
+      state: 'idle',
+      correlation: 0,
+      recordsMax: 0,
+      retriesMax: undefined
+    }
     this.#parts.push(part)
     if (result.errorCode !== ErrorCode.NONE) this.#fail(part, result.errorCode)
     else if (this.#exchange.session.thread?.isHere(result.actor) === false) {
@@ -179,7 +191,9 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
 
   #acquire (): void {
     const { groupId, memberId, recordBytes } = this.#session
-    const candidates = this.#candidates()
+    const handlers = this.#request.handlers > 0 ? this.#request.handlers : undefined
+    const retries = handlers === undefined ? undefined : new RetryTurn(this.#parts, this.#request.maxRetries)
+    const candidates = retries?.reorder(this.#candidates(), this.#session) ?? this.#candidates()
     // Every version of the SDK sets this flag, and fetches only what it can start at once.
     const openResponses = this.#request.acknowledgesElsewhere
       ? undefined
@@ -191,8 +205,18 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
       part.state = 'acquiring'
       part.needsCheck = false
       part.recordsMax = recordsMax
+      const retriesMax = part.retriesMax = retries?.take(candidates[n]!, recordsMax)
       this.#busy++
-      const request = { kind: 'share-acquire', groupId, memberId, recordsMax, bytesMax, openResponses } as const
+      const request = {
+        kind: 'share-acquire',
+        groupId,
+        memberId,
+        recordsMax,
+        bytesMax,
+        openResponses,
+        retriesMax,
+        handlers
+      } as const
       this.#context.gateway.request(this, candidates[n]!, part.result.actor, request, 0, replyDeadlineMs)
     })
   }
@@ -206,7 +230,9 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     part.state = 'watching'
     part.needsCheck = false
     part.known.expected = 0
-    const request = { kind: 'share-watch', groupId, memberId, yields: !this.#request.acknowledgesElsewhere } as const
+    const { acknowledgesElsewhere, maxRetries } = this.#request
+    const skipsRetries = part.known.retryCount > 0 && maxRetries <= 0
+    const request = { kind: 'share-watch', groupId, memberId, yields: !acknowledgesElsewhere, skipsRetries } as const
     const deadlineMs = Math.min(this.#request.maxWaitMs, maxWaitMsMax) + replyDeadlineMs
     part.correlation = gateway.request(this, i, part.result.actor, request, 0, deadlineMs)
   }
@@ -241,7 +267,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     this.#advance()
   }
 
-  #handleAcquired ({ known, result, recordsMax }: Part, reply: ShareAcquired): void {
+  #handleAcquired ({ known, result, recordsMax, retriesMax }: Part, reply: ShareAcquired): void {
     const count = countOf(reply.ranges)
     if (reply.lockMs > 0) this.#session.lockMs = reply.lockMs
     // A partition whose records do not fit keeps its place, and so is first in a later fetch.
@@ -249,6 +275,10 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
       known.expected ||= count
       return
     }
+    const retryCount = retriesMax === undefined ? 0 : reply.retryCount ?? 0
+    // A client that allows no retries must hear of them, to give this broker a turn.
+    if (retryCount > 0 && known.retryCount === 0 && this.#request.maxRetries <= 0) this.#waitAtMost(0)
+    noteRetries(this.#session, known, retryCount, retriesMax !== 0)
     known.expected = count < recordsMax ? count : Math.max(known.expected - count, estimateGrowth * count)
     rotate(this.#session, known)
     if (count > 0) this.#waitAtMost(0)
@@ -309,7 +339,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const rows = new Map<string, PartitionResult>()
     const delivered: DeliveredRecords[] = []
     for (const { known, result } of this.#parts) {
-      const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere)
+      const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere, this.#request.handlers > 0)
       if (records === undefined && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
         continue
       }
@@ -328,7 +358,13 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
       rows.set(key, Object.assign(row, { acknowledgeErrorCode, acknowledgeErrorMessage }))
     }
     this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
-    respondWith(this.#exchange, [...rows.values()], lockMs || this.#session.lockMs, this.#context)
+    respondWith(
+      this.#exchange,
+      [...rows.values()],
+      lockMs || this.#session.lockMs,
+      this.#context,
+      this.#parts.some(hasRetries)
+    )
   }
 
   /** Called when the response has been sent or never will be. */

@@ -80,7 +80,8 @@ export function respondWith (
   exchange: Exchange,
   results: readonly PartitionResult[],
   acquisitionLockTimeoutMs: number,
-  context: RequestContext
+  context: RequestContext,
+  hasRetries = false
 ): void {
   let hints: LeaderHints | undefined
   for (const result of results) {
@@ -92,5 +93,5 @@ export function respondWith (
   }
   const byTopicId = Map.groupBy(results, ({ topicId }) => topicId)
   const topics = Array.from(byTopicId, ([topicId, partitions]) => ({ topicId, partitions }))
-  exchange.respond({ acquisitionLockTimeoutMs, topics, nodeEndpoints: hints?.endpoints })
+  exchange.respond({ acquisitionLockTimeoutMs, topics, nodeEndpoints: hints?.endpoints, hasRetries })
 }
