@@ -8,7 +8,7 @@
  * | `group` | the consumer group that failed to process it |
  * | `attempts` | the number of failed attempts |
  * | `error` | the last error with its causes, at most 1 KiB |
- * | `first-failure`, `last-failure` | milliseconds since 1970 |
+ * | `first-failure`, `last-failure` | milliseconds since 1970; the first is omitted if it is unknown |
  *
  * These headers are trusted only in these two topics, so a copy of a dead letter that is sent to the original topic
  * starts again at its first attempt. The value of the `topic` header is never trusted. Otherwise anyone who may write
@@ -54,6 +54,7 @@ export interface DeadLetter extends ConsumedMessage {
   readonly attempts: number
   /** The error of the last attempt, or null if the letter was stored without one. */
   readonly error: string | null
+  /** When the message first failed. It is null if a share group has retried it, which stores no such time. */
   readonly firstFailure: Date | null
   readonly lastFailure: Date | null
 }
@@ -155,6 +156,7 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
   const { message, names: { group, retries, deadLetters }, error, atMs } = failure
   const { topic, partition, offset, timestamp, key, value, attempt, firstFailure } = message
   const dueMs = dueMsOf(failure, policy)
+  const firstFailureMs = firstFailure?.getTime() ?? (attempt > 1 ? undefined : atMs)
   return {
     topic: dueMs === undefined ? deadLetters : retries,
     key,
@@ -169,7 +171,7 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
         group,
         attempts: attempt,
         error: errorText(error, errorBytesMax),
-        'first-failure': firstFailure?.getTime() ?? atMs,
+        ...firstFailureMs !== undefined && { 'first-failure': firstFailureMs },
         'last-failure': atMs
       }),
       ...(dueMs === undefined ? {} : { [deliverAtHeader]: String(dueMs) })

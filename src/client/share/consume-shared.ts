@@ -6,7 +6,6 @@ import { withRole } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import { retryNames } from '../retries/retry-names.ts'
-import type { CheckedPolicy } from '../retries/retry-policy.ts'
 import { lastRequestsMs, type RunSignals } from '../runs.ts'
 import { endsWithin, untilAborted } from '../timers.ts'
 import { runOutsideSpans } from '../tracing/spans.ts'
@@ -18,12 +17,13 @@ import { ShareAttempts } from './share-attempts.ts'
 import type { ShareHandler } from './share-handler.ts'
 import { ShareMember } from './share-member.ts'
 import { noLeader, SharePartitions } from './share-partitions.ts'
-import { prepareGroup, type ShareOptions } from './share-setup.ts'
+import { type AttemptRules, prepareGroup, type ShareOptions } from './share-setup.ts'
 import { ShareWork } from './share-work.ts'
 import { Slots } from './slots.ts'
+import type { TimeLimit } from './time-limit.ts'
 
 interface RunOptions extends ShareOptions {
-  readonly handler: ShareHandler
+  readonly handlerWith: (limit: TimeLimit | undefined) => ShareHandler
   readonly concurrency: number
 }
 
@@ -35,8 +35,8 @@ export async function consumeShared (client: OpenClient, options: RunOptions, si
   const { stop } = signals
   try {
     const prepared = outlastOutage(async () => await prepareGroup(client.router, options), options.onError, stop)
-    const policy = await untilAborted(prepared, stop)
-    if (policy !== undefined) await runOutsideSpans(() => new ShareRun(client, options, policy, signals).run())
+    const rules = await untilAborted(prepared, stop)
+    if (rules !== undefined) await runOutsideSpans(() => new ShareRun(client, options, rules, signals).run())
   } catch (error) {
     throw withRole(error, 'share-consumer')
   }
@@ -54,8 +54,8 @@ class ShareRun {
   readonly #fetchers = new Map<number, { readonly fetcher: LeaderFetcher, readonly ended: Promise<void> }>()
   readonly #fail = (error: unknown): void => this.#failed.abort(error)
 
-  constructor (client: OpenClient, options: RunOptions, policy: CheckedPolicy, signals: RunSignals) {
-    const { group, handler, concurrency, onError } = options
+  constructor (client: OpenClient, options: RunOptions, { policy, limit }: AttemptRules, signals: RunSignals) {
+    const { group, handlerWith, concurrency, onError } = options
     const names = options.topics.map(topic => retryNames(topic, group))
     const topics = names.flatMap(({ topic, retries }) => [topic, retries])
     const stop = AbortSignal.any([signals.stop, this.#failed.signal])
@@ -64,7 +64,7 @@ class ShareRun {
     const partitions = new SharePartitions(cluster, topics, onError)
     const slots = new Slots(concurrency)
     const retries = new RetryAllowance(concurrency)
-    const attempts = new ShareAttempts(client, names, { handler, policy, onError })
+    const attempts = new ShareAttempts(client, names, { handler: handlerWith(limit), policy, onError })
     this.#expired = signals.expired
     this.#heartbeats = cluster.apart()
     this.#member = new ShareMember(this.#heartbeats, group, topics, assignment => partitions.assign(assignment))

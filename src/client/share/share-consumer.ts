@@ -18,6 +18,7 @@ import { type CloseOptions, Runs } from '../runs.ts'
 import { traced } from '../tracing/tracing.ts'
 import type { ShareHandler } from './share-handler.ts'
 import type { ShareOptions } from './share-setup.ts'
+import { type TimeLimit, withTimeLimit } from './time-limit.ts'
 
 /**
  * Options of `client.shareConsumer()`. The options `orderBy`, `retryDelay`, `start` and `isolation` are stored as
@@ -43,6 +44,11 @@ export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends Dese
    * setting, which is 1 s for a new group.
    */
   readonly retryDelay?: Duration | undefined
+  /**
+   * How long a handler may run; unlimited by default. Its `signal` is then aborted, and the attempt fails if it throws.
+   * A handler that keeps running is abandoned 1 s later, or after the lock duration (30 s) in an ordered group.
+   */
+  readonly timeout?: Duration | undefined
   /** Where a new group starts: at the first message (`earliest`, the default), or with new messages (`latest`). */
   readonly start?: 'earliest' | 'latest' | undefined
   /**
@@ -69,6 +75,7 @@ const optionNames = [
   'orderBy',
   'maxRetries',
   'retryDelay',
+  'timeout',
   'start',
   'isolation',
   'onError',
@@ -116,11 +123,14 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
     checkCall(work, options, ['concurrency'])
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
-    const typed: ShareHandler = this.#deserializer.before(work)
     await this.#runs.run(async signals => {
       const [client, { consumeShared }] = await Promise.all([this.#load(), import('./consume-shared.ts')])
-      const handler = traced(this.#options.group, typed, client.router.cluster)
-      await consumeShared(client, { ...this.#options, handler, concurrency }, signals)
+      const handlerWith = (limit: TimeLimit | undefined): ShareHandler => {
+        // The limit excludes the wait for a deserializer, or an outage of a registry would cause dead letters.
+        const typed: ShareHandler = this.#deserializer.before(limit === undefined ? work : withTimeLimit(work, limit))
+        return traced(this.#options.group, typed, client.router.cluster)
+      }
+      await consumeShared(client, { ...this.#options, handlerWith, concurrency }, signals)
     }, { signal })
   }
 
@@ -147,12 +157,16 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
   }
   requireTopics(options.topics)
   const { group, topics, start, isolation, onError } = loopOptions(options, optionNames, options.isolation)
-  const { orderBy, maxRetries, retryDelay } = options
+  const { orderBy, maxRetries, retryDelay, timeout } = options
   if (![undefined, 'key', 'none'].includes(orderBy)) throw invalidArgument('orderBy', orderBy, 'key or none')
   if (maxRetries !== Infinity) checkedPolicy({ maxRetries })
   const retryDelayMs = retryDelay === undefined ? undefined : durationMs(retryDelay) ?? Infinity
   if (retryDelayMs !== undefined && retryDelayMs > retryDelayMsMax) {
     throw invalidArgument('retryDelay', retryDelay, "milliseconds, or a text such as '500ms' or '5s'; at most 30s")
   }
-  return { group, topics, start, isolation, onError, orderBy, maxRetries, retryDelayMs }
+  const timeoutMs = timeout === undefined ? undefined : durationMs(timeout) ?? 0
+  if (timeoutMs !== undefined && timeoutMs < 1) {
+    throw invalidArgument('timeout', timeout, "milliseconds, or a text such as '30s'; at least 1ms")
+  }
+  return { group, topics, start, isolation, onError, orderBy, maxRetries, retryDelayMs, timeoutMs }
 }

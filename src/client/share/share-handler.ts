@@ -10,11 +10,14 @@ export interface SharedMessage<Key = Buffer, Value = Buffer> extends ConsumedMes
 /** The context of a share consumer's handler. A handler that stops early must throw, or its message is finished. */
 export interface ShareContext {
   /**
-   * Aborted when the handler should finish soon, because the consumer is stopping or `abandoned` is aborted. An error
-   * thrown from then on uses up no retry, and the message is delivered again.
+   * Aborted when the handler should finish soon, because its `timeout` has passed, the consumer is stopping, or the
+   * lock is lost. In the last two cases, an error uses up no retry, and the message is delivered again.
    */
   readonly signal: AbortSignal
-  /** Aborted when another consumer may get the message, because its lock could not be renewed or `close` timed out. */
+  /**
+   * Aborted when another handler may get the message: its lock could not be renewed, `close` timed out, or the handler
+   * has ignored its `timeout`.
+   */
   readonly abandoned: AbortSignal
 }
 

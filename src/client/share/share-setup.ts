@@ -11,10 +11,11 @@ import type { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { RingMQError, shown } from '../errors/error.ts'
-import { retryNames } from '../retries/retry-names.ts'
+import { type RetryNames, retryNames } from '../retries/retry-names.ts'
 import { type CheckedPolicy, checkedPolicy } from '../retries/retry-policy.ts'
 import { openRetryTopics } from '../retries/retry-topics.ts'
 import { nameTaken } from './share-member.ts'
+import type { TimeLimit } from './time-limit.ts'
 
 /** The validated options of a share consumer. Those that are undefined follow the group's settings. */
 export interface ShareOptions {
@@ -23,21 +24,29 @@ export interface ShareOptions {
   readonly orderBy: 'key' | 'none' | undefined
   readonly maxRetries: number | undefined
   readonly retryDelayMs: number | undefined
+  readonly timeoutMs: number | undefined
   readonly start: 'earliest' | 'latest'
   readonly isolation: Isolation
   /** It never throws. */
   readonly onError: (error: unknown) => void
 }
 
+export interface AttemptRules {
+  readonly policy: CheckedPolicy
+  readonly limit: TimeLimit | undefined
+}
+
+/** How long a handler has to react to its timeout, if no order depends on it. */
+const reactMsMax = 1000
 const defaultRetryDelayMs = 1000
 /** A dead member keeps its partitions until its session ends. A short one is safe, because locks protect messages. */
 const shortSession = { 'share.session.timeout.ms': '15000' }
 const sessionSettings: readonly GroupSettingName[] = ['share.session.timeout.ms', 'share.heartbeat.interval.ms']
 
-/** Returns the retry policy that results from the options and the group's settings. It is safe to repeat. */
-export async function prepareGroup (router: TopicRouter, options: ShareOptions): Promise<CheckedPolicy> {
+/** Returns the rules that result from the options and the group's settings. It is safe to repeat. */
+export async function prepareGroup (router: TopicRouter, options: ShareOptions): Promise<AttemptRules> {
   const { cluster } = router
-  const { group, topics } = options
+  const { group, topics, timeoutMs } = options
   await retrying(cluster.timeoutMs, async inTime => await inTime(requireSupport(cluster)))
   const found = new Map((await groupSettings(cluster, group)).map(setting => [setting.name, setting]))
   if (await new GroupAdmin(cluster).kindOf(group) === 'consumer') throw nameTaken(group)
@@ -68,9 +77,40 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
       throw new RingMQError('INVALID_CONFIG', message, { cause: error })
     })
   }
-  await openRetryTopics(router, topics.map(topic => retryNames(topic, group)))
+  const names = topics.map(topic => retryNames(topic, group))
+  await openRetryTopics(router, names)
+  await skipEarlierRetries(cluster, group, names)
   const policy = checkedPolicy({ initialDelay: retryDelayMs })
-  return { ...policy, maxRetries: options.maxRetries ?? (orderBy === 'key' ? Infinity : policy.maxRetries) }
+  const maxRetries = options.maxRetries ?? (orderBy === 'key' ? Infinity : policy.maxRetries)
+  // A handler that hangs keeps its key for as long as a consumer that is frozen would.
+  const graceMs = orderBy === 'key' ? Number(found.get('share.record.lock.duration.ms')!.value) : reactMsMax
+  return { policy: { ...policy, maxRetries }, limit: timeoutMs === undefined ? undefined : { timeoutMs, graceMs } }
+}
+
+/**
+ * Moves a group that is new to a topic to the end of its retry topic. The messages there belong to an earlier group of
+ * the same name, and are copies of those in the topic itself.
+ */
+async function skipEarlierRetries (cluster: Cluster, group: string, all: readonly RetryNames[]): Promise<void> {
+  const admin = new GroupAdmin(cluster)
+  const known = Map.groupBy(await admin.offsets(group, 'share'), ({ topic }) => topic)
+  const unread = all
+    .filter(({ topic, retries }) => !known.has(retries) && known.get(topic)?.some(({ offset }) => offset > 0) !== true)
+    .map(({ retries }) => retries)
+  if (unread.length === 0) return
+  const ends = await retrying(cluster.timeoutMs, async () => {
+    const topics = await cluster.existingTopics(unread)
+    return await Promise.all(topics.map(async topic => {
+      const ranges = await cluster.offsets(topic, topic.partitions.map(({ index }) => index))
+      return Array.from(ranges, ([partition, { end }]) => ({ topic: topic.name, partition, offset: end }))
+    }))
+  })
+  const offsets = ends.flat().filter(({ offset }) => offset > 0)
+  if (offsets.length === 0) return
+  await admin.commit(group, offsets, 'share').catch(error => {
+    // Another consumer has joined first, and has done the same before.
+    if (!(error instanceof BrokerError && error.code === 'NON_EMPTY_GROUP')) throw error
+  })
 }
 
 /** Apache Kafka has share groups too, but lacks the additions with which this consumer counts and delays attempts. */
