@@ -276,6 +276,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         this.#admin.alter(message, out, now)
         break
       case 'describe-share-offsets':
+      case 'count-share-finished':
       case 'describe-group-settings':
       case 'list-group-settings':
         this.#admin.query(message, out)

@@ -437,6 +437,7 @@ const kinds: { readonly [Kind in GroupMessage['kind']]: true } = {
   'save-share-state': true,
   'check-share-state': true,
   'describe-share-offsets': true,
+  'count-share-finished': true,
   'reset-share-offsets': true,
   'delete-share-offsets': true,
   'alter-group-settings': true,

@@ -173,3 +173,12 @@ export function clippedState (whole: Uint8Array, changes: Uint8Array, end: numbe
   const bytes = encodeState(window, true, Math.min(saved.term, lastTerm), 0)
   return { startOffset: window.start, finishedCount: window.finishedCount, bytes }
 }
+
+/** Counts a saved state's finished offsets from `from` on. It counts too few if that cuts the range of a parked key. */
+export function countFinished (whole: Uint8Array, changes: Uint8Array, from: number): number {
+  const { end, records, parked } = decodeState(whole, changes, 0)
+  let count = end - from
+  for (const offset of records.keys()) if (offset >= from) count--
+  for (const range of parked.values()) count -= Math.min(range.count, Math.max(0, range.end - from))
+  return Math.max(0, count)
+}

@@ -22,7 +22,7 @@ export interface WantedPartition {
   readonly index: number
 }
 
-/** @param finished  the number of offsets above `committed` that a share group has finished */
+/** @param finished  the number of offsets above `committed` and the log start that a share group has finished */
 export const lagIn = ({ start, end }: PartitionRange, committed: number, finished: number): number =>
   Math.max(0, end - Math.max(committed, start) - finished)
 

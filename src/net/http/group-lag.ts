@@ -12,6 +12,7 @@ import { isInternal } from '../../domain/internal-topics.ts'
 import type { GroupLag, GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { lagIn, partitionRanges, type PartitionRange, type WantedPartition } from '../gateway/partition-ranges.ts'
+import { survivingFinished } from '../gateway/share-progress.ts'
 
 /** The longest wait for one coordinator. */
 const coordinatorMsMax = 1000
@@ -66,7 +67,8 @@ export class GroupLagReader {
         const hasOnlySum = count > linesLeft
         if (hasOnlySum) detailsLeft -= count
         else linesLeft -= count
-        const lags = group.topics.map(committed => lagOf(committed, ranges))
+        const surviving = await survivingFinished(this.#gateway, groupId, group.topics, ranges)
+        const lags = group.topics.map(committed => lagOf(committed, ranges, surviving))
         const topics = hasOnlySum && detailsLeft < 0 ? lags.map(summarize) : lags
         groups.push({ groupId, members, idleMs, isOrdered, hasOnlySum, topics })
       }
@@ -106,8 +108,9 @@ export class GroupLagReader {
   }
 }
 
-function lagOf ({ topic, offsets }: CommittedTopic, ranges: ReadonlyMap<PartitionImage, PartitionRange>): TopicLag {
-  const partitions = offsets.map(([index, committed, finished = 0]) => {
+function lagOf ({ topic, offsets }: CommittedTopic, ranges: ReadonlyMap<PartitionImage, PartitionRange>, surviving: ReadonlyMap<PartitionImage, number>): TopicLag {
+  const partitions = offsets.map(([index, committed, stored = 0]) => {
+    const finished = surviving.get(topic.partitions[index]!) ?? stored
     const range = ranges.get(topic.partitions[index]!)
     return {
       index,

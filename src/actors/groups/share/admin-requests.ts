@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { changedDeliveryRule, groupSettingProblem, groupSettingsConflict } from '../../../domain/group-settings.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import { countFinished } from '../../share/saved-state.ts'
 import { Usage } from '../budget.ts'
 import { offsetBytes } from '../committed-offsets.ts'
 import type { GroupEntry } from '../group-entry.ts'
@@ -13,14 +14,17 @@ import { objectBytes, textBytes } from '../member.ts'
 import { reject } from '../replies.ts'
 import type {
   AlterGroupSettings,
+  CountShareFinished,
   DeleteShareOffsets,
   GroupAlteration,
   GroupAltered,
   GroupQueried,
   GroupQuery,
-  ResetShareOffsets
+  ResetShareOffsets,
+  ShareFinishedCounted
 } from './messages.ts'
 import type { SharePorts } from './ports.ts'
+import type { StoredShareState } from './share-states.ts'
 
 type Outcome = Pick<GroupAltered, 'errorCode' | 'errorMessage'>
 interface Change {
@@ -37,12 +41,16 @@ const full = refusal(
 
 export class GroupAdminRequests {
   readonly #ports: SharePorts
+  /** Each reading of the metrics asks about a stopped group again. */
+  readonly #counted = new WeakMap<StoredShareState, { readonly from: number, readonly count: number }>()
 
   constructor (ports: SharePorts) {
     this.#ports = ports
   }
 
   query (request: GroupQuery, out: Outbox): void {
+    // A count only refines offsets that its sender has just read, so it needs no confirmation of its own.
+    if (request.kind === 'count-share-finished') return out.tell(request.replyTo, this.#countFinished(request))
     this.#ports.decisions.read((isCurrent, out) => {
       if (isCurrent) out.tell(request.replyTo, this.#describe(request))
       else reject(request, out)
@@ -72,7 +80,16 @@ export class GroupAdminRequests {
     return !this.#ports.membership.hasMembers(groupId)
   }
 
-  #describe (request: GroupQuery): GroupQueried {
+  #countFinished ({ groupId, topicId, partition, from, correlation }: CountShareFinished): ShareFinishedCounted {
+    const state = this.#ports.table.shares.get(groupId, topicId, partition)
+    let counted = state && this.#counted.get(state)
+    if (state !== undefined && state.whole.length > 0 && counted?.from !== from) {
+      this.#counted.set(state, counted = { from, count: countFinished(state.whole, state.changes, from) })
+    }
+    return { kind: 'share-finished-counted', correlation, count: counted?.count ?? 0 }
+  }
+
+  #describe (request: Exclude<GroupQuery, CountShareFinished>): GroupQueried {
     const { correlation } = request
     const { settings, groups, shares } = this.#ports.table
     if (request.kind === 'list-group-settings') {

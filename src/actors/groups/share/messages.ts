@@ -85,7 +85,7 @@ export interface ShareSave {
   readonly startOffset: number
   /** The number of finished offsets above `startOffset`, which do not count as lag. */
   readonly finishedCount: number
-  /** The coordinator stores these bytes unread. The sender must never change them. */
+  /** The coordinator stores these bytes as they are. The sender must never change them. */
   readonly bytes: Uint8Array
 }
 
@@ -118,6 +118,17 @@ export interface ShareOffsetsDescribed extends Reply {
   readonly kind: 'share-offsets-described'
   /** Empty unless the group is a share group. */
   readonly topics: readonly ShareProgress[]
+}
+
+/** Counts the finished offsets from a log start on that has passed the group's start offset. */
+export interface CountShareFinished extends Request, ShareStateKey {
+  readonly kind: 'count-share-finished'
+  readonly from: number
+}
+
+export interface ShareFinishedCounted extends Reply {
+  readonly kind: 'share-finished-counted'
+  readonly count: number
 }
 
 /** Replaces the states of an empty share group by start offsets, and creates the group if necessary. */
@@ -175,6 +186,6 @@ export interface GroupSettingsListed extends Reply {
 
 export type ShareStateRequest = OpenShareState | SaveShareState | CheckShareState
 export type GroupAlteration = ResetShareOffsets | DeleteShareOffsets | AlterGroupSettings
-export type ShareReply = ShareStateOpened | ShareStateChecked | GroupAltered | GroupQueried
+export type ShareReply = ShareFinishedCounted | ShareStateOpened | ShareStateChecked | GroupAltered | GroupQueried
 export type GroupQueried = ShareOffsetsDescribed | GroupSettingsDescribed | GroupSettingsListed
-export type GroupQuery = DescribeShareOffsets | DescribeGroupSettings | ListGroupSettings
+export type GroupQuery = CountShareFinished | DescribeShareOffsets | DescribeGroupSettings | ListGroupSettings

@@ -9,6 +9,7 @@ import type { ApiName, Apis } from '../../../../protocol/apis.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
 import { lagIn, partitionRanges } from '../../../gateway/partition-ranges.ts'
+import { survivingFinished } from '../../../gateway/share-progress.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { done, type Outcome, rejection } from '../admin/config-resources.ts'
@@ -62,6 +63,7 @@ async function describe ({ groupId, topics }: RequestedGroup, context: RequestCo
     offsets.flatMap(([index, start]) => start < 0 || topic?.partitions[index] === undefined ? [] : { topic, index })
   )
   const ranges = await partitionRanges(context.gateway, started)
+  const surviving = await survivingFinished(context.gateway, groupId, selected, ranges)
   return {
     groupId,
     topics: selected.map(({ name, topic, offsets }) => ({
@@ -70,7 +72,8 @@ async function describe ({ groupId, topics }: RequestedGroup, context: RequestCo
       partitions: offsets.map(([index, startOffset, finished]) => {
         const image = topic?.partitions[index]
         const range = image && ranges.get(image)
-        return { index, startOffset, leaderEpoch: -1, lag: range ? lagIn(range, startOffset, finished) : -1 }
+        const lag = range ? lagIn(range, startOffset, surviving.get(image) ?? finished) : -1
+        return { index, startOffset, leaderEpoch: -1, lag }
       })
     }))
   }
