@@ -23,6 +23,7 @@ export const ruleNames = [
   'SchedulesSuspended',
   'GroupLagRising',
   'KeyBlocked',
+  'UnfinishedMessagesDeleted',
   'JobsWaiting',
   'DeadLetters',
   'JobsBuried',

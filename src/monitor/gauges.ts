@@ -17,6 +17,12 @@ const own: readonly Exported[] = [
     "Estimated age of a group's oldest unread message"
   ],
   ['idleSeconds.group', 'consumergroup_idle_seconds', 'consumergroup', 'Time since a group had a member or a commit'],
+  [
+    'lost.group',
+    'consumergroup_lost_offsets',
+    'consumergroup',
+    'Unfinished offsets of a share group that were deleted; 0 after 15 minutes without a loss'
+  ],
   ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Messages per second that a group commits']
 ]
 

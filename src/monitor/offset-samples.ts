@@ -7,6 +7,8 @@ export interface GroupOffsets {
   readonly groupId: string
   readonly members: number
   readonly idleMs: number
+  /** How many unfinished offsets a share group has recently lost. */
+  readonly lostCount?: number | undefined
   readonly topics: ReadonlyArray<{
     readonly topic: string
     /** The sums of the partitions that are not listed. */
@@ -30,6 +32,7 @@ interface GroupReading {
   readonly idleMs: number
   readonly lag: number
   readonly lagSeconds: number
+  readonly lostCount?: number | undefined
   /** How much the lag has grown over about the last `stepMs` of {@link GroupWatch}; NaN if that is unknown. */
   readonly growth: number
   /** For each topic, the sum of the group's committed offsets, and the number of partitions in that sum. */
@@ -71,7 +74,7 @@ export class GroupWatch {
     while (lags.length > 1 && nowMs - lags[1]!.atMs >= this.#stepMs) lags.shift()
     const earlier = lags.length > 0 && nowMs - lags[0]!.atMs >= this.#stepMs ? lags[0]!.byGroup : undefined
     const readings = new Map<string, GroupReading>()
-    for (const { groupId, members, idleMs, topics } of groups) {
+    for (const { groupId, members, idleMs, lostCount, topics } of groups) {
       const committed = new Map<string, readonly [number, number]>()
       let [lag, ageMs] = [0, 0]
       for (const { topic, partitions, rest } of topics) {
@@ -86,7 +89,7 @@ export class GroupWatch {
       }
       const growth = lag - (earlier?.get(groupId) ?? NaN)
       const lagSeconds = Number.isNaN(lag) ? NaN : ageMs / 1000
-      readings.set(groupId, { members, idleMs, lag, lagSeconds, growth, committed })
+      readings.set(groupId, { members, idleMs, lag, lagSeconds, lostCount, growth, committed })
     }
     if (nowMs - (lags.at(-1)?.atMs ?? -Infinity) >= this.#stepMs / lagsPerStep) {
       lags.push({ atMs: nowMs, byGroup: new Map(readings.entries().map(([groupId, { lag }]) => [groupId, lag])) })
@@ -141,13 +144,14 @@ function sampleGroups (
   after: NonNullable<Offsets['groups']>,
   seconds: number
 ): void {
-  sample.measured('group.lag')
+  sample.measured('group.lag', 'lost.group')
   let total = 0
-  for (const [group, { members, idleMs, lag, lagSeconds, growth, committed }] of after) {
+  for (const [group, { members, idleMs, lag, lagSeconds, lostCount, growth, committed }] of after) {
     sample.set('group.members', members, group)
     sample.set('idleSeconds.group', idleMs / 1000, group)
     sample.set('group.lag', lag, group)
     sample.set('group.lagSeconds', lagSeconds, group)
+    if (lostCount !== undefined) sample.set('lost.group', lostCount, group)
     // A group without lag is not falling behind, whatever its earlier lag was.
     sample.set('lagGrowth.group', lag === 0 ? 0 : growth, group)
     const earlier = before?.get(group)?.committed

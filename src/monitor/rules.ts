@@ -304,6 +304,18 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: ({ blockages }) => blockages && new Map(blockages.entries().map(([group, { ageMs }]) => [group, ageMs])),
       summary: (group, ageMs, { blockages }, key) => blockageAsText(group, blockages!.get(key)!, span(ageMs / 1000))
     },
+    UnfinishedMessagesDeleted: {
+      severity: 'critical',
+      resource: 'group',
+      reporter: 'leader',
+      condition: 'A share group has found in the last 15 minutes that messages were deleted before it finished them',
+      remedy: `The line "share group has lost records" in the leader's log names the partition. Raise the topic's ` +
+        'retention, repair what holds the group up, and send the messages again.',
+      forMs: 0,
+      promql: `${ofGroup('lost_offsets')} > 0`,
+      check: above('lost.group', 0),
+      summary: (group, count) => `Group ${group} has lost up to ${counted(count, 'unfinished message')} to deletion`
+    },
     JobsWaiting: {
       severity: 'warning',
       resource: 'tube',

@@ -16,6 +16,7 @@ type RuleInput =
   'deadLetters.topic' |
   'lagGrowth.group' |
   'idleSeconds.group' |
+  'lost.group' |
   'isHeld.tube' |
   'hasNoController' |
   'offline' |

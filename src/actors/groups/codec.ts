@@ -19,7 +19,7 @@ import {
   uint32
 } from '../../runtime/declared-codec.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from './messages.ts'
-import type { HolderFacts, HolderReport, SaveShareState, ShareStateChecked } from './share/messages.ts'
+import type { HolderFacts, HolderReport, LeaderReport, SaveShareState, ShareStateChecked } from './share/messages.ts'
 
 type Topic = OffsetCommit['topics'][number]
 type Partition = Topic['partitions'][number]
@@ -55,6 +55,7 @@ export const groupCodecs = [
     startOffset: float64,
     finishedCount: float64,
     holders: optional(struct<HolderReport>({ overdue: list(text), renewing: list(text) })),
+    report: optional(struct<LeaderReport>({ fetchers: list(text), lostCount: float64 })),
     bytes
   }),
   codec<ShareStateChecked>('share-state-checked', 25, {

@@ -54,7 +54,7 @@ import { OffsetRequests } from './offset-requests.ts'
 import { ReplacedMembers } from './replaced-members.ts'
 import { GroupAdminRequests } from './share/admin-requests.ts'
 import { LockHolders } from './share/lock-holders.ts'
-import type { ShareMembership } from './share/ports.ts'
+import type { ShareMembership, SharePorts } from './share/ports.ts'
 import { ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
 
@@ -79,6 +79,8 @@ export interface GroupCoordinatorOptions {
   readonly place?: GroupsPlace
   /** If omitted, members can join only classic groups. */
   readonly catalog?: TopicCatalog
+  /** If omitted, the lag of a share group that the log start has passed includes its finished offsets. */
+  readonly countFinished?: SharePorts['countFinished']
   /** Whether the log accepts entries. If omitted, it always does. */
   readonly canDecide?: () => boolean
   /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
@@ -128,7 +130,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #followedMs = -1
 
   constructor (options: GroupCoordinatorOptions) {
-    const { table, decisions, place, wallMs, inheritedAtMs = 0 } = options
+    const { table, decisions, place, wallMs, inheritedAtMs = 0, countFinished = () => 0 } = options
     this.#options = options
     this.#table = table
     this.#config = { ...groupConfigDefaults, ...options.config }
@@ -152,9 +154,10 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const membership: ShareMembership = {
       hasMembers: groupId => this.#live.has(groupId) || table.groups.get(groupId)?.isEmpty === false,
       firstCount: (groupId, topicId) => this.#assigned.firstCount(groupId, topicId),
+      noteFetches: (groupId, memberIds, now) => this.#assigned.noteFetches(groupId, memberIds, now),
       membersOn: (groupId, topicId, partition) => table.groups.get(groupId)?.roster?.membersOn(topicId, partition) ?? 0
     }
-    const ports = { ...shared, decisions, membership }
+    const ports = { ...shared, decisions, membership, countFinished, losses: this.#offsets.losses }
     this.#shareStates = new ShareStateRequests(ports, new LockHolders(catalog))
     this.#admin = new GroupAdminRequests(ports)
   }
@@ -230,7 +233,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     if (message.kind === 'transaction-offset-commit') return this.#transactions.join(message, out)
     // Deliveries must not pause while members come and go.
     if (message.kind === 'save-share-state') return this.#shareStates.save(message, out, now)
-    if (message.kind === 'check-share-state') return this.#shareStates.check(message, out)
+    if (message.kind === 'check-share-state') return this.#shareStates.check(message, out, now)
     if ('groupId' in message && this.#busy.isBusy(message.groupId)) return this.#wait(message, out)
     switch (message.kind) {
       case 'join-group':

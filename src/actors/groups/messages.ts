@@ -262,6 +262,8 @@ export interface CommittedGroup {
   readonly subscribed: readonly string[] | null
   /** Whether this is a share group that orders by key. */
   readonly isOrdered?: boolean
+  /** How many unfinished offsets a share group has recently lost. */
+  readonly lostCount?: number
   readonly topics: readonly {
     readonly id: TopicId
     /** Only a share group has `finished`, the number of finished offsets above `offset`. */

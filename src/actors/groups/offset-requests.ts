@@ -15,6 +15,7 @@ import { type Caller, objectBytes, textBytes } from './member.ts'
 import type { CommittedGroup, GroupReply, ListCommitted, OffsetCommit, OffsetDelete } from './messages.ts'
 import { stagedOffsetBytes } from './staged-offsets.ts'
 import type { JoinedCommit } from './transaction-offsets.ts'
+import { RecentLosses } from './share/recent-losses.ts'
 
 const nothing = new Usage()
 
@@ -26,6 +27,7 @@ interface Size {
 }
 
 export class OffsetRequests {
+  readonly losses = new RecentLosses()
   readonly #table: GroupTable
   readonly #decisions: Decisions<GroupEntry>
   readonly #budget: Budget
@@ -117,7 +119,11 @@ export class OffsetRequests {
       if (offsets.isEmpty) continue
       const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
       const progress = type === 'share'
-        ? { topics: shares.progress(groupId, offsets), isOrdered: settings.of(groupId).share.isOrdered }
+        ? {
+          topics: shares.progress(groupId, offsets),
+          isOrdered: settings.of(groupId).share.isOrdered,
+          lostCount: this.losses.of(group, wallMs)
+        }
         : { topics: offsets.list() }
       groups.push({ groupId, members, idleMs, subscribed: group.topicsRead(), ...progress })
     }

@@ -45,6 +45,7 @@ export const shareCodecs = [
     lapses: list(int32),
     suspectsMax: optional(int32),
     retryCount: optional(int32),
+    lostCount: float64,
     records: bytes
   })
 ]

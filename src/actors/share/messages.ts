@@ -101,6 +101,8 @@ export interface ShareAcquired extends Reply {
   readonly suspectsMax?: number | undefined
   /** How many retries are left for the member. */
   readonly retryCount?: number | undefined
+  /** How many unfinished offsets were deleted since the last such reply to any member. */
+  readonly lostCount: number
   /** Whole record batches. The bytes are borrowed, and valid only inside `receive`. */
   readonly records: Uint8Array
 }
@@ -193,7 +195,14 @@ export type ShareRequest = ShareAcknowledge | ShareWatch | ShareAcquire | ShareS
 export const emptyShareReplies = {
   'share-acknowledge': { kind: 'share-acknowledged', lockMs: 0 },
   'share-watch': { kind: 'share-ready', count: 0 },
-  'share-acquire': { kind: 'share-acquired', lockMs: 0, ranges: [], lapses: [], records: new Uint8Array(0) },
+  'share-acquire': {
+    kind: 'share-acquired',
+    lockMs: 0,
+    ranges: [],
+    lapses: [],
+    lostCount: 0,
+    records: new Uint8Array(0)
+  },
   'share-skip': {
     kind: 'share-skipped',
     refusal: null,

@@ -15,6 +15,8 @@ export interface ShareReplica
 /** The log as clients see it. */
 export interface VisibleLog {
   readonly logStart: number
+  /** The offsets from here to `logStart` held no messages. */
+  readonly visibleStart: number
   readonly visibleEnd: number
   readonly visibleLastStableOffset: number
   plan(read: { offset: number, bytesMax: number, committedOnly: boolean }, end: number): ReadPlan | undefined
@@ -24,6 +26,8 @@ export interface ShareEvents {
   acquired(count: number): void
   acknowledged(type: AcknowledgeType, count: number): void
   expired(count: number): void
+  /** Reports unfinished offsets below `logStart` that retention or DeleteRecords has removed. */
+  lost(groupId: string, count: number, logStart: number): void
   /** Reports a record that the group gives up for a member's rejection, its last failure, or an operator. */
   skipped(groupId: string, offset: number, reason: 'rejected' | 'exhausted' | 'operator'): void
 }

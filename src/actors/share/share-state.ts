@@ -55,6 +55,8 @@ export class ShareState {
   #usedAt = 0
   #shrinkAt = 0
   #bytes = 0
+  /** The lost offsets of which no member has been told. */
+  #lostCount = 0
 
   constructor (groupId: string, ports: SharePorts) {
     this.store = new StateStore(groupId, ports)
@@ -133,6 +135,7 @@ export class ShareState {
       if (request.kind === 'share-acquire') this.#acquiring.push({ request, deadline })
       else this.watchers.add(request, now)
       this.store.noteMember(request.memberId)
+      this.store.reports.noteFetch(request.memberId, now)
     }
   }
 
@@ -225,14 +228,26 @@ export class ShareState {
     scan.windowMax = memory.isShort || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
     while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
     locks.expire(now)
-    scan.dropDeleted(visible.logStart)
+    if (dispatcher.window.start < visible.logStart) this.#dropDeleted(dispatcher)
     scan.advance(out, now)
     while (this.#skipping.length > 0) if (!this.#skipNext(dispatcher, out, now)) break
     while (this.#acquiring.length > 0 && this.#canAcquire) if (!this.#acquireNext(dispatcher, out, now)) break
     if (this.blockedKeys.looksAhead) this.blockedKeys.lookAhead(dispatcher, out, now)
     dispatcher.countFree(now)
     this.#held.sendSaved(this.store.savedSequence, memory.buffers, out)
-    if (this.#acquiring.length === 0 && this.#canAcquire) this.watchers.wake(dispatcher, out, now)
+    if (this.#acquiring.length > 0 || !this.#canAcquire) return
+    if (this.#lostCount > 0) this.watchers.wakeOldest(out)
+    this.watchers.wake(dispatcher, out, now)
+  }
+
+  #dropDeleted ({ scan }: Dispatcher): void {
+    const { visible: { visibleStart, logStart }, events } = this.#ports
+    const count = scan.dropDeleted(visibleStart)
+    scan.dropDeleted(logStart)
+    if (count === 0) return
+    this.#lostCount += count
+    this.store.reports.lostCount += count
+    events.lost(this.store.groupId, count, visibleStart)
   }
 
   #acknowledge (queued: Queued<ShareAcknowledge>, { locks, window }: Dispatcher, out: Outbox, now: number): void {
@@ -276,11 +291,13 @@ export class ShareState {
       correlation: request.correlation,
       errorCode: ErrorCode.NONE,
       lockMs,
+      lostCount: this.#lostCount,
       records: selection.toBatches(this.#ports.memory.buffers),
       ...dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses),
       suspectsMax: selection.suspectsMax,
       retryCount: dispatcher.retryCount(request.memberId)
     }
+    this.#lostCount = 0
     // An empty reply waits only for the first save, which fixes where a new group starts.
     if (selection.rows.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)
     else {

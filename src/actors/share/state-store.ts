@@ -15,7 +15,6 @@ import type { AskLeader } from '../../replica/link-messages.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Outbox, RequestBody, Undeliverable } from '../../runtime/actor.ts'
 import type {
-  HolderReport,
   ShareSave,
   ShareStateChecked,
   ShareStateKey,
@@ -23,6 +22,7 @@ import type {
   ShareStateRequest
 } from '../groups/share/messages.ts'
 import { emptyReport, HolderNews } from './holder-news.ts'
+import { LeaderReports } from './leader-reports.ts'
 import { shareLimits } from './limits.ts'
 import type { GroupFacts } from './locks.ts'
 import type { SharePorts } from './ports.ts'
@@ -42,6 +42,7 @@ export type CoordinatorReply = ShareStateOpened | ShareStateChecked | Undelivera
 
 export class StateStore implements GroupFacts {
   readonly groupId: string
+  readonly reports = new LeaderReports()
   settings = defaultGroupSettings.share
   members = 0
   readonly holders = new HolderNews()
@@ -107,7 +108,7 @@ export class StateStore implements GroupFacts {
   chooseStart (startOffset: number): number {
     const { visible, replica } = this.#ports
     if (startOffset >= 0) return startOffset <= replica.highWatermark ? startOffset : visible.visibleEnd
-    if (this.settings.start === 'earliest') return 0
+    if (this.settings.start === 'earliest') return visible.visibleStart
     return this.settings.committedOnly ? visible.visibleLastStableOffset : visible.visibleEnd
   }
 
@@ -142,11 +143,9 @@ export class StateStore implements GroupFacts {
   save (window: Window, out: Outbox, now: number): void {
     const save = this.buildSave(window, now)
     this.sendAt = Math.max(this.sendAt, now - burstMs) + 1000 * save.bytes.length / shareLimits.saveBytesPerSecond
-    this.#ask(
-      { kind: 'save-share-state', ...this.#key, ...save, holders: this.#ifAllowed(this.holders.takeReport()) },
-      out,
-      now
-    )
+    const holders = this.#ifAllowed(this.holders.takeReport())
+    const report = this.#ifAllowed(this.reports.take(true, now))
+    this.#ask({ kind: 'save-share-state', ...this.#key, ...save, holders, report }, out, now)
   }
 
   buildSave (window: Window, now: number): ShareSave {
@@ -176,11 +175,9 @@ export class StateStore implements GroupFacts {
 
   maybeCheck (out: Outbox, now: number): void {
     if (this.#inFlight !== undefined || now < this.checkAt) return
-    this.#ask(
-      { kind: 'check-share-state', ...this.#key, holders: this.#ifAllowed(emptyReport), stateEpoch: this.#stateEpoch },
-      out,
-      now
-    )
+    const holders = this.#ifAllowed(emptyReport)
+    const report = this.#ifAllowed(this.reports.take(false, now))
+    this.#ask({ kind: 'check-share-state', ...this.#key, stateEpoch: this.#stateEpoch, holders, report }, out, now)
   }
 
   /** Handles the reply to the request in flight. */
@@ -196,6 +193,7 @@ export class StateStore implements GroupFacts {
       else this.savedSequence = this.#sequence
     }
     if (reply.kind === 'undeliverable' || errorCode !== ErrorCode.NONE) return
+    this.reports.confirm()
     this.settings = reply.settings
     this.members = reply.members
     this.holders.receive(reply.holders)
@@ -210,7 +208,7 @@ export class StateStore implements GroupFacts {
     this.#confirming.add({ startOffset, saved: whole.length === 0 ? undefined : decodeState(whole, changes, now) }, out)
   }
 
-  #ifAllowed (holders: HolderReport): HolderReport | undefined {
+  #ifAllowed<Report> (holders: Report): Report | undefined {
     return this.#ports.featureLevel() >= parkedKeysLevel ? holders : undefined
   }
 

@@ -39,6 +39,11 @@ export class Watchers {
     }
   }
 
+  /** Makes a fetch acquire even if there are no records, so that it learns of a loss. */
+  wakeOldest (out: Outbox): void {
+    if (this.count > 0) this.#reply(0, 1, out)
+  }
+
   /** Ends the waits that keep a member from acknowledging, and very old ones, whose sender may have restarted. */
   endWaits (dispatcher: Dispatcher | undefined, out: Outbox, now: number): void {
     this.dueAt = Infinity

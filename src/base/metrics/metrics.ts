@@ -331,6 +331,7 @@ export const metrics = {
   ),
   shareLocksExpired: counter('share_locks_expired_total', 'Records whose lock expired before an acknowledgement'),
   shareExhausted: counter('share_exhausted_total', 'Records that share groups skipped at their delivery limit'),
+  shareLost: counter('share_lost_total', 'Offsets that were deleted before a share group had finished them'),
   shareWindowsFull: gauge(
     'share_windows_full',
     'Partitions of share groups in which the records of failing keys fill the window, so that other keys wait'

@@ -6,6 +6,7 @@ import type { GroupEntry } from '../../actors/groups/group-entry.ts'
 import { GroupTable } from '../../actors/groups/group-table.ts'
 import { isGroupMessage } from '../../actors/groups/messages.ts'
 import { CoordinatorShard, type CoordinatorShardOptions } from '../../actors/shard/coordinator-shard.ts'
+import { countFinished } from '../../actors/share/saved-state.ts'
 import { isTransactionMessage } from '../../actors/transactions/messages.ts'
 import { TransactionCoordinator, type TransactionCounts } from '../../actors/transactions/transaction-coordinator.ts'
 import type { TransactionEntry } from '../../actors/transactions/transaction-entry.ts'
@@ -66,6 +67,7 @@ export function openShard (
         config: { ...groupConfig(config), bytesMax: partitionBytesMax },
         place: { topicId, partition, network },
         catalog,
+        countFinished,
         canDecide: () => host.canDecide,
         table: host.machine,
         decisions: host

@@ -79,6 +79,12 @@ export class ShareSupport {
         if (type <= AcknowledgeType.renew) row.add(metrics.shareAcknowledged, count, type)
       },
       expired: count => row.add(metrics.shareLocksExpired, count),
+      lost: (group, count, logStart) => {
+        row.add(metrics.shareLost, count)
+        const fields = { group, topic, partition, count, logStart }
+        const text = 'share group has lost records that were deleted before it had finished them'
+        this.#warnings.warn(`lost ${topic} ${partition} ${group}`, clock.monotonicMs(), fields, text)
+      },
       skipped: (group, offset, reason) => {
         if (reason === 'exhausted') row.add(metrics.shareExhausted)
         const fields = { group, topic, partition, offset }

@@ -88,7 +88,7 @@ class ShareRun {
 
   async run (): Promise<void> {
     const { cluster, stop, onError } = this.#fetching
-    this.#member.stay(onError).catch(this.#fail)
+    this.#member.stay(onError, stop).catch(this.#fail)
     // The listener drains, so that the handlers' signals are aborted together with the program's.
     if (!stop.aborted) {
       const drained = new Promise(resolve => stop.addEventListener('abort', () => resolve(this.#work.drain())))

@@ -17,7 +17,7 @@ import type { Connection } from '../cluster/connection.ts'
 import { defaultRetries } from '../consumer/consumer-options.ts'
 import { FailurePolicy } from '../consumer/failure-policy.ts'
 import { isRetriable } from '../deadlines.ts'
-import { check, topicError } from '../errors/broker-error.ts'
+import { BrokerError, check, topicError } from '../errors/broker-error.ts'
 import { sleep, startTimer, untilAborted } from '../timers.ts'
 import type { Lease } from './acknowledger.ts'
 import type { LockHolders } from './lock-holders.ts'
@@ -163,6 +163,7 @@ export class LeaderFetcher {
       for (const result of topic.partitions) {
         const partition = partitions.get(topic.topicId, result.index)
         if (partition === undefined) continue
+        if (result.lostCount > 0) this.#options.onError(lossError(partition, result.lostCount))
         if (result.errorCode !== ErrorCode.NONE) {
           const error = topicError(partition.topic, result.errorCode, result.errorMessage, 'Read', user)
           if (error.canRetry) partitions.suspend([partition], error)
@@ -175,4 +176,10 @@ export class LeaderFetcher {
     }
     if (refusal !== undefined) throw refusal
   }
+}
+
+function lossError ({ topic, partition }: SharePartition, count: number): BrokerError {
+  const message = `the group has lost up to ${count} of the messages in partition ${partition} of ${topic}, ` +
+    'because they were deleted before it had finished them'
+  return new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, message, false)
 }

@@ -40,6 +40,7 @@ export class ShareMember {
   readonly #left = new AbortController()
   #epoch = joinEpoch
   #intervalMs = 0
+  #stop: AbortSignal | undefined
 
   constructor (
     cluster: Cluster,
@@ -54,8 +55,12 @@ export class ShareMember {
     this.#onAssigned = onAssigned
   }
 
-  /** Sends heartbeats until {@link leave} is called. It waits out outages, and rejects if the group refuses it. */
-  async stay (onError: (error: unknown) => void): Promise<void> {
+  /**
+   * Sends heartbeats until {@link leave} is called. It waits out outages, and rejects if the group refuses it.
+   * @param stop  aborted when the consumer fetches no more, so that the member gives up its partitions
+   */
+  async stay (onError: (error: unknown) => void, stop: AbortSignal): Promise<void> {
+    this.#stop = stop
     const { signal: left } = this.#left
     const failures = new FailurePolicy({ retries: defaultRetries, onError })
     while (!left.aborted) {
@@ -83,7 +88,8 @@ export class ShareMember {
     const response = await connection.request(shareGroupHeartbeat, 1, {
       ...this.name,
       memberEpoch: this.#left.signal.aborted ? leaveEpoch : this.#epoch,
-      subscribedTopicNames: this.#topics
+      subscribedTopicNames: this.#topics,
+      isStopping: this.#stop?.aborted === true
     })
     const { errorCode, errorMessage, assignment } = response
     const isRemoved = errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.FENCED_MEMBER_EPOCH

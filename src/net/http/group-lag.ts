@@ -62,7 +62,7 @@ export class GroupLagReader {
       }
       const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
       for (const group of batch) {
-        const { groupId, members, idleMs, isOrdered } = group
+        const { groupId, members, idleMs, isOrdered, lostCount } = group
         const count = countOffsets(group)
         const hasOnlySum = count > linesLeft
         if (hasOnlySum) detailsLeft -= count
@@ -70,7 +70,7 @@ export class GroupLagReader {
         const surviving = await survivingFinished(this.#gateway, groupId, group.topics, ranges)
         const lags = group.topics.map(committed => lagOf(committed, ranges, surviving))
         const topics = hasOnlySum && detailsLeft < 0 ? lags.map(summarize) : lags
-        groups.push({ groupId, members, idleMs, isOrdered, hasOnlySum, topics })
+        groups.push({ groupId, members, idleMs, isOrdered, lostCount, hasOnlySum, topics })
       }
     }
     return { groups, omitted: groups.filter(({ hasOnlySum }) => hasOnlySum).length }
@@ -108,7 +108,11 @@ export class GroupLagReader {
   }
 }
 
-function lagOf ({ topic, offsets }: CommittedTopic, ranges: ReadonlyMap<PartitionImage, PartitionRange>, surviving: ReadonlyMap<PartitionImage, number>): TopicLag {
+function lagOf (
+  { topic, offsets }: CommittedTopic,
+  ranges: ReadonlyMap<PartitionImage, PartitionRange>,
+  surviving: ReadonlyMap<PartitionImage, number>
+): TopicLag {
   const partitions = offsets.map(([index, committed, stored = 0]) => {
     const finished = surviving.get(topic.partitions[index]!) ?? stored
     const range = ranges.get(topic.partitions[index]!)

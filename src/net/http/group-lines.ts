@@ -14,6 +14,8 @@ export interface GroupLag {
   readonly idleMs: number
   /** Whether this is a share group that is ordered by key. */
   readonly isOrdered?: boolean | undefined
+  /** How many unfinished offsets a share group has recently lost. */
+  readonly lostCount?: number | undefined
   /** Whether the lines of its partitions are omitted. */
   readonly hasOnlySum?: boolean
   readonly topics: readonly TopicLag[]

@@ -60,7 +60,9 @@ export const shareFetch = defineApi({
           lapses: int8().tagged(10000)
         }).or([]),
         /** RingMQ's own, sent only after `handlers`: the limit on the group if the records are suspects, or else 0. */
-        maxSuspects: int32().or(-1).tagged(10000)
+        maxSuspects: int32().or(-1).tagged(10000),
+        /** RingMQ's own, sent only after `acknowledgesElsewhere`: how many unfinished offsets were deleted. */
+        lostCount: int64().tagged(10001)
       })
     }).or([]),
     nodeEndpoints,

@@ -3,7 +3,7 @@
  */
 import { defineApi } from '../api.ts'
 import { heartbeatResponse } from '../group-fields.ts'
-import { array, int32, string } from '../schema.ts'
+import { array, bool, int32, string } from '../schema.ts'
 
 export const shareGroupHeartbeat = defineApi({
   key: 76,
@@ -15,7 +15,9 @@ export const shareGroupHeartbeat = defineApi({
     memberId: string(),
     memberEpoch: int32(),
     rackId: string().nullable(),
-    subscribedTopicNames: array(string()).nullable()
+    subscribedTopicNames: array(string()).nullable(),
+    /** RingMQ's own: the member fetches no more, so other members should get its partitions. */
+    isStopping: bool().tagged(10000)
   },
   response: heartbeatResponse
 })

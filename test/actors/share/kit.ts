@@ -52,7 +52,12 @@ export class Leader {
   readonly saves: ShareSave[] = []
   readonly reports: string[] = []
   readonly memory = new ShareMemory()
-  readonly visible = { logStart: 0, visibleEnd: 0, plan: ({ offset }: { offset: number }) => ({ offset }) }
+  readonly visible = {
+    logStart: 0,
+    visibleStart: 0,
+    visibleEnd: 0,
+    plan: ({ offset }: { offset: number }) => ({ offset })
+  }
   readonly replica = {
     role: 'leader',
     established: true,
@@ -96,6 +101,7 @@ export class Leader {
     const events: SharePorts['events'] = {
       acquired: () => {},
       acknowledged: () => {},
+      lost: (_group, count) => this.reports.push(`lost ${count}`),
       expired: count => this.reports.push(`expired ${count}`),
       skipped: (_group, offset, reason) => this.reports.push(`${reason} ${offset}`)
     }

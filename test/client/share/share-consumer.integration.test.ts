@@ -184,7 +184,7 @@ test('the list of failing keys says that there are more', async (t, stage) => {
   await stage.client.producer().sendBatch(messages)
   stage.start({ retryDelay: '30s' }, failing('x'))
   await until(() => stage.errors.length >= messages.length)
-  t.match(String((await ringmq(['group', 'keys', stage.name, '--broker', broker.address])).stdout), /at least 1 more/)
+  t.match(String((await ringmq(['group', 'keys', stage.name, '--broker', broker.address])).stdout), /and \d+ more/)
 })
 
 test('start and isolation select the messages', async (t, stage) => {

@@ -40,7 +40,11 @@ const parts = {
 type Part = keyof typeof parts
 export const partNames = Object.keys(parts) as Part[]
 
-export async function runShare (names: readonly Part[], size: KillsSize & RestartsSize & PollsSize, seed: number): Promise<void> {
+export async function runShare (
+  names: readonly Part[],
+  size: KillsSize & RestartsSize & PollsSize,
+  seed: number
+): Promise<void> {
   await Host.prepare(clientNames)
   await Rig.run({ kills: size.kills, workers: 0, seed, flags: ['--threads=2'] }, async rig => {
     for (const name of names) {

@@ -160,6 +160,7 @@ export class AssignedGroup {
       )
     }
     const reconciler = new Reconciler(roster)
+    target.noteHeartbeat(request, now)
     const after = this.#step(reconciler, updated, request)
     const growth = ownershipBytes(after) - ownershipBytes(present)
     const { bytes, config } = this.#context.budget

@@ -119,6 +119,10 @@ export class AssignedGroups {
     }
   }
 
+  noteFetches (groupId: string, memberIds: readonly string[], now: number): void {
+    for (const memberId of memberIds) this.#groups.get(groupId)?.target.standIns.noteFetch(memberId, now)
+  }
+
   forgetTopic (id: TopicId): void {
     for (const { target } of this.#groups.values()) target.forgetTopic(id)
   }
@@ -240,6 +244,7 @@ export class AssignedGroups {
 
   /** Returns a topic's entry in {@link Roster.firstCounts}, or undefined if no member subscribes to the topic. */
   firstCount (groupId: string, id: TopicId): number | undefined {
+    this.#index.refresh()
     const roster = this.#committed(groupId)
     const isRead = roster?.holdsTopic(id) || roster?.topicsRead().some(name => this.#index.byName(name)?.id === id)
     return isRead ? roster!.firstCounts.get(id) : undefined

@@ -17,6 +17,8 @@ export interface MemberHeartbeat extends Request, Omit<MemberProfile, 'rebalance
   readonly pattern: string | null
   /** The partitions that the member reads. Members of share groups do not report them. */
   readonly owned: readonly Partitions[] | null
+  /** Whether a member of a share group will fetch no more, and stays only to finish its records. */
+  readonly isStopping?: boolean | undefined
 }
 
 export interface Rejection {

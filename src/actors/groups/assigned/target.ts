@@ -3,9 +3,10 @@
  * coordinator can compute it from the members, their partitions and the topics.
  */
 import type { TopicId } from '../../../base/ids.ts'
+import { StandIns } from '../share/stand-ins.ts'
 import { assign, type AssignorName, consumerAssignors, type SubscribedTopic } from './assignors.ts'
 import type { AssignedType, RosterMember } from './entries.ts'
-import type { AssignedState } from './messages.ts'
+import type { AssignedState, MemberHeartbeat } from './messages.ts'
 import { areSame, type NamedPartitions } from './partitions.ts'
 import { heldBy } from './roster.ts'
 import { isResolved, subscribersByTopic, type Subscriptions } from './subscriptions.ts'
@@ -18,6 +19,7 @@ export const targetTimes = {
 }
 
 export class Target {
+  readonly standIns = new StandIns()
   readonly #groupId: string
   readonly #type: AssignedType
   readonly #index: TopicIndex
@@ -49,7 +51,13 @@ export class Target {
 
   /** A member that the last computation did not cover keeps what it has. */
   of (member: RosterMember): readonly NamedPartitions[] {
-    return this.#byMember.get(member.memberId) ?? member.assigned
+    return this.standIns.revise(member.memberId, this.#byMember.get(member.memberId) ?? member.assigned)
+  }
+
+  /** Finds stand-ins for the members of a share group that do not fetch. */
+  noteHeartbeat ({ memberId, isStopping = false }: MemberHeartbeat, now: number): void {
+    if (this.#type !== 'share' || this.state === 'Assigning') return
+    this.standIns.noteHeartbeat(memberId, isStopping, this.#byMember, now)
   }
 
   /** Discards the target of a member that has joined, left or changed its subscription. */

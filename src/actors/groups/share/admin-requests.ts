@@ -6,7 +6,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { changedDeliveryRule, groupSettingProblem, groupSettingsConflict } from '../../../domain/group-settings.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { countFinished } from '../../share/saved-state.ts'
 import { Usage } from '../budget.ts'
 import { offsetBytes } from '../committed-offsets.ts'
 import type { GroupEntry } from '../group-entry.ts'
@@ -81,7 +80,8 @@ export class GroupAdminRequests {
   }
 
   #countFinished ({ groupId, topicId, partition, from, correlation }: CountShareFinished): ShareFinishedCounted {
-    const state = this.#ports.table.shares.get(groupId, topicId, partition)
+    const { table, countFinished } = this.#ports
+    const state = table.shares.get(groupId, topicId, partition)
     let counted = state && this.#counted.get(state)
     if (state !== undefined && state.whole.length > 0 && counted?.from !== from) {
       this.#counted.set(state, counted = { from, count: countFinished(state.whole, state.changes, from) })

@@ -13,9 +13,18 @@ export interface ShareStateKey {
   readonly partition: number
 }
 
+/** What a leader has seen since its last report. The coordinator logs none of it. */
+export interface LeaderReport {
+  /** The members that have fetched. */
+  readonly fetchers: readonly string[]
+  /** The number of unfinished offsets that were deleted. */
+  readonly lostCount: number
+}
+
 interface LeaderRequest extends Request, ShareStateKey {
-  /** It needs feature level 15. */
+  /** These two need feature level 15. */
   readonly holders?: HolderReport | undefined
+  readonly report?: LeaderReport | undefined
 }
 
 export interface HolderReport {

@@ -28,7 +28,8 @@ const key = {
   groupId: isText,
   topicId: isTopicId,
   partition: integerOf(0, 2 ** 31 - 1),
-  holders: optional(objectOf<Messages.HolderReport>({ overdue: isIds, renewing: isIds }))
+  holders: optional(objectOf<Messages.HolderReport>({ overdue: isIds, renewing: isIds })),
+  report: optional(objectOf<Messages.LeaderReport>({ fetchers: isIds, lostCount: isCount }))
 }
 const status = {
   errorCode: isErrorCode,

@@ -72,6 +72,7 @@ export class ShareStateRequests {
     if (growth > 0 && this.#bytes + growth > shareStateLimits.bytesMax) {
       return out.tell(request.replyTo, this.#status(request, ErrorCode.COORDINATOR_NOT_AVAILABLE))
     }
+    this.#noteReport(request, now)
     const entry: ShareSaved = {
       kind: 'share-saved',
       id: groupId,
@@ -89,7 +90,8 @@ export class ShareStateRequests {
     this.#decide(entry, growth, request, () => this.#verdict(request, this.isSaved(request)), out)
   }
 
-  check (request: CheckShareState, out: Outbox): void {
+  check (request: CheckShareState, out: Outbox, now: number): void {
+    this.#noteReport(request, now)
     out.tell(request.replyTo, this.#verdict(request, this.#owned(request, request.stateEpoch) !== undefined))
   }
 
@@ -120,6 +122,14 @@ export class ShareStateRequests {
   }
   get #isFull (): boolean {
     return this.#bytes >= shareStateLimits.fullBytes
+  }
+
+  #noteReport ({ groupId, report }: ShareStateRequest, now: number): void {
+    if (report === undefined) return
+    const { table, membership, losses, wallMs } = this.#ports
+    const group = table.groups.get(groupId)
+    membership.noteFetches(groupId, report.fetchers, now)
+    if (group !== undefined && report.lostCount > 0) losses.add(group, report.lostCount, wallMs(now))
   }
 
   #owned ({ groupId, topicId, partition }: ShareStateKey, stateEpoch: number): StoredShareState | undefined {

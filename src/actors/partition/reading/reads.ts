@@ -35,6 +35,10 @@ export class Reads {
     return this.#offsets.logStart
   }
 
+  get visibleStart (): Offset {
+    return this.#offsets.visibleStart
+  }
+
   get readableEnd (): Offset {
     return this.#offsets.readableEnd
   }

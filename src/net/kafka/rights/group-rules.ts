@@ -139,7 +139,7 @@ const auditedRemoval = audited<'leaveGroup'>(({ groupId, members }) =>
 /** The coordinator checks the topics that a pattern matches, and all topics again whenever the ACLs change. */
 const joinsGroup = both(
   readsGroup,
-  (exchange, { subscribedTopicNames }: Request<'shareGroupHeartbeat'>, context) =>
+  (exchange, { subscribedTopicNames }: Omit<Request<'shareGroupHeartbeat'>, 'isStopping'>, context) =>
     subscribedTopicNames?.values().map(name => describesTopic(exchange, { name }, context)).find(Boolean)
 )
 

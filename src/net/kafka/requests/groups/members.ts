@@ -19,8 +19,10 @@ import { groupOperations, operationsNotRequested } from '../authorized-operation
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
 import { clientOf } from './groups.ts'
 
-/** The requests and responses of share groups have a subset of the fields of consumer groups. */
-type Heartbeat = RequestOf<typeof shareGroupHeartbeat> & Partial<RequestOf<typeof consumerGroupHeartbeat>>
+/** Apart from `isStopping`, the messages of share groups have a subset of the fields of consumer groups. */
+type Heartbeat =
+  Omit<RequestOf<typeof shareGroupHeartbeat>, 'isStopping'> &
+  Partial<RequestOf<typeof consumerGroupHeartbeat> & { isStopping: boolean }>
 type Description = ResponseOf<typeof consumerGroupDescribe>['groups'][number]
 type MemberRow = NonNullable<Description['members']>[number]
 
@@ -68,6 +70,7 @@ function heartbeatOf (
     groupId,
     memberId,
     epoch: request.memberEpoch,
+    isStopping: request.isStopping,
     instanceId,
     rackId,
     ...clientOf(session),

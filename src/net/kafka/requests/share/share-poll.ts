@@ -270,6 +270,10 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
   #handleAcquired ({ known, result, recordsMax, retriesMax }: Part, reply: ShareAcquired): void {
     const count = countOf(reply.ranges)
     if (reply.lockMs > 0) this.#session.lockMs = reply.lockMs
+    if (reply.lostCount > 0 && this.#request.acknowledgesElsewhere) {
+      result.lostCount = (result.lostCount ?? 0) + reply.lostCount
+      this.#waitAtMost(0)
+    }
     // A partition whose records do not fit keeps its place, and so is first in a later fetch.
     if (count > 0 && !this.#acquired.add(result, reply)) {
       known.expected ||= count
@@ -340,7 +344,8 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const delivered: DeliveredRecords[] = []
     for (const { known, result } of this.#parts) {
       const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere, this.#request.handlers > 0)
-      if (records === undefined && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
+      const isEmpty = records === undefined && result.lostCount === undefined
+      if (isEmpty && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
         continue
       }
       known.sentErrorCode = result.errorCode

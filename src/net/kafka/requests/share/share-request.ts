@@ -34,6 +34,7 @@ export interface PartitionResult {
   errorCode: number
   errorMessage: string | null
   currentLeader: Leader | undefined
+  lostCount?: number
 }
 
 export const invalid = (errorMessage: string): Failure => ({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
