@@ -187,6 +187,14 @@ groups:
         annotations:
           summary: A key of a share group is blocked at offset {{ $value | printf "%.0f" }}
           description: '"ringmq group keys" shows the key. Fix its handler, or skip the message with "ringmq group skip".'
+      - alert: RingMQUnfinishedMessagesDeleted
+        expr: max by (job, consumergroup) (ringmq_consumergroup_lost_offsets) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A share group has found in the last 15 minutes that messages were deleted before it finished them
+          description: The line "share group has lost records" in the leader's log names the partition. Raise the topic's
+            retention, repair what holds the group up, and send the messages again.
       - alert: RingMQJobsWaiting
         expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0 unless ringmq_tube_limited
           == 1)
