@@ -12,6 +12,7 @@ export const skipHoldMs = 10_000
 
 /** Begins the member id under which a skip holds a record. */
 export const skipHolderPrefix = 'skip:'
+export const isSkipHolder = (memberId: string | null): boolean => memberId?.startsWith(skipHolderPrefix) === true
 
 /** The size to which a handler's error is cut for the list of blocked keys. */
 export const shareErrorBytesMax = 300

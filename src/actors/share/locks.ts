@@ -3,6 +3,7 @@ import { backOffMs } from '../../base/back-off.ts'
 import { AcknowledgeType, renews } from '../../record/acknowledge-type.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { ShareSettings } from '../../domain/group-settings.ts'
+import { isSkipHolder } from '../../domain/share-skip.ts'
 import type { HolderNews } from './holder-news.ts'
 import { shareLimits } from './limits.ts'
 import { LockDurations } from './lock-durations.ts'
@@ -165,6 +166,7 @@ export class Locks {
         held = state
         rows.push(row)
       } else if (state === finished) continue
+      else if (isSkipHolder(state.memberId)) worst ||= Validity.lost
       else if (state.expired === null && state.lapses === 0) worst = Validity.wrong
       else if (!renews(type)) {
         if (lastHolderOf(state) === memberId) rows.push(row)

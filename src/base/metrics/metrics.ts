@@ -334,7 +334,7 @@ export const metrics = {
   shareLost: counter('share_lost_total', 'Offsets that were deleted before a share group had finished them'),
   shareWindowsFull: gauge(
     'share_windows_full',
-    'Partitions of share groups in which the records of failing keys fill the window, so that other keys wait'
+    'Partitions of share groups in which the records of blocked or busy keys fill the window, so that other keys wait'
   ),
   shareFailingSeconds: gauge(
     'share_failing_seconds',

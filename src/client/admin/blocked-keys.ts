@@ -6,7 +6,7 @@ import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { spanAsText } from '../../base/text/span.ts'
 import { groupProtocolsLevel } from '../../base/versions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
-import { skipHolderPrefix } from '../../domain/share-skip.ts'
+import { isSkipHolder } from '../../domain/share-skip.ts'
 import { describeShareKeys } from '../../protocol/apis/describe-share-keys.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
@@ -127,7 +127,7 @@ function reasonOf (
   key: Readonly<{ holder: string | null, failingMs: number, runningMs: number, remainingMs: number }>
 ): string {
   const failing = key.failingMs < 0 ? '' : `failing for ${spanAsText(key.failingMs)}; `
-  if (key.holder?.startsWith(skipHolderPrefix)) return `${failing}an operator has begun to skip it`
+  if (isSkipHolder(key.holder)) return `${failing}an operator has begun to skip it`
   if (failing === '' && key.runningMs >= slowMs) {
     return `a member is working on it, for ${spanAsText(key.runningMs)} so far`
   }

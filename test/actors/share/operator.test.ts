@@ -71,6 +71,17 @@ t.test('a hold excludes members and other skips, until it is cancelled or abando
   t.same(leader.take('B'), [1])
 })
 
+t.test("a member's accept does not end a hold, and still finishes its other records", async t => {
+  for (const lateMs of [0, 31_000]) {
+    const leader = new Leader('key').append('abab')
+    leader.take('A')
+    leader.pass(lateMs)
+    leader.skip(0, 'hold')
+    t.equal(leader.acknowledge('A', 'accept', [0, 1]).errorCode, ErrorCode.INVALID_RECORD_STATE)
+    t.same(leader.take('B'), [3])
+  }
+})
+
 t.test('the record of an abandoned skip is delivered again', async t => {
   const leader = new Leader('key').append('aa')
   leader.skip(0, 'hold')

@@ -1,6 +1,6 @@
 /** Serves the steps with which an operator skips a key's first record. See docs/internals/share-skips.md. */
 import { ErrorCode } from '../../../domain/error-code.ts'
-import { skipHolderPrefix, skipHoldMs, type SkipRefusal } from '../../../domain/share-skip.ts'
+import { isSkipHolder, skipHoldMs, type SkipRefusal } from '../../../domain/share-skip.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Dispatcher } from '../dispatcher.ts'
 import { shareLimits } from '../limits.ts'
@@ -52,7 +52,8 @@ export class Skips {
       locks.replace(row, finished)
       this.#events.skipped(groupId, offset, 'operator')
     } else if (step === 'hold') {
-      const held = { ...unlocked(state), expired: null, memberId, until: Math.max(state.until, now + skipHoldMs) }
+      const until = Math.max(now + skipHoldMs, state.until, state.expired?.barredUntil ?? 0)
+      const held = { ...unlocked(state), memberId, until, expired: null }
       this.#holds.set(held, { before: isOwn ? hold!.before : state, renewedAt: now })
       // Only the latest of several abandoned holds is kept.
       if (isForeign) this.#holds.set(state, { renewedAt: hold.renewedAt })
@@ -63,8 +64,7 @@ export class Skips {
   }
 
   #holdOf (state: RecordState, now: number): Hold | undefined {
-    const isHeld = state.memberId?.startsWith(skipHolderPrefix) === true
-    if (isHeld && !this.#holds.has(state)) this.#holds.set(state, { renewedAt: now })
+    if (isSkipHolder(state.memberId) && !this.#holds.has(state)) this.#holds.set(state, { renewedAt: now })
     return this.#holds.get(state)
   }
 }

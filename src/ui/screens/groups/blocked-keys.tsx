@@ -42,13 +42,13 @@ export function BlockedKeys ({ group }: { group: GroupDetails }): VNode {
         {
           title: 'Why',
           wraps: true,
-          cell: row => <span class={row.failingMs === null ? '' : 'toned bad'} title={whyOf(row)}>{whyOf(row)}</span>
+          cell: row => <div class={row.failingMs === null ? '' : 'toned bad'} title={whyOf(row)}>{whyOf(row)}</div>
         },
         blockedKeys.some(({ lastError }) => lastError !== null) && {
           title: 'Last error',
           wraps: true,
           isMinor: true,
-          cell: ({ lastError }) => <span title={lastError ?? ''}>{lastError}</span>
+          cell: ({ lastError }) => lastError
         },
         numberColumn('Attempts', row => row.attempts, { width: 96, isMinor: true }),
         numberColumn('Waiting', row => row.waiting, { width: 96, isMinor: true }),

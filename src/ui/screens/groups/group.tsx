@@ -31,7 +31,12 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
     </>}
     actions={details.data && <>
       <Opener kind='danger' icon='trash' dialog={<DeleteGroup group={details.data} />}>Delete</Opener>
-      <Opener kind='primary' icon='redo' dialog={<ResetOffsets group={details.data} />}>Reset offsets</Opener>
+      <Opener
+        kind={details.data.type === 'share' ? undefined : 'primary'}
+        icon='redo'
+        dialog={<ResetOffsets group={details.data} />}>
+        Reset offsets
+      </Opener>
     </>}>
     <Loaded from={details}>
       {group =>
