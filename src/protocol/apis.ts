@@ -180,6 +180,7 @@ export const apis = {
   delayedCancel,
   delayedReschedule,
   delayedList,
+  skipShareRecord,
   halfState,
   scheduleSet,
   scheduleDelete,
@@ -204,7 +205,6 @@ export const apis = {
   securityStatus,
   explainAccess,
   describeShareKeys,
-  skipShareRecord,
   rebalance,
   ...jobApis
 } as const

@@ -35,7 +35,7 @@ export async function listKeys (session: Session, flags: GroupFlags): Promise<vo
   if (rows.length > 0) console.log(asText(rows))
   else if (state === 'Empty') printLine(`group ${group} has no members; its keys are known only while members fetch`)
   else printLine(`no key holds up messages of group ${group}`)
-  if (omitted > 0) printLine(`and ${plural(omitted, 'more key')}`)
+  if (omitted > 0) printLine(`and ${unlisted > 0 ? '' : 'at least '}${plural(omitted, 'more key')}`)
   for (const [error, [first, ...others]] of Map.groupBy(rows, ({ lastError }) => lastError)) {
     const { topic, partition, offset } = first!
     const more = others.length === 0 ? '' : ` and ${others.length} more`

@@ -142,7 +142,7 @@ class Skip {
   /** Renews the hold until the work ends. No renewal is left in flight, because it could undo a cancellation. */
   async #whileHeld<T> (work: Promise<T>): Promise<T> {
     const ended = new AbortController()
-    void Promise.allSettled([work]).then(() => ended.abort())
+    Promise.allSettled([work]).then(() => ended.abort())
     for (;;) {
       await sleep(skipHoldMs / 4, ended.signal)
       if (ended.signal.aborted) return await work

@@ -207,7 +207,7 @@ export const clientCases: Cases<ClientScene> = {
     async ({ other, topic }) => {
       const consumer = other.shareConsumer({ group: topic, topics: [topic], onError: () => {} })
       await consumer.run(() => {
-        void consumer.close()
+        consumer.close()
         throw new Error('the handler fails')
       })
     },

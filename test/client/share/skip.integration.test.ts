@@ -47,7 +47,7 @@ t.test('a stopped group skips, and keeps the letter of an interrupted attempt', 
   const letters = stage.client.deadLetters({ group: stage.name, topic: stage.name, retry: { maxRetries: 0 } })
   const consumer = stage.start({}, async message => {
     await letters.handleFailedMessage(message, new Error('earlier'))
-    void consumer.close()
+    consumer.close()
   })
   await consumer.ended
   // The reset makes the leader open the state again, now without members.
