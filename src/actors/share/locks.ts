@@ -215,6 +215,8 @@ export class Locks {
     const before = this.#window.stateAt(row)
     if (before.memberId !== null && !before.isInherited) this.#add(before.memberId, -1)
     if (state.memberId !== null && !state.isInherited) this.#add(state.memberId, 1)
+    // A skip's lock counts no delivery, so the window could take it for a first attempt and keep offering the retry.
+    this.#window.retries.put(row, false)
     this.dueAt = 0
     this.#window.set(row, state)
   }
