@@ -192,6 +192,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     }
     if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api.name} is not known`)
     session.clientId = header.clientId
+    session.handshakeMs ??= this.gateway.now - session.openedAt
     const request = readRequest(frame, codec)
     if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)

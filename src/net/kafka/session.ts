@@ -103,6 +103,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   throttle: Throttle | undefined
   /** The monotonic time in milliseconds at which the connection was accepted. */
   openedAt = 0
+  /** The time from then to the first request after ApiVersions and the login, which is at least one round trip. */
+  handshakeMs: number | undefined
   /** Whether the client has named its software, and can parse the response fields that point to a new leader. */
   takesHints = false
   isJava = false

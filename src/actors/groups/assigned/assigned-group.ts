@@ -172,7 +172,7 @@ export class AssignedGroup {
     const reply = {
       memberId: after.memberId,
       epoch: after.epoch,
-      intervalMs: this.pace.nextIntervalMs(after.memberId, heartbeatIntervalMs, target.state === 'Stable', now),
+      intervalMs: this.pace.nextIntervalMs(request, heartbeatIntervalMs, target.state === 'Stable', now),
       assignment: reconciler.sendsAssignment(after, request) ? merged(after.assigned) : null
     }
     if (!isUpdated && after === updated) return { reply }

@@ -2,9 +2,10 @@
  * Chooses the heartbeat interval of one group's members. A short interval speeds up a rebalance, but librdkafka also
  * uses it as the timeout of its next heartbeat, so it must exceed the time that a response takes.
  *
- * The coordinator cannot measure round trips. But a client sends no heartbeat while it awaits a response, so a slow
- * response makes the next heartbeat late.
+ * The connection's handshake gives a first estimate of that time. Later, a slow response makes the next heartbeat late,
+ * because a client sends none while it waits.
  */
+import type { MemberHeartbeat } from './messages.ts'
 
 const rebalanceIntervalMs = 500
 /** Shorter delays are the normal imprecision of timers. */
@@ -43,12 +44,14 @@ export class HeartbeatPace {
   }
 
   /** Notes a member's heartbeat, and returns the time until its next one, which is at most the group's setting. */
-  nextIntervalMs (memberId: string, settingMs: number, isStable: boolean, now: number): number {
+  nextIntervalMs (request: MemberHeartbeat, settingMs: number, isStable: boolean, now: number): number {
+    const { memberId, intervalMsMin = 0 } = request
     if (!this.#members.has(memberId)) this.#members.set(memberId, { dueMs: now, lateness: new Delay() })
     const member = this.#members.get(memberId)!
     member.lateness.note(now - member.dueMs, now)
     const delayMs = Math.ceil(Math.max(member.lateness.at(now), this.#commits.at(now)))
-    const intervalMs = isStable ? settingMs : Math.min(settingMs, rebalanceIntervalMs + delayFactor * delayMs)
+    const safeMs = Math.max(intervalMsMin, rebalanceIntervalMs + delayFactor * delayMs)
+    const intervalMs = isStable ? settingMs : Math.min(settingMs, safeMs)
     member.dueMs = now + intervalMs
     return intervalMs
   }

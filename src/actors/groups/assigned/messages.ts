@@ -15,6 +15,8 @@ export interface MemberHeartbeat extends Request, Omit<MemberProfile, 'rebalance
   readonly rebalanceTimeoutMs: number | null
   readonly topics: readonly string[] | null
   readonly pattern: string | null
+  /** The shortest heartbeat interval that is safe for this client on its connection. */
+  readonly intervalMsMin?: number
   /** The partitions that the member reads. Members of share groups do not report them. */
   readonly owned: readonly Partitions[] | null
   /** Whether a member of a share group will fetch no more, and stays only to finish its records. */

@@ -18,6 +18,7 @@ export interface MovedSession {
   readonly throttleMs: number
   /** When the connection opened. Transaction coordinators use this time to spot stale requests, so moves keep it. */
   readonly openedAt: number
+  readonly handshakeMs: number | undefined
   readonly clientId: string | null
   readonly takesHints: boolean
   readonly isJava: boolean
@@ -43,6 +44,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
     login,
     throttleMs: session.throttle?.remainingMs ?? 0,
     openedAt: session.openedAt,
+    handshakeMs: session.handshakeMs,
     clientId: session.clientId,
     takesHints: session.takesHints,
     isJava: session.isJava,
@@ -62,6 +64,7 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.caller = caller
   session.throttle = quotas?.reopen(caller, moved.throttleMs, () => session.connection.resume())
   session.openedAt = moved.openedAt
+  session.handshakeMs = moved.handshakeMs
   session.clientId = moved.clientId
   session.takesHints = moved.takesHints
   session.isJava = moved.isJava

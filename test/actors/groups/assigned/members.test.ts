@@ -221,6 +221,7 @@ t.test('the interval of a rebalance grows while responses or commits are slow', 
   kit.advance(400)
   kit.commitAll()
   t.equal(b.peek().intervalMs, 1700)
+  t.same([2400, 9000].map(intervalMsMin => b.peek({ intervalMsMin }).intervalMs), [2400, 5000])
 })
 
 t.test('an empty group changes its protocol, and keeps its offsets', async t => {

@@ -78,6 +78,8 @@ function heartbeatOf (
     rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? null : rebalanceTimeoutMs,
     topics: request.subscribedTopicNames,
     pattern: request.subscribedTopicRegex ?? null,
+    // librdkafka drops a response that takes longer than its interval, so it would never learn of a longer one.
+    intervalMsMin: session.isLibrdkafka ? Math.ceil(2 * (session.handshakeMs ?? 0)) : 0,
     assignor: request.serverAssignor ?? null,
     owned: request.topicPartitions?.map(({ topicId, partitions }) => ({ id: topicId as TopicId, partitions })) ?? null
   }
