@@ -9,6 +9,7 @@ export interface Backlog {
   readonly topic: string
   readonly records: number
   readonly keyOf: (offset: number) => string
+  readonly partitions?: number
   readonly valueBytes?: number
   readonly compression?: 'none' | 'lz4'
 }
@@ -22,15 +23,15 @@ export function randomKeys (count: number): () => string {
   return () => `key-${random.uint32() % count}`
 }
 
-/** Creates a topic of one partition, and fills it with batches of the size that Java's producer sends by default. */
+/** Creates a topic, and fills it with batches of the size that Java's producer sends by default. */
 export async function fill (client: RingMQ, backlog: Backlog): Promise<void> {
-  const { topic, records, keyOf, valueBytes = 100, compression = 'none' } = backlog
+  const { topic, records, keyOf, partitions = 1, valueBytes = 100, compression = 'none' } = backlog
   const random = seededRandom(seed)
   const field = (): string => `"amount":${random.uint32() % 1e6},`
   const values = Array.from({ length: 1000 }, () => {
     return Buffer.from(Array.from({ length: valueBytes / 10 }, field).join('').slice(0, valueBytes))
   })
-  await client.admin().createTopic({ name: topic, partitions: 1 })
+  await client.admin().createTopic({ name: topic, partitions })
   const producer = client.producer({ batchBytes: 16_384, compression })
   const step = 5000
   for (let start = 0; start < records; start += step) {

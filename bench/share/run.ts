@@ -1,18 +1,20 @@
 /**
- * `npm run bench share -- [cpu|handlers|failing-key|few-keys …] [--rows R,… --servers S,… --rounds N --smoke]`: share
- * groups on one partition. The file of each part describes its method and its further flags.
+ * `npm run bench share -- [cpu|handlers|failing-key|few-keys|timeouts …] [--rows R,… --servers S,… --rounds N --smoke]`:
+ * share groups. The file of each part describes its method and its further flags.
  */
 import { benchOptions, takeCount, wants } from '../harness.ts'
 import { measureCpu } from './cpu.ts'
 import { measureFailingKey } from './failing-key.ts'
 import { measureFewKeys } from './few-keys.ts'
 import { measureHandlers } from './handlers.ts'
+import { measureTimeouts } from './timeouts.ts'
 
 const parts = {
   cpu: measureCpu,
   handlers: measureHandlers,
   'failing-key': measureFailingKey,
-  'few-keys': measureFewKeys
+  'few-keys': measureFewKeys,
+  timeouts: measureTimeouts
 }
 const counts = {
   records: takeCount('--records'),

@@ -1,0 +1,12 @@
+/** `BROKER NAME`: a share consumer that prints each message that it finishes, and dies of the message `7`. */
+import { writeSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { RingMQ } from '../../../src/client/index.ts'
+
+const [brokers, name] = process.argv.slice(2) as [string, string]
+const consumer = new RingMQ({ brokers }).shareConsumer({ group: name, topics: [name], orderBy: 'none', maxRetries: 0 })
+await consumer.run(async ({ value }) => {
+  if (String(value) === '7') process.kill(process.pid, 'SIGKILL')
+  await sleep(20)
+  writeSync(1, `${value}\n`)
+}, { concurrency: 40 })
