@@ -223,3 +223,15 @@ t.test('partitions learn of a new session, and of its unacknowledged responses f
   t.equal(await openAt(0, { acknowledgesElsewhere: true }), undefined, 'the SDK buffers nothing')
   t.same(kit.opened, [0, 1, 2])
 })
+
+t.test('suspects come without the records of other partitions, unless the client separates them', async t => {
+  const kit = await ShareKit.open(t)
+  kit.suspected = [1, 2]
+  kit.available = [1, 1, 1]
+  t.same(countsOf(await kit.fetch()), { 1: 1 })
+  kit.available = [1, 1, 1]
+  const rows = rowsOf(await kit.fetch({ acknowledgesElsewhere: true, handlers: 10, maxRetries: 10 }))
+  t.same(kit.received('share-acknowledge').map(({ index }) => index), [0, 2])
+  t.equal(rows.length, 3)
+  t.match(rows.find(({ index }) => index === 2), { maxSuspects: 1, acquiredRecords: [{ deliveryCount: 3, lapses: 2 }] })
+})

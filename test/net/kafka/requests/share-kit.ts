@@ -33,6 +33,8 @@ export class ShareKit {
   client!: RawClient
   available = [0, 0, 0]
   recordBytes = 10
+  /** The partitions whose records are suspects, which have lapsed in three groups. */
+  suspected: number[] = []
   /** While this is set, it collects the replies that would wait for a save. */
   unsaved: Array<() => void> | undefined
   readonly watches = new Map<number, AnyMessage>()
@@ -93,6 +95,7 @@ export class ShareKit {
       this.#replyWhenSaved(message, {
         ranges: [0, count - 1, 3],
         lapses: [2],
+        ...this.suspected.includes(index) && { ranges: [0, count - 1, 6], lapses: [5], suspectsMax: count },
         records: new Uint8Array(count * this.recordBytes)
       })
     }

@@ -36,11 +36,15 @@ export class AcquiredRecords {
     PartitionResult,
     Pick<ShareAcquired, 'ranges' | 'lapses' | 'suspectsMax'> & { readonly lease: ReadLease }
   >()
+  /** Whether the client itself keeps suspects apart from other records, as the SDK does. */
+  readonly #knowsSuspects: boolean
+  #hasSuspects = false
   #bytesMax: number
   #bytes = 0
   #recordBytes = 1
 
-  constructor (session: ShareSession, requestedBytes: number, context: RequestContext) {
+  constructor (session: ShareSession, requestedBytes: number, knowsSuspects: boolean, context: RequestContext) {
+    this.#knowsSuspects = knowsSuspects
     this.#session = session
     this.#context = context
     this.#bytesMax = Math.min(Math.max(0, requestedBytes), responseBytesMax, session.bytesMax)
@@ -56,10 +60,14 @@ export class AcquiredRecords {
   }
 
   /** Keeps a partition's records, or gives them back and returns false if they do not fit. */
-  add (partition: PartitionResult, { records, ranges, lapses, suspectsMax }: ShareAcquired): boolean {
+  add (partition: PartitionResult, { records, ranges, lapses, suspectsMax = 0 }: ShareAcquired): boolean {
     this.#recordBytes = Math.max(this.#recordBytes, Math.ceil(records.length / countOf(ranges)))
     this.#session.recordBytes = this.#recordBytes
-    const fits = this.isEmpty || this.#bytes + records.length <= this.#bytesMax
+    if (suspectsMax > 0 && !this.#knowsSuspects && !this.#hasSuspects) {
+      this.giveBackAll()
+      this.#hasSuspects = true
+    }
+    const fits = this.isEmpty || (!this.#hasSuspects && this.#bytes + records.length <= this.#bytesMax)
     const lease = fits ? this.#copy(records) : undefined
     if (lease === undefined) {
       this.#giveBack(partition, ranges)
@@ -81,7 +89,7 @@ export class AcquiredRecords {
   }
 
   /** Returns the response fields for a partition's records, if it has any, and counts them as traffic. */
-  deliver (partition: PartitionResult, withLapses: boolean, withSuspects: boolean): RecordFields | undefined {
+  deliver (partition: PartitionResult, withLapses: boolean): RecordFields | undefined {
     const held = this.#held.get(partition)
     if (held === undefined) return undefined
     const { lease: { bytes }, ranges, lapses, suspectsMax = 0 } = held
@@ -98,7 +106,7 @@ export class AcquiredRecords {
         lapses: Math.min(excused, suspectLapses)
       })
     }
-    return { records: bytes, acquiredRecords, maxSuspects: withSuspects ? suspectsMax : -1 }
+    return { records: bytes, acquiredRecords, maxSuspects: this.#knowsSuspects ? suspectsMax : -1 }
   }
 
   summarize (partition: PartitionResult, key: string): DeliveredRecords {

@@ -87,7 +87,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     this.#session = session
     this.#context = context
     this.#acknowledgements = new Acknowledgements(request, context, () => this.#advance())
-    this.#acquired = new AcquiredRecords(session, request.maxBytes, context)
+    this.#acquired = new AcquiredRecords(session, request.maxBytes, request.handlers > 0, context)
     this.#endsAt = context.gateway.now + Math.min(Math.max(0, request.maxWaitMs), maxWaitMsMax)
     exchange.work = this
   }
@@ -343,7 +343,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     const rows = new Map<string, PartitionResult>()
     const delivered: DeliveredRecords[] = []
     for (const { known, result } of this.#parts) {
-      const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere, this.#request.handlers > 0)
+      const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere)
       const isEmpty = records === undefined && result.lostCount === undefined
       if (isEmpty && result.errorCode === ErrorCode.NONE && known.sentErrorCode === ErrorCode.NONE) {
         continue
