@@ -241,6 +241,7 @@ test('crashes count only against a message that was processed alone', async (t, 
     running--
   })
   await stage.saw('b1/1', 'c1/1', 'd1/1')
+  await until(async () => (await stage.deadLetters()).length > 0)
   t.same([stage.seen.length, runningMax <= 2], [3, true])
   t.match(await stage.deadLetters(), [{ value: Buffer.from('poison'), attempts: 1, error: /crashed/ }])
 })
