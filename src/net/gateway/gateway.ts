@@ -93,6 +93,8 @@ export interface ProtocolServer {
   turnEnded?(): void
   /** Called when a topic is deleted, just before it is removed from this thread's metadata. */
   topicDeleted?(id: TopicId): void
+  /** Takes the message with which the same server on any thread reports a closed connection's share session. */
+  shareSessionDetached?(message: Message): void
   /** Returns the open connections, for an administrator. */
   clients?(): ConnectedClient[]
   /** Closes all connections, because the actor ends. */
@@ -249,6 +251,9 @@ export class Gateway implements Actor {
         break
       case 'quota-report':
         this.quotas?.receive(message as QuotaReport)
+        break
+      case 'share-session-detached':
+        for (const server of this.#servers) server.shareSessionDetached?.(message)
         break
       case 'resubscribe':
         this.#subscribe()

@@ -28,11 +28,13 @@ import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
+import { detach, DetachedShareSessions, type ShareSessionDetached } from './detached-share-sessions.ts'
 import type { FetchReader } from './fetch-reader.ts'
 import { MetadataPrompts, promptable, promptsAtRequest } from './metadata-prompts.ts'
 import { isWork } from './moves/affinity.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/admin/features.ts'
+import type { ShareRequest } from './requests/share/share-request.ts'
 import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
 import { handleWithQuotas } from './throttling.ts'
@@ -68,6 +70,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   readonly #warnings: RateLimitedLogger
   readonly #frame = new Reader()
   readonly #prompts = new MetadataPrompts()
+  readonly #detached = new DetachedShareSessions()
   #fetchSessionNext = 1
   #closing = false
 
@@ -133,6 +136,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   sweep (elapsedMs: number): void {
     this.connections.sweep(this.gateway.now, elapsedMs)
+    this.#detached.sweep(this.gateway.now)
     this.#prompts.sweep(this.connections.sessions, elapsedMs, this)
   }
 
@@ -152,6 +156,15 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   handleClosed (session: Session): void {
     this.connections.closed(session, this.gateway.now)
+    if (session.shareSession === undefined || this.#closing) return
+    const message = detach(session.shareSession)
+    for (const actor of this.options.security?.networkActors ?? [this.gateway.self]) {
+      this.gateway.tell<ShareSessionDetached>(actor, message)
+    }
+  }
+
+  shareSessionDetached (message: ShareSessionDetached): void {
+    this.#detached.add(message, this.gateway.now)
   }
 
   handleHttp (session: Session, first: Uint8Array): void {
@@ -196,6 +209,10 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const request = readRequest(frame, codec)
     if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)
+    // This precedes the handler, whose guard checks the rights for the session's topics.
+    if (api === apis.shareFetch || api === apis.shareAcknowledge) {
+      session.shareSession ??= this.#detached.resume(request as ShareRequest)
+    }
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
     const affinity = this.gateway.tally = isWork(api) ? session.affinity : undefined
     const isTaken = session.throttle?.select(header.clientId ?? '') === true

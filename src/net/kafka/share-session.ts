@@ -34,6 +34,8 @@ export interface DeliveredRecords {
 export interface ShareSession {
   readonly groupId: string
   readonly memberId: string
+  /** The session epoch of the last request that was served. */
+  epoch: number
   /** By {@link partitionKey}. The partition that has waited longest for its turn is first. */
   readonly partitions: Map<string, SessionPartition>
   /** The responses that may have unacknowledged records, oldest first. Those to the SDK are not tracked. */
@@ -57,6 +59,7 @@ export function openShareSession (groupId: string, memberId: string): ShareSessi
   return {
     groupId,
     memberId,
+    epoch: 0,
     partitions: new Map(),
     openResponses: [],
     lockMs: 30_000,

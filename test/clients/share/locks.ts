@@ -63,13 +63,16 @@ export async function renewsBeforeBuffer (rig: Rig, client: ClientName, lockMs: 
 export async function outlivesDeadMember (rig: Rig, client: ClientName, lockMs: number): Promise<void> {
   const sessionMs = Math.round(1.5 * lockMs)
   const queue = await onThreeLeaders(rig, `${client}-dead`, lockMs, sessionMs)
-  await queue.send([{ key: 'slow', workMs: Math.round(0.7 * lockMs) }, { key: 'slow' }])
-  const host = await queue.addHost(client)
+  const [host, spare] = [await queue.addHost(client), await queue.addHost(client)]
+  // The start of a JVM must not count as waiting.
+  spare.open('limited')
+  await spare.close()
   host.open('limited')
+  await queue.send([{ key: 'slow', workMs: Math.round(0.7 * lockMs) }, { key: 'slow' }])
   await rig.eventually(() => assert.ok(queue.history.hasStarted(0)))
   const killedAt = performance.now()
   await host.kill()
-  const successor = host.open('limited')
+  const successor = spare.open('limited')
   await rig.eventually(() => assert.ok(queue.history.workers.has(successor)))
   console.log(`${queue.name}: waited ${Math.round(performance.now() - killedAt)} ms, with a session of ${sessionMs} ms`)
   await queue.drain()

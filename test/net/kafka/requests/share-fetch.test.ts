@@ -235,3 +235,19 @@ t.test('suspects come without the records of other partitions, unless the client
   t.equal(rows.length, 3)
   t.match(rows.find(({ index }) => index === 2), { maxSuspects: 1, acquiredRecords: [{ deliveryCount: 3, lapses: 2 }] })
 })
+
+t.test('a new connection continues a session with unacknowledged records, if it has the next epoch', async t => {
+  const kit = await ShareKit.open(t)
+  kit.available = [2, 0, 0]
+  await kit.fetch()
+  kit.client.close()
+  kit.client = await kit.network.connect(t)
+  const codeOf = async (fields: object): Promise<number> => (await kit.fetch({ maxWaitMs: 0, ...fields })).errorCode
+  await until(async () => await codeOf({ shareSessionEpoch: 1 }) === NONE)
+  kit.available = [0, 0, 3]
+  t.same(countsOf(await kit.fetch()), { 2: 3 })
+  t.equal(kit.received('share-acquire').at(-1)!.openResponses, 1)
+  kit.client = await kit.network.connect(t)
+  t.equal(await codeOf({ shareSessionEpoch: 2 }), SHARE_SESSION_NOT_FOUND)
+  t.equal(await codeOf({ shareSessionEpoch: 1, memberId: 'other' }), SHARE_SESSION_NOT_FOUND)
+})

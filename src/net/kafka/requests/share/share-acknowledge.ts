@@ -74,6 +74,7 @@ export class Acknowledgements implements Requester {
   /** @param listsAll  whether a partition without acknowledgements gets a result too */
   send ({ session }: Exchange, listsAll: boolean): void {
     const own = shareSessionOf(session, this.#request)
+    if (own !== undefined) own.epoch = this.#request.shareSessionEpoch
     const closed = this.#closes ? own : undefined
     if (closed !== undefined) {
       session.shareSession = undefined
