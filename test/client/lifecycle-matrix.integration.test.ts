@@ -412,7 +412,8 @@ t.test('an event loop that is blocked for longer than the session: reported, and
     await finishAll(scene)
     await Promise.all([running[i]!.close(), running[i]!.ended])
     // With KIP-848 the consumer stops by its own clock. This broker was blocked too, and may still accept the commit.
-    if (scene.way === 'incremental') t.match(scene.begun.join(''), /^abb?c$/)
+    // A share group counts a late accept, unless it has delivered the message again.
+    if (scene.way === 'incremental' || scene.way === 'share') t.match(scene.begun.join(''), /^abb?c$/)
     else t.same(scene.begun, scene.way === 'reader' ? ['a', 'b', 'c'] : ['a', 'b', 'b', 'c'], scene.way)
     t.equal(await scene.deadLetters(), 0)
   }))
