@@ -6,6 +6,8 @@ import { Locks } from '../../../src/actors/share/locks.ts'
 import { type RecordState, unbarred } from '../../../src/actors/share/record-state.ts'
 import { ShareState } from '../../../src/actors/share/share-state.ts'
 import { StateStore } from '../../../src/actors/share/state-store.ts'
+import { Line } from '../../../src/actors/share/turns/line.ts'
+import { Turns } from '../../../src/actors/share/turns/turns.ts'
 import { Window } from '../../../src/actors/share/window.ts'
 import { Drain } from '../../../src/replica/drain.ts'
 import { undoAll } from '../undo.ts'
@@ -91,6 +93,34 @@ const ofParking: readonly Mutation[] = [
   }
 ]
 
+const ofFairness: readonly Mutation[] = [
+  {
+    name: 'prefer-lowest-offsets',
+    bug: 'retries always come before first attempts, because their offsets are lower',
+    scenario: 'slow-failures',
+    inject: () => override(Turns.prototype, 'choose', () => () => undefined)
+  },
+  {
+    name: 'keep-retries-turn',
+    bug: 'the turn never passes from retries to first attempts',
+    scenario: 'slow-failures',
+    inject: () => override(Turns.prototype, 'take', take =>
+      function (this: Turns, choice, ...rest) {
+        take.call(this, { ...choice, isContested: false }, ...rest)
+      })
+  },
+  {
+    name: 'retry-by-offset',
+    bug: 'a key that has failed once waits behind the retries of broken keys',
+    scenario: 'slow-failures',
+    inject: () => override(Line.prototype, 'rows', rows =>
+      function (this: Line) {
+        this.clear()
+        return rows.call(this)
+      })
+  }
+]
+
 /** Changes the state that a record gets when its lock expires. */
 const changeExpired = (change: (state: RecordState) => RecordState): () => void =>
   override(Window.prototype, 'set', set =>
@@ -153,4 +183,4 @@ const ofDraining: readonly Mutation[] = [
   }
 ]
 
-export const keyOrder: readonly Mutation[] = [...ofParking, ...ofLocks, ...ofDraining]
+export const keyOrder: readonly Mutation[] = [...ofParking, ...ofFairness, ...ofLocks, ...ofDraining]
