@@ -164,6 +164,7 @@ function bystander ({ brokers, leader, coordinator }: Stage): SimBroker {
 
 /** Waits until a broker's log has only one record left. */
 async function compacted (stage: Stage, { number }: SimBroker): Promise<void> {
+  await stage.until(() => stage.logOf(0)!.replicas.has(number))
   const { stored, entries } = stage.logOf(0)!.replicas.get(number)!
   await stage.until(() => entries.flatMap(recordsOf).length > 1 && stored.flatMap(recordsOf).length === 1)
 }

@@ -60,6 +60,8 @@ function shared (changes: Partial<ShareShape>, load: Load = {}, more: Partial<Sh
   return setting({ ...load, share }, more)
 }
 
+/** Outlasts the drain before a planned change of leader. */
+const longLockMs = 12_000
 const limits = { windowMax: 6, parkAfterMs: 0, scanBytes: 200, cacheBytesMax: 2000 }
 const bursts = { writePauseMs: 150, burstShare: 0.5 }
 
@@ -95,7 +97,7 @@ export const groups = {
   },
   'renewal-before-leader-change': {
     story: 'a slow consumer renews its lock just before the leader changes',
-    ...shared({ drill: drills.renewBeforeLeaderChange })
+    ...shared({ drill: drills.renewBeforeLeaderChange, lockMs: longLockMs })
   },
   'deposed-share-leader': {
     story: 'a consumer fetches from a deposed leader that still reaches the coordinator',
@@ -107,7 +109,7 @@ export const groups = {
   },
   'locked-record-compacted': {
     story: 'compaction removes a locked record from the log of the next leader',
-    ...shared({ drill: drills.compactLockedRecord, lockMs: 5000 }, { isCompacted: true })
+    ...shared({ drill: drills.compactLockedRecord, lockMs: longLockMs }, { isCompacted: true })
   },
   'uncompacted-share-leader': {
     story: 'the next leader still has a record that its predecessor has skipped as compacted',
