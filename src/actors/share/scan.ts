@@ -160,7 +160,9 @@ export class Scan {
 
   #add (chunk: Chunk): void {
     const window = this.#window
-    for (let index = chunk.indexFrom(window.scanOffset); index < chunk.count;) {
+    // Without order, a new row could belong to a parked key, and would lie behind its range.
+    const end = this.#isOrdered || window.parked.size === 0 ? chunk.end : Math.min(chunk.end, window.end)
+    for (let index = chunk.indexFrom(window.scanOffset), indexEnd = chunk.indexFrom(end); index < indexEnd;) {
       const offset = chunk.offsetAt(index)
       if (offset === window.scanOffset) {
         if (this.isFull) return
@@ -169,6 +171,6 @@ export class Scan {
       } else if (this.skipTo(offset)) index = chunk.indexFrom(window.scanOffset)
       else return
     }
-    this.skipTo(chunk.end)
+    this.skipTo(end)
   }
 }

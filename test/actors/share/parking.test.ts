@@ -164,6 +164,19 @@ t.test('a group that gives up its order, and takes it up again, gets each parked
   t.same([...done, ...work(leader)], [...range(1, 1000), 1001, 1002])
 })
 
+t.test('without order, the scan of the saved rows gives no row to a later record of a parked key', async t => {
+  const leader = parked(t).append('c')
+  t.same(leader.take('slow', 1), [1001])
+  leader.append('aa')
+  leader.settings = { ...leader.settings, isOrdered: false, inheritsLocks: true }
+  leader.changeLeader()
+  const done = work(leader, 1)
+  t.ok(done.every(offset => offset < 1000))
+  leader.settings = { ...leader.settings, isOrdered: true }
+  leader.changeLeader()
+  t.same([...done, ...repair(leader)], [...range(1, 1000), 1002, 1003])
+})
+
 for (const [keyCount, windowMax] of [[1, 10_000], [20, 10_000], [500, 10_000], [1, 100], [20, 100]] as const) {
   t.test(`other keys pass a burst of ${keyCount} keys in a window of ${windowMax}`, async t => {
     lowerLimits(t, { windowMax })
