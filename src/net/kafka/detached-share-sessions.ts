@@ -4,7 +4,7 @@
  * the session were gone, it would drop the acknowledgements of those records.
  */
 import { lockDurationsMax } from '../../actors/share/messages.ts'
-import type { Message } from '../../runtime/actor.ts'
+import type { Message } from '../../base/effect.ts'
 import { openShareSession, type SessionPartition, type ShareSession } from './share-session.ts'
 
 /** The limits for one session and for a thread, in the units of {@link sizeOf}. */
