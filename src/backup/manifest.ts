@@ -1,6 +1,7 @@
 /** A manifest describes one backup: which objects of the store belong to it, and how they form the cluster's logs. */
 import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { SecurityMode } from '../config/listeners.ts'
+import type { Loss } from './losses.ts'
 
 /** An object that is written once. Its name has a random part, so no other content ever takes that name. */
 export interface StoredObject {
@@ -54,6 +55,11 @@ export interface PartitionCopy extends PartitionName, LogBounds {
   readonly purgeEnd?: number
   /** The checksum of the last batch, unless compaction had reached it. The next backup compares it with the log's. */
   readonly lastCrc?: number | undefined
+  /**
+   * The id of an earlier backup whose copy was found to agree with this log, and that copy's end. Its chunks can fill
+   * holes below `end`, even if the two copies share no chunk.
+   */
+  readonly extended?: { readonly backup: string, readonly end: Offset } | undefined
 }
 
 export interface Manifest {
@@ -74,4 +80,11 @@ export interface Manifest {
   readonly partitions: readonly PartitionCopy[]
   /** The topics that were left out on purpose. */
   readonly excluded: readonly string[]
+  /** What a repair or salvage could not recover. Versions before 0.4.0 kept no such list. */
+  readonly losses?: readonly Loss[]
+  /** Whether a repair has kept all bounds of a cut, and its snapshots of the coordinators and the metadata. */
+  readonly keepsCut?: boolean
 }
+
+/** Whether each partition reaches as far as the coordinators' snapshots imply. It may still have listed holes. */
+export const isCut = ({ origin, keepsCut }: Manifest): boolean => origin === 'cluster' || keepsCut === true

@@ -1,9 +1,8 @@
 /** The second step of a salvage: makes a backup from the best copy of each log, be it a survivor's or a backup's. */
 import { BackupError } from '../../backup/backup-error.ts'
-import { writeManifest } from '../../backup/catalog.ts'
 import type { LogEnd, Manifest } from '../../backup/manifest.ts'
 import { damageSuffix, dataFolder, newBackupId, stateName } from '../../backup/names.ts'
-import { checkPresent, getObject, putObject } from '../../backup/objects.ts'
+import { getObject, putObject } from '../../backup/objects.ts'
 import type { ClusterPort } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
@@ -19,6 +18,7 @@ import {
   type SalvagedLog,
   writeInventory
 } from './inventory.ts'
+import { publish } from './publish.ts'
 import { metadataEntries } from './stored-states.ts'
 import { addUnnamedPartitions } from './unnamed-partitions.ts'
 
@@ -89,7 +89,7 @@ export async function finishSalvage (
 
   const createdMs = clock.wallMs()
   const snapshot = await putObject(store, stateName(clusterId, 'metadata', random), [entries.snapshot()])
-  const manifest: Manifest = {
+  const manifest = await publish(store, {
     id: newBackupId(createdMs, random),
     clusterId,
     origin: 'salvage',
@@ -100,9 +100,7 @@ export async function finishSalvage (
     metadata: { ...metadata.copy, ...snapshot },
     partitions: chosen.flatMap(({ topic, log }) => log === undefined ? [] : { ...log.copy, topic }),
     excluded: []
-  }
-  await checkPresent(store, manifest)
-  await writeManifest(store, manifest)
+  })
   for (const inventory of inventories) await writeInventory(store, { ...inventory, backup: manifest.id })
   return {
     manifest,

@@ -1,4 +1,5 @@
 /** Implements `ringmq backup salvage`, which makes a backup from the data folders of stopped brokers. */
+import { asRanges } from '../../backup/losses.ts'
 import { bytesOf } from '../../backup/objects.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import { formatBytes } from '../../base/text/units.ts'
@@ -104,10 +105,4 @@ function damageOf ({ lost, doubt }: Omit<SalvagedLog, 'copy'>): string[] {
     ...lost.map(({ start, end }) => `offsets ${start} to ${end - 1} are damaged`),
     ...doubt === undefined ? [] : [`the newest writes may be missing, because ${doubt}`]
   ]
-}
-
-/** Formats ascending numbers, such as `0-3, 7`. */
-function asRanges (numbers: readonly number[]): string {
-  const runs = Map.groupBy(numbers, (number, index) => number - index).values()
-  return Array.from(runs, run => run.length === 1 ? run[0] : `${run[0]}-${run.at(-1)}`).join(', ')
 }

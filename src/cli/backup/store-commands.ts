@@ -1,9 +1,9 @@
 /** Implements `ringmq backup list`, `verify` and `repair`, which need only the store. */
 import { BackupError } from '../../backup/backup-error.ts'
 import { listBackups, type ListedBackup, readManifest } from '../../backup/catalog.ts'
+import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { bytesOf } from '../../backup/objects.ts'
-import { repairBackup } from '../../backup/repair.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { type Verification, verifyBackup } from '../../backup/verify.ts'
@@ -97,15 +97,13 @@ export async function repair (wanted: string | undefined, flags: StoreFlags): Pr
   try {
     const manifest = await readManifest(store, wanted)
     const { damaged } = await verifyWithProgress(store, manifest)
-    const { id, losses } = damaged.size === 0
-      ? { id: manifest.id, losses: [] }
+    const { repairBackup } = await import('../../broker/salvage/repair.ts')
+    const { id, losses = [] } = damaged.size === 0
+      ? manifest
       : await repairBackup(store, manifest, damaged, cryptoRandom)
     if (flags.json === true) return printJson({ id, losses })
     if (damaged.size === 0) return printLine(`backup ${id} has no damaged or missing file`)
-    for (const { topic, partition, offsets } of losses) {
-      const lost = offsets === undefined ? 'everything' : `offsets ${offsets.start} to ${offsets.end - 1}`
-      printLine(`LOST in partition ${partition} of ${topic}: ${lost}`)
-    }
+    describeLosses(losses).forEach(printLine)
     printLine(`made backup ${id} from the intact parts of ${manifest.id}`)
   } finally {
     store.close()

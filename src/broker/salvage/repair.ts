@@ -2,23 +2,16 @@
  * Makes a new backup from the intact parts of a damaged one. Backups share their chunks, so without this one damaged
  * file could leave a store with no backup that can be restored.
  */
-import type { RandomSource } from '../base/prng.ts'
-import { gapBatch } from '../record/gap-batch.ts'
-import { leaderEpochOf } from '../record/record-batch.ts'
-import { BackupError } from './backup-error.ts'
-import type { Range } from './batches.ts'
-import { writeManifest } from './catalog.ts'
-import type { Chunk, Manifest, PartitionCopy } from './manifest.ts'
-import { chunkName, newBackupId } from './names.ts'
-import { getObject, putObject } from './objects.ts'
-import type { Store } from './stores/store.ts'
-
-export interface Loss {
-  readonly topic: string
-  readonly partition: number
-  /** Absent if the whole partition is lost. */
-  readonly offsets?: Range
-}
+import type { RandomSource } from '../../base/prng.ts'
+import { gapBatch } from '../../record/gap-batch.ts'
+import { leaderEpochOf } from '../../record/record-batch.ts'
+import { BackupError } from '../../backup/backup-error.ts'
+import type { Loss } from '../../backup/losses.ts'
+import { type Chunk, isCut, type Manifest, type PartitionCopy } from '../../backup/manifest.ts'
+import { chunkName, newBackupId } from '../../backup/names.ts'
+import { getObject, putObject } from '../../backup/objects.ts'
+import type { Store } from '../../backup/stores/store.ts'
+import { publish } from './publish.ts'
 
 /**
  * Puts a gap in place of each damaged chunk, and omits each partition whose snapshot is damaged.
@@ -29,7 +22,7 @@ export async function repairBackup (
   manifest: Manifest,
   damaged: ReadonlySet<string>,
   random: RandomSource
-): Promise<{ readonly id: string, readonly losses: readonly Loss[] }> {
+): Promise<Manifest> {
   if (damaged.has(manifest.metadata.name)) {
     throw new BackupError('damaged', `the metadata of backup ${manifest.id} is damaged; choose another backup`)
   }
@@ -37,7 +30,7 @@ export async function repairBackup (
   const partitions: PartitionCopy[] = []
   for (const copy of manifest.partitions) {
     if (damaged.has(copy.state.name)) {
-      losses.push({ topic: copy.topic, partition: copy.partition })
+      losses.push({ kind: 'partition', topic: copy.topic, partition: copy.partition, text: 'everything' })
       continue
     }
     const chunks: Chunk[] = []
@@ -46,11 +39,11 @@ export async function repairBackup (
   }
   // The id sorts directly after the original's, so that old data does not become the store's newest backup.
   const id = newBackupId(manifest.createdMs + 1, random)
-  await writeManifest(store, { ...manifest, id, origin: 'repair', partitions })
-  return { id, losses }
+  return await publish(store, { ...manifest, id, origin: 'repair', partitions, losses, keepsCut: isCut(manifest) })
 
   async function storeGap (copy: PartitionCopy, { start, end }: Chunk): Promise<Chunk> {
-    losses.push({ topic: copy.topic, partition: copy.partition, offsets: { start, end } })
+    const text = `offsets ${start} to ${end - 1} are damaged`
+    losses.push({ kind: 'offsets', topic: copy.topic, partition: copy.partition, offsets: { start, end }, text })
     // Terms must never fall within a log, so the gap takes the term of the next intact batch.
     const next = copy.chunks.find(chunk => chunk.start >= end && !damaged.has(chunk.name))
     const term = next === undefined ? copy.lastTerm : leaderEpochOf(await getObject(store, next), 0)

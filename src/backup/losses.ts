@@ -1,0 +1,36 @@
+/** What a repaired or salvaged backup lacks. Its manifest keeps the list, so that every later use can print it. */
+import type { Range } from './batches.ts'
+
+export interface Loss {
+  /**
+   * - `offsets`: no usable copy of `offsets` is left. Within the copy's bounds, gaps stand in their place.
+   * - `partition`: nothing of the partition is left.
+   * - `newest`: the log ends early, or may do so. A coordinator or the metadata has an older snapshot.
+   * - `state`: the partition's snapshot is lost, but none of its messages.
+   * - `transaction`: the outcome of a transaction with messages in `offsets` is unknown, so it is aborted.
+   */
+  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction'
+  /** The topic's name, or that of {@link metadataLog}. */
+  readonly topic: string
+  readonly partition: number
+  readonly offsets?: Range
+  /** Says what is lost, in words that follow the partition's name and a colon. */
+  readonly text: string
+}
+
+export const metadataLog = { topic: '(metadata)', partition: 0 }
+
+/** Returns a line for each loss. Partitions of a topic that fared alike share one. */
+export function describeLosses (losses: readonly Loss[] = []): string[] {
+  return Array.from(Map.groupBy(losses, ({ topic, text }) => `${topic} ${text}`).values(), alike => {
+    const [{ topic, text }, numbers] = [alike[0]!, [...new Set(alike.map(({ partition }) => partition))]]
+    if (topic === metadataLog.topic) return `LOST  the metadata (topics, users and ACLs): ${text}`
+    return `LOST  ${topic} ${numbers.length === 1 ? 'partition' : 'partitions'} ${asRanges(numbers)}: ${text}`
+  })
+}
+
+/** Formats numbers as ranges, such as `0-3, 7`. */
+export function asRanges (numbers: readonly number[]): string {
+  const runs = Map.groupBy(numbers.toSorted((a, b) => a - b), (number, index) => number - index).values()
+  return Array.from(runs, run => run.length === 1 ? run[0] : `${run[0]}-${run.at(-1)}`).join(', ')
+}

@@ -1,0 +1,15 @@
+/** The last step of a repair and of a salvage, which turns the assembled logs into a backup. */
+import { writeManifest } from '../../backup/catalog.ts'
+import type { Manifest } from '../../backup/manifest.ts'
+import { checkPresent } from '../../backup/objects.ts'
+import type { Store } from '../../backup/stores/store.ts'
+
+/**
+ * @param manifest  its objects are intact, and its losses of the kind `offsets` name every gap that damage has left
+ * @returns the manifest as it was written
+ */
+export async function publish (store: Store, manifest: Manifest): Promise<Manifest> {
+  await checkPresent(store, manifest)
+  await writeManifest(store, manifest)
+  return manifest
+}
