@@ -2,7 +2,7 @@
  * `npm run trial share`: see trial.ts.
  *
  *   --part A,B    only these parts: java, franz-go, confluent-kafka, renewal, slow-polls, locks, console, performance,
- *                 restarts, restarts-franz-go, restarts-sdk, kills
+ *                 restarts, restarts-franz-go, restarts-sdk, parking, kills
  *   --restarts N  graceful restarts of one broker after another, in each part that has them; default 6
  *   --partitions N  the partitions of their topic; default 12
  *   --poll-ms N   the work for one poll during the restarts; default 900

@@ -11,6 +11,7 @@ import {
   renewsBeforeBuffer
 } from './locks.ts'
 import { type KillsSize, survivesKills } from './kills.ts'
+import { passesParkedKeys } from './parking.ts'
 import { type RestartsSize, survivesRestarts } from './restarts.ts'
 import { consoleTools, performanceTool } from './tools.ts'
 
@@ -34,6 +35,7 @@ const parts = {
   restarts: (rig, size) => [survivesRestarts(rig, 'java', size)],
   'restarts-franz-go': (rig, size) => [survivesRestarts(rig, 'franz-go', size)],
   'restarts-sdk': (rig, size) => [survivesRestarts(rig, 'sdk', size)],
+  parking: (rig, { lockMs }) => [passesParkedKeys(rig, lockMs)],
   kills: (rig, size) => [survivesKills(rig, size)]
 } satisfies Record<string, (rig: Rig, size: KillsSize & RestartsSize & PollsSize) => Array<Promise<void>>>
 
