@@ -35,6 +35,7 @@ class Side {
   readonly topic: string
   readonly group: string
   readonly consumer: ShareConsumer
+  readonly running: Promise<void>
   isBroken = true
   sentFailing = 0
   repeats = 0
@@ -49,7 +50,7 @@ class Side {
     this.topic = topic
     this.group = group
     this.consumer = client.shareConsumer({ group, topics: [topic], orderBy: 'key', onError: () => {} })
-    void this.consumer.run(async ({ key, value }) => {
+    this.running = this.consumer.run(async ({ key, value }) => {
       await sleep(10)
       if (this.isBroken && String(key) === failingKey) throw new Error('the key fails on purpose')
       this.note(String(key), String(value))
@@ -153,7 +154,7 @@ export async function measureFailingKey ({ smoke }: BenchOptions, counts: Counts
   }
 
   await repair(cluster, raw, failing, leader)
-  await Promise.all([client.close(), raw.close()])
+  await Promise.all([client.close(), raw.close(), failing.running, control.running])
   await cluster.close()
   assert.equal(failing.misordered + control.misordered, 0, 'each key arrives in order')
   console.log(`All records arrived in order, and ${failing.repeats} came twice.`)

@@ -109,6 +109,8 @@ export const sharesRestored: Checks<unknown> = {
   ...unorderedContinues,
   async 'an ordered share group loses its lock, and keeps its count of failures' (t, copy) {
     const { take } = await join(copy, copy.prefix, 'ordered', 'next')
-    t.same(await take('accept', 'accept', 'accept', 'accept'), ['b1:1', 'b2:1', 'd1:3', 'd2:1'])
+    // Retries and first attempts take turns, so only the order within each key is fixed.
+    const taken = await take('accept', 'accept', 'accept', 'accept')
+    t.same(Object.groupBy(taken, value => value[0]!), { b: ['b1:1', 'b2:1'], d: ['d1:3', 'd2:1'] })
   }
 }

@@ -137,9 +137,9 @@ export async function handOverDuringWork (stage: Stage, team: ShareTeam): Promis
   const { leader: first, admin: { client } } = stage
   const consumers = await Promise.all([team.join(), team.join(), team.join()])
   await writeKeys(stage, ...'abcde'.repeat(15))
-  let isOver = false
+  const nextLeaders = [bystander(stage), first]
   const work = consumers.map(async consumer => {
-    while (!isOver) {
+    while (nextLeaders.length > 0) {
       const { leader } = stage
       for (const delivery of await consumer.fetch(leader)) {
         await stage.sleep(300 + client.below(600))
@@ -149,11 +149,10 @@ export async function handOverDuringWork (stage: Stage, team: ShareTeam): Promis
       }
     }
   })
-  for (const next of [bystander(stage), first]) {
+  for (; nextLeaders.length > 0; nextLeaders.shift()) {
     await stage.sleep(500)
-    await stage.handOver(next)
+    await stage.handOver(nextLeaders[0]!)
   }
-  isOver = true
   await Promise.all(work)
 }
 

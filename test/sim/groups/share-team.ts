@@ -75,11 +75,11 @@ export class ShareTeam {
     await drill?.(stage, this)
     await this.#closeAll()
     this.#fill()
-    const times = intervention === 'change-order' ? this.#operator.client.pick(1, 2) : 1
-    for (let left = times; intervention !== undefined && left > 0; left--) {
+    const times = intervention === 'change-order' ? this.#operator.client.pick(1, 2) : Number(!!intervention)
+    for (let left = times; left > 0; left--) {
       const atMs = stage.world.nowMs + (1000 + this.#operator.client.below(3000)) / times
       await this.#churn(() => stage.world.nowMs > atMs)
-      await this.intervene(intervention)
+      await this.intervene(intervention!)
       this.#fill()
     }
     const skips = hasSkips && intervention === undefined
