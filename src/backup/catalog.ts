@@ -1,14 +1,20 @@
-/** Finds, reads and writes the manifests of a store. A backup exists once its manifest does. */
+/**
+ * Finds, reads and writes the manifests of a store. A backup exists once its manifest does. The newest backup is the
+ * one whose id sorts last, and new ids are chosen here so that this holds whatever the clocks say.
+ */
 import { version } from '../base/package-version.ts'
+import type { RandomSource } from '../base/prng.ts'
 import { featureRange } from '../base/versions.ts'
 import { BackupError } from './backup-error.ts'
 import type { Manifest } from './manifest.ts'
-import { manifestName, manifestsFolder } from './names.ts'
+import { manifestName, manifestsFolder, newBackupId, timeInId } from './names.ts'
 import { getDocument, putDocument } from './objects.ts'
 import type { Store } from './stores/store.ts'
 
 /** How many ids an error suggests. */
 const suggestionsMax = 5
+/** An id that cannot take the present time leaves this much room after the last one, for that backup's repairs. */
+const idStepMs = 50
 
 export interface ListedBackup {
   readonly id: string
@@ -26,6 +32,22 @@ export async function listBackups (store: Store): Promise<ListedBackup[]> {
   }
   return backups.sort((a, b) => a.id < b.id ? -1 : 1)
 }
+
+/** Returns the backups of one cluster, oldest first. */
+export async function backupsOf (store: Store, clusterId: string): Promise<ListedBackup[]> {
+  return (await listBackups(store)).filter(backup => backup.clusterId === clusterId)
+}
+
+/** Returns the id for a backup or salvage of the time `wallMs`. It sorts after all of `earlier`. */
+export function nextBackupId (earlier: readonly ListedBackup[], wallMs: number, random: RandomSource): string {
+  const lastMs = earlier.reduce((max, { id }) => Math.max(max, timeInId(id)), 0)
+  // The step varies, because overlapping runs start from the same id.
+  return newBackupId(wallMs > lastMs ? wallMs : lastMs + idStepMs * (1 + random.next()), random)
+}
+
+/** Returns the id for a repair. It sorts directly after the original's, so old data does not become the newest. */
+export const repairedId = (original: string, random: RandomSource): string =>
+  newBackupId(timeInId(original) + 1, random)
 
 export async function writeManifest (store: Store, manifest: Manifest): Promise<void> {
   await putDocument(store, manifestName(manifest.clusterId, manifest.id), manifest)

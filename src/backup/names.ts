@@ -26,6 +26,11 @@ export function newBackupId (wallMs: number, random: RandomSource): string {
   return time + uuidHex(random).slice(0, 3)
 }
 
+/** Returns the time in an id, or 0 if it has none. It is later than the backup's own after a clock has been ahead. */
+export function timeInId (id: string): number {
+  return Date.parse(id.replace(/^(\d{4})(\d\d)(\d\d)-(\d\d)(\d\d)(\d\d)-(\d{3}).*/, '$1-$2-$3T$4:$5:$6.$7Z')) || 0
+}
+
 export function chunkName (
   clusterId: string,
   partition: PartitionName,
