@@ -8,6 +8,7 @@ import type { HolderNews } from './holder-news.ts'
 import { shareLimits } from './limits.ts'
 import { LockDurations } from './lock-durations.ts'
 import { lockDurationsMax, type OffsetRanges, type ShareAcquired } from './messages.ts'
+import { TakenLocks } from './operator/taken-locks.ts'
 import type { ShareEvents } from './ports.ts'
 import {
   barredMemberOf,
@@ -56,6 +57,7 @@ export class Locks {
   readonly #events: ShareEvents
   readonly #countByMember = new Map<string, number>()
   readonly #durations = new LockDurations()
+  readonly #taken = new TakenLocks()
   /** The members that were barred from a record at the last sweep. */
   readonly #barred = new Set<string>()
   #holderCheckAt = 0
@@ -134,7 +136,8 @@ export class Locks {
    * record apply: the SDK repeats the others to find the failed one, and a repeated release could end a newer lock.
    * As in Kafka, nothing applies if the member names a record that it never had.
    */
-  acknowledge (memberId: string, ranges: OffsetRanges, now: number): number {
+  acknowledge (memberId: string, requested: OffsetRanges, now: number): number {
+    const ranges = this.#taken.omitFrom(requested, memberId, this.#window)
     const rowsByType: number[][] = []
     let worst: number = Validity.valid
     for (let at = 0; at < ranges.length; at += 3) {
@@ -215,6 +218,7 @@ export class Locks {
     const before = this.#window.stateAt(row)
     if (before.memberId !== null && !before.isInherited) this.#add(before.memberId, -1)
     if (state.memberId !== null && !state.isInherited) this.#add(state.memberId, 1)
+    if (before.firmUntil !== 0) this.#taken.add(this.#window.offsetAt(row), before.memberId!)
     // A skip's lock counts no delivery, so the window could take it for a first attempt and keep offering the retry.
     this.#window.retries.put(row, false)
     this.dueAt = 0

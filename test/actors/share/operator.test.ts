@@ -82,6 +82,22 @@ t.test("a member's accept does not end a hold, and still finishes its other reco
   }
 })
 
+t.test("a skip does not cost Java's consumer the other records of its poll", async t => {
+  const leader = new Leader('key', { lockMs: 30_000, backoffMs: 0 }).append('abc')
+  const poll = [0, 1, 2].flatMap(() => leader.takeAhead('A'))
+  leader.skip(1, 'hold')
+  t.equal(leader.acknowledge('A', 'renew', poll).errorCode, ErrorCode.NONE)
+  leader.skip(1)
+  for (let renewal = 0; renewal < 4; renewal++) {
+    leader.pass(20_000)
+    t.equal(leader.acknowledge('A', 'renew', poll).errorCode, ErrorCode.NONE)
+  }
+  t.same(leader.take('B'), [])
+  t.equal(leader.acknowledge('A', 'renew', [1]).errorCode, ErrorCode.INVALID_RECORD_STATE, 'alone, it is refused')
+  t.equal(leader.acknowledge('A', 'release', poll).errorCode, ErrorCode.NONE)
+  t.same(leader.take('B'), [0, 2])
+})
+
 t.test('the record of an abandoned skip is delivered again', async t => {
   const leader = new Leader('key').append('aa')
   leader.skip(0, 'hold')
