@@ -82,7 +82,7 @@ export class Dispatcher {
   select (request: ShareAcquire, readEnd: number, out: Outbox, now: number): Selection | undefined {
     const { reader, scan, turns } = this
     const bytesMax = Math.min(request.bytesMax, shareLimits.responseBytesMax)
-    while (reader.readCount < readEnd && this.#needsMore(request, bytesMax) && scan.canContinue) {
+    while (reader.readCount < readEnd && this.#needsMore(this.#capacityOf(request, bytesMax)) && scan.canContinue) {
       if (scan.step(out, now)) continue
       if (now >= reader.retryAt) return undefined
       break
@@ -98,7 +98,7 @@ export class Dispatcher {
       return loaded
     }
     const allowance = this.allowance(request.memberId, now)
-    const choice = turns.choose(request, allowance)
+    const choice = turns.choose(request, allowance, this.#capacityOf(request, bytesMax))
     if (choice === undefined) {
       this.#fill(selection, Math.min(request.recordsMax, allowance), chunkAt)
       return isReading ? undefined : selection
@@ -117,10 +117,14 @@ export class Dispatcher {
     this.turns.noteScan()
   }
 
+  /** Estimates how many records fit into the response, and can be locked. */
+  #capacityOf ({ recordsMax }: ShareAcquire, bytesMax: number): number {
+    return Math.min(recordsMax, Math.ceil(Math.max(1, bytesMax) / this.scan.recordBytes), this.locks.freeCount)
+  }
+
   /** Only first attempts count, or enough retries would keep the scan from ever finding one. */
-  #needsMore ({ recordsMax }: ShareAcquire, bytesMax: number): boolean {
+  #needsMore (own: number): boolean {
     const { settings, members } = this.#group
-    const own = Math.min(recordsMax, Math.ceil(Math.max(1, bytesMax) / this.scan.recordBytes))
     // A member's share reaches what it asks for only if the window has as many heads for each of the others.
     // With a single head, the scan would never look beyond one key's backlog.
     const wanted = settings.isOrdered ? Math.max(2, own, own * members - this.locks.count) : own

@@ -58,12 +58,14 @@ export class Turns {
   /**
    * Returns undefined if the lowest offsets will do, as they do for healthy traffic.
    * @param allowance  how many records the member may acquire, whatever it has asked for
+   * @param capacity  the number of first attempts that fill the response, so that the scan looks for no more
    */
-  choose (request: ShareAcquire, allowance: number): Choice | undefined {
+  choose (request: ShareAcquire, allowance: number, capacity: number): Choice | undefined {
     const { retries, lockedRetries, firstCount } = this.#window
-    const hasBacklog = this.#group.settings.isOrdered && firstCount > request.recordsMax && this.#startsWithBacklog()
+    const isFilled = firstCount >= Math.max(1, capacity)
+    const hasBacklog = this.#group.settings.isOrdered && isFilled && this.#startsWithBacklog()
     if (retries.count + lockedRetries.count === 0) this.#retries.clear()
-    if (firstCount <= request.recordsMax) this.#keys.clear()
+    if (!isFilled) this.#keys.clear()
     if (retries.count === 0 && !hasBacklog) return undefined
     const countMax = Math.min(request.recordsMax, allowance)
     const retriesMax = this.#retriesMax(request, countMax)
