@@ -29,6 +29,8 @@ import { Window } from './window.ts'
 interface Extras {
   /** Four numbers for each parked key: hash, first offset, length of the range, count. */
   parked?: number[]
+  /** Four numbers for each of those whose range is partly deleted: hash, reported, mark, marked. */
+  deletions?: number[]
   /** Two numbers for each lock of several durations: index of its state, ms beyond its first duration. */
   extended?: number[]
   /** Four numbers for each expired lock: index of its state, index of the member, delivery count, ms of the bar. */
@@ -72,25 +74,30 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
     extras.expired.push(index, indexOf(expired.memberId), expired.deliveryCount, msTo(expired.barredUntil))
   }
   const fields: Fields = [window.rowStart, term, [...members.keys()], states, runs.bytes]
-  if (window.parked.size > 0) extras.parked = encodeParked(window, isWhole)
+  if (window.parked.size > 0) encodeParked(window, isWhole, extras)
   // Parked keys prove the feature level, even to a new leader whose metadata lags.
   const hasExtras = extras.parked !== undefined || (allowsExtras && Object.keys(extras).length > 0)
   return encode(hasExtras ? [2, ...fields, extras] : [1, ...fields])
 }
 
-function encodeParked ({ parked }: Window, isWhole: boolean): number[] {
-  const numbers: number[] = []
-  for (const { hash, first, end, count, isChanged } of parked.values()) {
-    if (isWhole || isChanged) numbers.push(hash, first, end - first, count)
+function encodeParked ({ parked }: Window, isWhole: boolean, extras: Extras): void {
+  extras.parked = []
+  for (const { hash, first, end, count, deletion, isChanged } of parked.values()) {
+    if (!isWhole && !isChanged) continue
+    extras.parked.push(hash, first, end - first, count)
+    if (deletion !== undefined) (extras.deletions ??= []).push(hash, deletion.reported, deletion.mark, deletion.marked)
   }
-  return numbers
 }
 
-function decodeParked (numbers: readonly number[] = []): Map<number, ParkedRange> {
+function decodeParked ({ parked: numbers = [], deletions = [] }: Extras = {}): Map<number, ParkedRange> {
   const parked = new Map<number, ParkedRange>()
   for (let at = 0; at < numbers.length; at += 4) {
     const [hash, first, length, count] = numbers.slice(at, at + 4) as [number, number, number, number]
     parked.set(hash, { hash, first, end: first + length, count })
+  }
+  for (let at = 0; at < deletions.length; at += 4) {
+    const [hash, reported, mark, marked] = deletions.slice(at, at + 4) as [number, number, number, number]
+    parked.get(hash)!.deletion = { reported, mark, marked }
   }
   return parked
 }
@@ -122,7 +129,7 @@ function apply (bytes: Uint8Array, before: ReadonlyArray<[number, RecordState]>,
     if (state === unchanged || state === finished) continue
     for (let offset = first; offset < end; offset++) records.set(offset, state)
   }
-  return { end, term, records, parked: decodeParked(extras?.parked) }
+  return { end, term, records, parked: decodeParked(extras) }
 }
 
 function decodeRecord (numbers: readonly number[], members: readonly string[], now: number): RecordState {

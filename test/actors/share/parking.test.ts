@@ -103,6 +103,49 @@ t.test('deletion and compaction shorten a parked range', async t => {
   t.equal(lagOf(leader), 0)
 })
 
+t.test('the lag and the reported loss stay near the truth while retention deletes a growing backlog', async t => {
+  lowerLimits(t, { windowMax: 100 })
+  const leader = new Leader('key', { deliveryLimit: 0, backoffMs: 30_000 })
+  const { visible } = leader
+  // Each day brings 40 records of the failing key among 200, and the log keeps five days.
+  for (let day = 1; day <= 30; day++) {
+    if (day % 3 === 0) leader.changeLeader()
+    visible.logStart = visible.visibleStart = 200 * Math.max(0, day - 5)
+    leader.append('a----'.repeat(40))
+    for (let poll = 0; poll < 12; poll++) {
+      const { release = [], accept = [] } = Object.groupBy(leader.take('A'), n => n % 5 === 0 ? 'release' : 'accept')
+      leader.acknowledge('A', 'release', release)
+      leader.acknowledge('A', 'accept', accept)
+      leader.pass(100)
+    }
+    const lag = lagOf(leader)
+    if (day >= 5) assert(lag >= 200 && lag <= 400, `the lag on day ${day} is ${lag}`)
+  }
+  const lost = leader.reports.reduce((sum, report) => sum + Number(/^lost (\d+)/.exec(report)?.[1] ?? 0), 0)
+  t.ok(Math.abs(lost - 1000) < 50, `${lost} of 1,000 deleted records are reported`)
+})
+
+for (
+  const [limit, recordsMax, bytesMax, locksMax] of [
+    ['as many records as the burst has keys', 4, 1 << 20, 2000],
+    ['few bytes', 500, 90, 2000],
+    ['the few locks of its group', 500, 1 << 20, 3]
+  ] as const
+) {
+  t.test(`a member that is limited to ${limit} reaches the key behind a burst`, async t => {
+    lowerLimits(t, { windowMax: 100, backlogRows: 10 })
+    const leader = new Leader('key', { locksMax }).append(...batchesOf('abcd'.repeat(500), 100), 'x')
+    const done: number[] = []
+    while (!done.includes(2000) && done.length < 500) {
+      const offsets = leader.take('A', recordsMax, bytesMax)
+      leader.pass(200)
+      leader.acknowledge('A', 'accept', offsets)
+      done.push(...offsets)
+    }
+    t.ok(done.includes(2000))
+  })
+}
+
 t.test('a leader whose log has more of a key than was counted delivers its newest records too', async t => {
   const leader = blocked(t)
   const { batches } = leader

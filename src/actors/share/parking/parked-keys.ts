@@ -11,6 +11,17 @@ export interface ParkedRange {
   end: number
   /** The records in the range. Retention and compaction make it inexact, so it serves only for reports. */
   count: number
+  /** Set once the log start has entered the range. */
+  deletion?: Deletion | undefined
+}
+
+/** Deleted records cannot be read. Without a mark, a range that keeps growing would count them forever. */
+export interface Deletion {
+  /** The part of the range's count that was reported as lost. */
+  reported: number
+  /** An earlier end of the range, and the part of the count that is dropped when the log start reaches it. */
+  mark: number
+  marked: number
 }
 
 export interface ParkedKey extends ParkedRange {
@@ -19,8 +30,6 @@ export interface ParkedKey extends ParkedRange {
   /** Whether its head was seen to fail, so that further rows would be of no use. */
   isFailing: boolean
   isChanged: boolean
-  /** The part of `count` that was reported as deleted. */
-  deleted: number
   /** The last of the second scan's turns that the key was given. */
   turn: number
 }
@@ -33,6 +42,17 @@ export const rowsPerKey = (windowMax: number, keyCount: number): number =>
   Math.max(1, Math.floor(windowMax / Math.max(10, 2 * keyCount)))
 
 export const parkedKeysMax = (windowMax: number): number => Math.min(shareLimits.parkedKeysMax, windowMax >> 1)
+
+/** Takes a range's oldest records off its count. */
+export function uncount (range: ParkedRange, count: number): void {
+  range.count -= count
+  if (range.deletion !== undefined) range.deletion.marked = Math.max(0, range.deletion.marked - count)
+}
+
+function uncountDeleted (range: ParkedRange, count: number): void {
+  uncount(range, count)
+  if (range.deletion !== undefined) range.deletion.reported = Math.max(0, range.deletion.reported - count)
+}
 
 export class ParkedKeys {
   size = 0
@@ -62,7 +82,7 @@ export class ParkedKeys {
   }
 
   /** Parks records that lie before those that their key has parked already. Call {@link settle} afterwards. */
-  add ({ hash, first, end, count }: ParkedRange): void {
+  add ({ hash, first, end, count, deletion }: ParkedRange): void {
     const key = this.#keys.get(hash)
     if (key !== undefined) Object.assign(key, { first, count: key.count + count })
     else {
@@ -74,7 +94,7 @@ export class ParkedKeys {
         rows: 0,
         isFailing: false,
         isChanged: false,
-        deleted: 0,
+        deletion,
         turn: 0
       })
     }
@@ -111,10 +131,15 @@ export class ParkedKeys {
     let total = 0
     for (const key of this.values()) {
       if (key.first >= logStart) continue
+      const deletion = key.deletion ??= { reported: 0, mark: 0, marked: 0 }
       const part = Math.min(1, (logStart - key.first) / (key.end - key.first))
-      const lost = Math.max(1, Math.round(part * (key.count - key.deleted)))
-      Object.assign(key, { first: logStart, deleted: key.deleted + lost, isChanged: true })
+      const lost = Math.max(1, Math.round(part * (key.count - deletion.reported)))
+      Object.assign(key, { first: logStart, isChanged: true })
+      deletion.reported += lost
       total += lost
+      if (logStart < deletion.mark) continue
+      uncountDeleted(key, deletion.marked)
+      Object.assign(deletion, { mark: key.end, marked: key.count })
     }
     return total
   }
@@ -129,7 +154,7 @@ export class ParkedKeys {
         continue
       }
       const count = Math.min(Math.max(1, key.count), key.end - key.first)
-      key.deleted = Math.max(0, key.deleted - Math.max(0, key.count - count))
+      if (count < key.count) uncountDeleted(key, key.count - count)
       this.count += key.count = count
       this.start = Math.min(this.start, key.first)
     }

@@ -9,7 +9,7 @@ import { noKey } from '../key-chains.ts'
 import { shareLimits } from '../limits.ts'
 import type { Window } from '../window.ts'
 import type { Pace } from './pace.ts'
-import { lowRows, type ParkedKey, rowsPerKey } from './parked-keys.ts'
+import { lowRows, type ParkedKey, rowsPerKey, uncount } from './parked-keys.ts'
 
 /** The chunks of one round, of which at most the first is read. */
 const chunksMax = 16
@@ -147,6 +147,6 @@ export class Refill {
     this.#found.set(offset, this.#isOrdered ? key.hash : noKey)
     this.#room--
     key.rows++
-    key.count--
+    uncount(key, 1)
   }
 }
