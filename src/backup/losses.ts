@@ -8,8 +8,9 @@ export interface Loss {
    * - `newest`: the log ends early, or may do so. A coordinator or the metadata has an older snapshot.
    * - `state`: the partition's snapshot is lost, but none of its messages.
    * - `transaction`: the outcome of a transaction with messages in `offsets` is unknown, so it is aborted.
+   * - `pending`: delayed messages, half messages or jobs are back that may have ended in lost offsets.
    */
-  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction'
+  readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction' | 'pending'
   /** The topic's name, or that of {@link metadataLog}. */
   readonly topic: string
   readonly partition: number

@@ -1,6 +1,7 @@
 /** A manifest describes one backup: which objects of the store belong to it, and how they form the cluster's logs. */
 import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { SecurityMode } from '../config/listeners.ts'
+import type { Marker } from '../record/transaction-marker.ts'
 import type { Loss } from './losses.ts'
 
 /** An object that is written once. Its name has a random part, so no other content ever takes that name. */
@@ -62,6 +63,21 @@ export interface PartitionCopy extends PartitionName, LogBounds {
   readonly extended?: { readonly backup: string, readonly end: Offset } | undefined
 }
 
+export type PlacedMarker = Omit<Marker, 'coordinatorTerm'> & { readonly offset: number }
+export type DroppedBatches = Readonly<Record<'producerId' | 'start' | 'end', number>>
+
+/** What a repair or salvage has decided in place of the lost entries of one partition. */
+export interface Outcomes {
+  /** The producers whose transactions are open at the log's end, and are committed. All others are aborted. */
+  readonly committed: readonly number[]
+  /** The markers that take the last offsets of gaps. */
+  readonly markers?: readonly PlacedMarker[]
+  /** The batches that become gaps, because no offset was left for their marker. */
+  readonly dropped?: readonly DroppedBatches[]
+  /** The ids of the pending messages or jobs that are known to have ended in a gap. */
+  readonly ended?: readonly number[]
+}
+
 export interface Manifest {
   /** The time of the cut and a random part, such as `20270104-031500-250f3a`. Ids sort by time. */
   readonly id: string
@@ -82,6 +98,8 @@ export interface Manifest {
   readonly excluded: readonly string[]
   /** What a repair or salvage could not recover. Versions before 0.4.0 kept no such list. */
   readonly losses?: readonly Loss[]
+  /** The decisions of a repair or salvage, by the `groupOf` of each affected partition. */
+  readonly outcomes?: Readonly<Record<string, Outcomes>>
   /** Whether a repair has kept all bounds of a cut, and its snapshots of the coordinators and the metadata. */
   readonly keepsCut?: boolean
 }

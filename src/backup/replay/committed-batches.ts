@@ -1,42 +1,37 @@
 /** Reads from a backup the batches of one partition that a consumer of committed messages would get. */
-import { baseOffsetOf, isControl, isTransactional, nextOffsetOf, producerIdOf } from '../../record/record-batch.ts'
+import { baseOffsetOf, isControl, isTransactional, producerIdOf } from '../../record/record-batch.ts'
 import { isMarker, markerOf } from '../../record/transaction-marker.ts'
-import { batchesOf } from '../batches.ts'
-import type { PartitionCopy } from '../manifest.ts'
-import { getObject } from '../objects.ts'
+import type { Outcomes, PartitionCopy } from '../manifest.ts'
+import { amender, storedBatches } from '../outcomes.ts'
 import type { Store } from '../stores/store.ts'
 
 /**
  * Yields the batches in order. The first may begin below the log start. A transaction's outcome comes after its
  * batches, so a partition with transactions is downloaded twice.
- *
- * @param committing  the producers whose transactions are committed, although their markers may not be written yet
  */
 export async function* committedBatches (
   store: Store,
   copy: PartitionCopy,
-  committing: ReadonlySet<number>
+  outcomes: Outcomes
 ): AsyncGenerator<Uint8Array> {
+  const amend = amender(outcomes)
+  async function* batchesFrom (offset: number): AsyncGenerator<Uint8Array> {
+    for await (const batches of storedBatches(store, copy, offset)) yield* amend(batches)
+  }
   const transactions = new TransactionNumbers()
   let committed: Bits | undefined
-  for await (const batch of batchesFrom(store, copy, copy.logStart)) {
+  for await (const batch of batchesFrom(copy.logStart)) {
     if (isMarker(batch, 0)) transactions.end(producerIdOf(batch, 0))
     if (isControl(batch, 0)) continue
     if (isTransactional(batch, 0)) {
-      committed ??= await findCommitted(batchesFrom(store, copy, baseOffsetOf(batch, 0)), committing)
+      committed ??= await findCommitted(batchesFrom(baseOffsetOf(batch, 0)), outcomes.committed)
       if (!committed.has(transactions.join(producerIdOf(batch, 0)))) continue
     }
     yield batch
   }
 }
 
-async function* batchesFrom (store: Store, { chunks }: PartitionCopy, offset: number): AsyncGenerator<Uint8Array> {
-  for (const chunk of chunks.filter(({ end }) => end > offset)) {
-    for (const batch of batchesOf(await getObject(store, chunk))) if (nextOffsetOf(batch, 0) > offset) yield batch
-  }
-}
-
-async function findCommitted (batches: AsyncIterable<Uint8Array>, committing: ReadonlySet<number>): Promise<Bits> {
+async function findCommitted (batches: AsyncIterable<Uint8Array>, committing: readonly number[]): Promise<Bits> {
   const transactions = new TransactionNumbers()
   const committed = new Bits()
   const end = (producerId: number, isCommit: boolean): void => {

@@ -15,7 +15,7 @@ import {
   recordCountOf
 } from '../../record/record-batch.ts'
 import { readRecords } from '../../record/records.ts'
-import type { PartitionCopy } from '../manifest.ts'
+import type { Outcomes, PartitionCopy } from '../manifest.ts'
 import type { Store } from '../stores/store.ts'
 import { committedBatches } from './committed-batches.ts'
 
@@ -35,8 +35,8 @@ export interface StoredTopic {
   readonly replicas: number
   readonly config: Readonly<Record<string, string>>
   readonly copies: readonly PartitionCopy[]
-  /** See {@link committedBatches}. */
-  readonly committing: ReadonlySet<number>
+  /** Says what becomes of a partition's transactions that lack their markers. */
+  readonly outcomesOf: (copy: PartitionCopy) => Outcomes
 }
 
 export class TopicReplay {
@@ -82,7 +82,7 @@ export class TopicReplay {
   async #producePartition (copy: PartitionCopy, onOffset: (offset: number) => void): Promise<void> {
     let writer: TopicWriter | undefined
     let codec: number = Codec.none
-    for await (const batch of committedBatches(this.#store, copy, this.#topic.committing)) {
+    for await (const batch of committedBatches(this.#store, copy, this.#topic.outcomesOf(copy))) {
       // The first codec that the partition uses serves for the rest of it, because each change needs a new writer.
       if (writer === undefined || (codec === Codec.none && codecOf(batch, 0) !== Codec.none)) {
         await writer?.flush()

@@ -6,12 +6,30 @@ import {
   targetOf
 } from '../../actors/controller/metadata/state.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { bytesOf } from '../../backup/objects.ts'
+import { bytesOf, sha256Of } from '../../backup/objects.ts'
 import type { Founder } from '../../base/address.ts'
+import type { TopicId } from '../../base/ids.ts'
 import { allBrokers, isThrottledReplicas } from '../../config/replication-rates.ts'
+import { internalConfig, internalReplicas, jobsTopic } from '../../domain/internal-topics.ts'
 
 /** How many producer ids and job ids a restore skips, because programs may hold ids issued after the backup. */
 export const skippedIds = 2 ** 32
+
+/** Creates the job queue if the backup predates it, because only its log can record that job ids are skipped. */
+export function addJobQueue (state: MetadataState, founders: readonly Founder[], { id }: Manifest): void {
+  const { name, partitions, level } = jobsTopic
+  if (state.featureLevel < level || state.topicByName(name) !== undefined) return
+  const replicas = founders.slice(0, internalReplicas).map(({ member }) => member)
+  state.apply({
+    kind: 'topic-created',
+    name,
+    id: sha256Of([id, name]).slice(0, 32) as TopicId,
+    partitions,
+    replicas: replicas.length,
+    config: internalConfig(jobsTopic),
+    assignments: [replicas]
+  })
+}
 
 /** Replaces the brokers and all that names them. Topics, slots, users, ACLs, quotas and silences stay. */
 export function restoredMetadata (

@@ -10,8 +10,10 @@ import { TransactionTable } from '../../actors/transactions/transaction-table.ts
 import { BackupError } from '../../backup/backup-error.ts'
 import { batchesOf, checkChunk, trimBatches } from '../../backup/batches.ts'
 import { forEach } from '../../backup/copy/concurrency.ts'
+import { describeLosses } from '../../backup/losses.ts'
 import type { Chunk, LogEnd, Manifest, PartitionCopy, StoredObject } from '../../backup/manifest.ts'
 import { getObject, sizeOf } from '../../backup/objects.ts'
+import { amender, outcomesOf } from '../../backup/outcomes.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import type { Clock } from '../../base/clock.ts'
 import { groupOf, type Offset, type Term } from '../../base/ids.ts'
@@ -21,6 +23,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { Membership } from '../../discovery/membership.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { groupsTopic, heldBy, isInternal, jobsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
+import { PendingStatus } from '../../domain/pending-status.ts'
 import { EntryWriter } from '../../pending/entries.ts'
 import { votersOnly } from '../../raft/configuration.ts'
 import { ControlType } from '../../record/control-types.ts'
@@ -29,10 +32,11 @@ import { hiddenTypeOf } from '../../record/hidden-batch.ts'
 import { baseOffsetOf, leaderEpochOf, nextOffsetOf, stamp } from '../../record/record-batch.ts'
 import { LogEntries, type StateMachine } from '../../replica/log-entries.ts'
 import { type DerivedState, ReplicaState } from '../../replica/replica-state.ts'
+import { withOutcomes } from '../doubt/decide-outcomes.ts'
 import { logConfig, partitionConfig } from '../partitions/partition-config.ts'
 import { type LogStart, LogWriter } from './log-writer.ts'
 import { rewriteGroups } from './restored-groups.ts'
-import { restoredMetadata, skippedIds } from './restored-metadata.ts'
+import { addJobQueue, restoredMetadata, skippedIds } from './restored-metadata.ts'
 import { RestoredTransactions } from './restored-transactions.ts'
 
 /**
@@ -43,6 +47,7 @@ const concurrency = { small: 16, large: 2, smallBytesMax: 4 << 20 }
 /** The disk space that a log needs beyond its batches: a folder with four small files, and a share for the indexes. */
 const overhead = { bytes: 20 << 10, share: 0.01 }
 const progressEveryMs = 5000
+const endsPerBatch = 10_000
 
 export interface RestoredReplicasOptions {
   readonly config: BrokerConfig
@@ -101,6 +106,7 @@ export class RestoredReplicas {
     const { store, manifest, membership: { metadataInitialVoters: founders }, logger } = options
     const metadata = new Metadata([])
     await load(store, manifest.metadata, new LogEntries(metadata))
+    addJobQueue(metadata.state, founders, manifest)
     const saved = metadata.state.tables()
     const reduced = saved.topics.filter(topic =>
       !isInternal(topic) && topic.partitions.some(assignment => targetOf(assignment).length > founders.length)
@@ -113,7 +119,9 @@ export class RestoredReplicas {
     }
     metadata.state.load(restoredMetadata(saved, founders, manifest))
     metadata.held = () => []
-    return new RestoredReplicas(options, metadata)
+    const decided = await withOutcomes(store, manifest)
+    for (const line of describeLosses(decided.losses)) logger.warn({}, line)
+    return new RestoredReplicas({ ...options, manifest: decided }, metadata)
   }
 
   /** @throws BackupError  if the replicas do not fit on the disk */
@@ -172,7 +180,7 @@ export class RestoredReplicas {
     } else if (heldBy(group) === groupsTopic.holds) {
       const table = new GroupTable()
       await load(store, copy!.state, new LogEntries(table))
-      for (const ending of this.#transactions.endingsFor(table.staged)) table.apply(ending)
+      for (const ending of this.#transactions.endingsFor(table.staged, outcomesOf(manifest, copy!))) table.apply(ending)
       rewriteGroups(table, (topicId, partition) => this.#copies.get(groupOf(topicId, partition)), manifest.createdMs)
       await this.#writeMachine(group, table, copy!)
     } else await this.#writePartition(group)
@@ -192,6 +200,8 @@ export class RestoredReplicas {
   async #writePartition (group: Group): Promise<void> {
     const { store, config, manifest } = this.#options
     const { copy } = group
+    const outcomes = copy && outcomesOf(manifest, copy)
+    const amend = amender(outcomes)
     const state = new PartitionState(partitionConfig(config, group.config).dedup)
     if (copy !== undefined) await load(store, copy.state, state)
     const log = await this.#createLog(group, copy ?? emptyAt(0 as Offset, 0 as Term))
@@ -207,15 +217,18 @@ export class RestoredReplicas {
     for await (const [chunk, bytes] of download(store, copy?.chunks ?? [])) {
       if (chunk.start > log.end) break
       checkChunk(bytes, chunk)
-      await append(batchesOf(trimBatches(bytes, { start: log.end, end: copy!.end }, chunk.name)).map(withoutMembers))
+      const batches = batchesOf(trimBatches(bytes, { start: log.end, end: copy!.end }, chunk.name))
+      await append(amend(batches).map(withoutMembers))
       this.#advance(chunk.bytes)
     }
     if (copy !== undefined && log.end !== copy.end) {
       const name = `${copy.topic}-${copy.partition}`
       throw new BackupError('damaged', `the chunks of ${name} end at offset ${log.end} instead of ${copy.end}`)
     }
-    const added = copy === undefined ? [] : this.#transactions.markersFor(copy, state)
-    if (heldBy(group) === jobsTopic.holds) added.push(skipJobIds(state, manifest.createdMs))
+    const added = copy === undefined ? [] : this.#transactions.markersFor(copy, state, outcomes)
+    const holdsJobs = heldBy(group) === jobsTopic.holds
+    added.push(...endRows(outcomes?.ended ?? [], holdsJobs, manifest.createdMs))
+    if (holdsJobs) added.push(skipJobIds(state, this.#metadata, manifest.createdMs))
     // The log may end between a delivery's entry and its batch. A record of the same term would pass for that batch.
     for (const [index, batch] of added.entries()) stamp(batch, 0, log.end + index, log.lastTerm + 1)
     await append(added.values())
@@ -261,8 +274,19 @@ async function* download (store: Store, chunks: readonly Chunk[]): AsyncGenerato
  * Returns a batch that puts no job, but raises the highest job id. Raising it only in the snapshot is not enough,
  * because a replica that is added later may copy the whole log and no snapshot.
  */
-function skipJobIds ({ highestJob }: PartitionState, timestampMs: number): Uint8Array {
-  return new EntryWriter(true).frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highestJob + skippedIds)
+function skipJobIds ({ highestJob }: PartitionState, { state }: Metadata, timestampMs: number): Uint8Array {
+  // A lost job queue has forgotten the skips of earlier restores, but the producer ids show how many there were.
+  const highest = Math.max(highestJob + skippedIds, state.producerIdEnd - state.producerIdEnd % skippedIds)
+  return new EntryWriter(true).frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highest)
+}
+
+/** Yields the batches that remove pending messages or jobs. */
+function* endRows (ids: readonly number[], holdsJobs: boolean, timestampMs: number): Generator<Uint8Array> {
+  for (let at = 0; at < ids.length; at += endsPerBatch) {
+    const entries = new EntryWriter(holdsJobs)
+    for (const id of ids.slice(at, at + endsPerBatch)) entries.finish(id, PendingStatus.unknown, 0)
+    yield entries.frame(0, { type: ControlType.end, offsets: 1, timestampMs })
+  }
 }
 
 function emptyAt (offset: Offset, previousTerm: Term): LogStart {

@@ -1,26 +1,23 @@
 /**
  * Ends the transactions that a backup caught unfinished. A transaction is committed if its coordinator was committing
- * it, and is aborted otherwise. The restore ends it in each log itself, because after a salvage the coordinator may not
- * know of the transaction, or may believe that it has ended everywhere.
+ * it, or if a repair or salvage has decided so. The restore ends it in each log itself, because after a salvage the
+ * coordinator may not know of the transaction, or may believe that it has ended everywhere.
  */
 import type { OffsetsEnded } from '../../actors/groups/group-entry.ts'
 import type { StagedOffsets } from '../../actors/groups/staged-offsets.ts'
 import type { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { SavedRow, TransactionRow, TransactionTable } from '../../actors/transactions/transaction-table.ts'
-import type { Manifest, PartitionName } from '../../backup/manifest.ts'
+import type { Manifest, Outcomes, PartitionName } from '../../backup/manifest.ts'
 import { markerBatch, markerBytes } from '../../record/transaction-marker.ts'
 
 export class RestoredTransactions {
   /** The time of the backup. Every founder must write the same bytes, so none may read its own clock. */
   readonly #at: number
-  /** Whether each partition has everything that preceded the coordinators' snapshots. */
-  readonly #isConsistent: boolean
   /** The transactions that the coordinators have yet to end, by producer id and epoch. */
   readonly #ending = new Map<string, TransactionRow>()
 
-  constructor ({ createdMs, origin }: Manifest) {
+  constructor ({ createdMs }: Manifest) {
     this.#at = createdMs
-    this.#isConsistent = origin === 'cluster'
   }
 
   /** Aborts a coordinator's open transactions, and notes all outcomes. Call it for every coordinator first. */
@@ -43,17 +40,21 @@ export class RestoredTransactions {
   }
 
   /** Returns a commit or abort record for each transaction that is open in a partition. */
-  markersFor ({ topicId, partition }: PartitionName, { transactions, producers }: PartitionState): Uint8Array[] {
+  markersFor (
+    { topicId, partition }: PartitionName,
+    { transactions, producers }: PartitionState,
+    decided: Outcomes | undefined
+  ): Uint8Array[] {
     return (transactions?.inherited() ?? []).map(producerId => {
       const epoch = transactions!.openEpoch(producerId)!
       const endedNumber = producers.endedOf(producerId)?.number ?? 0
       const known = this.#ending.get(`${producerId}/${epoch}`)
       // The coordinator's transaction is a different one if it has already ended here, or never wrote here.
-      // A salvaged partition may also lag its coordinator, and end within an earlier transaction that was aborted.
-      const isSame = known !== undefined &&
-        (this.#isConsistent ? known.number > endedNumber : known.number === endedNumber + 1) &&
+      const isSame = decided === undefined && known !== undefined && known.number > endedNumber &&
         known.participants.without([[topicId, [partition]]]).length === 0
-      const { number, isCommit } = isSame ? known : { number: endedNumber + 1, isCommit: false }
+      const { number, isCommit } = isSame
+        ? known
+        : { number: endedNumber + 1, isCommit: decided?.committed.includes(producerId) === true }
       // The restored coordinator will send its own marker, whose epoch must not be lower than this one's.
       const marker = { producerId, epoch: known?.markerEpoch ?? epoch + 1, number, isCommit, coordinatorTerm: 0 }
       return markerBatch(marker, this.#at, new Uint8Array(markerBytes))
@@ -61,10 +62,10 @@ export class RestoredTransactions {
   }
 
   /** Returns the entries that commit or discard the consumer offsets of open transactions. */
-  endingsFor (staged: StagedOffsets): OffsetsEnded[] {
+  endingsFor (staged: StagedOffsets, decided: Outcomes | undefined): OffsetsEnded[] {
     return staged.save()[0].map(([producerId, epoch, number]) => {
       const known = this.#ending.get(`${producerId}/${epoch}`)
-      const isCommit = known?.number === number && known.isCommit
+      const isCommit = decided?.committed.includes(producerId) ?? (known?.number === number && known.isCommit)
       return { kind: 'offsets-ended', producerId, number, isCommit, at: this.#at }
     })
   }

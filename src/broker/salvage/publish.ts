@@ -3,6 +3,7 @@ import { writeManifest } from '../../backup/catalog.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { checkPresent } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
+import { decideOutcomes } from '../doubt/decide-outcomes.ts'
 
 /**
  * @param manifest  its objects are intact, and its losses of the kind `offsets` name every gap that damage has left
@@ -10,6 +11,7 @@ import type { Store } from '../../backup/stores/store.ts'
  */
 export async function publish (store: Store, manifest: Manifest): Promise<Manifest> {
   await checkPresent(store, manifest)
-  await writeManifest(store, manifest)
-  return manifest
+  const decided = await decideOutcomes(store, manifest)
+  await writeManifest(store, decided)
+  return decided
 }

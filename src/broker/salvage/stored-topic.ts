@@ -5,6 +5,7 @@ import { BackupError } from '../../backup/backup-error.ts'
 import { listBackups, type ListedBackup, readManifest } from '../../backup/catalog.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { checkPresent, getObject } from '../../backup/objects.ts'
+import { outcomesOf } from '../../backup/outcomes.ts'
 import type { StoredTopic } from '../../backup/replay/replay.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { isInternal, transactionsTopic } from '../../domain/internal-topics.ts'
@@ -77,18 +78,19 @@ export async function storedTopic (store: Store, manifest: Manifest, name: strin
   const copies = copiesOf(manifest, name)
   if (copies.length === 0) throw new BackupError('notFound', `backup ${manifest.id} omits the messages of ${name}`)
   await checkPresent(store, { ...manifest, partitions: copies })
+  const committed = [...await committingProducers(store, manifest)]
   return {
     partitionCount: topic.partitions.length,
     replicas: targetOf(topic.partitions[0]!).length,
     config: topic.config,
     copies,
-    committing: await committingProducers(store, manifest)
+    outcomesOf: copy => outcomesOf(manifest, copy) ?? { committed }
   }
 }
 
 async function committingProducers (store: Store, manifest: Manifest): Promise<Set<number>> {
   const producers = new Set<number>()
-  // A salvaged coordinator may be ending another transaction than the one that is open in the partition.
+  // A repair or salvage has decided for each partition.
   if (manifest.origin !== 'cluster') return producers
   for (const { state } of copiesOf(manifest, transactionsTopic.name)) {
     const table = new TransactionTable()

@@ -50,9 +50,11 @@ async function replayInto (
   }
   const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../broker/salvage/stored-topic.ts')
   const { clusterId } = await (await cluster.any()).request(metadata, 12, { topics: [], allowAutoTopicCreation: false })
-  const manifest = id === undefined
+  const stored = id === undefined
     ? await newestBackupWith(store, name, clusterId ?? '')
     : await readManifest(store, id)
+  const { withOutcomes } = await import('../../broker/doubt/decide-outcomes.ts')
+  const manifest = await withOutcomes(store, stored)
   const topic = await storedTopic(store, manifest, name)
   if (manifest.clusterId !== clusterId) printNote(`note: the backup is of another cluster, ${manifest.clusterId}`)
   const earlier = id === undefined ? await backupOfPredecessor(store, manifest, name) : undefined

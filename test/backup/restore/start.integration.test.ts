@@ -123,7 +123,7 @@ t.test('a refusal names its cause, and leaves the folder free for another start'
 })
 
 t.test('a damaged chunk is named, and the folder then takes another backup', async t => {
-  const { store, manifest, alone } = await setUp()
+  const { store, manifest, alone } = await setUp({ fields: { outcomes: {} } })
   const { name } = manifest.partitions[1]!.chunks[1]!
   store.objects.get(name)!.bytes[100]! ^= 1
   t.match(await start(alone), `${name} is damaged`)
