@@ -4,6 +4,9 @@
  * A leader reports a full window as soon as a busy key has failed once, so the watch also requires that the heads stay
  * the same. It times them itself, because a new leader knows nothing of earlier failures, and a handler that hangs
  * while its lock is renewed never fails. A window that leaves members without work counts although its heads move.
+ *
+ * Java's consumer leaves its group when its handler hangs, and others crash. So a head that was stuck when the last
+ * member went keeps its time, until the group's start moves.
  */
 import type { MonitorConfig } from '../config/monitor-settings.ts'
 
@@ -31,6 +34,8 @@ export interface KeyReading {
   readonly partition: number
   /** The group's first unfinished offset. */
   readonly start: number
+  /** Whether the group has no members. Its leaders are then not asked. */
+  readonly isEmpty?: boolean
   /** Undefined if the leader did not respond, or has not loaded the group's state. */
   readonly window: Window | undefined
 }
@@ -41,8 +46,8 @@ export interface Blockage {
   readonly partition: number
   readonly offset: number
   readonly ageMs: number
-  /** What waits: its key, the keys that find no free member, or all keys behind a stuck or a moving head. */
-  readonly effect: 'key' | 'members' | 'window' | 'backlog'
+  /** What waits: its key, keys with no free member or none at all, or all keys behind a stuck or a moving head. */
+  readonly effect: 'key' | 'members' | 'empty' | 'window' | 'backlog'
 }
 
 interface Watched {
@@ -50,6 +55,9 @@ interface Watched {
   readonly sinceMs: ReadonlyMap<number, number>
   readonly starvedSinceMs: number
   readonly availableOffset: number
+  readonly start: number
+  /** The lowest stuck head, or Infinity. */
+  readonly stuckOffset: number
   readonly blockage: Blockage | undefined
 }
 
@@ -75,7 +83,9 @@ export class KeyWatch {
     this.#watched = new Map()
     for (const reading of readings) {
       const id = `${reading.topic}/${reading.partition}/${reading.groupId}`
-      const watched = this.#judge(reading, before.get(id), nowMs)
+      const watched = reading.isEmpty === true
+        ? this.#judgeEmpty(reading, before.get(id), nowMs)
+        : this.#judge(reading, before.get(id), nowMs)
       if (watched === undefined) continue
       this.#watched.set(id, watched)
       const { blockage } = watched
@@ -99,15 +109,29 @@ export class KeyWatch {
       sinceMs: new Map(heads.map(({ offset, ageMs }) => [offset, nowMs - ageMs])),
       starvedSinceMs,
       availableOffset,
+      start,
+      stuckOffset: Math.min(...heads.filter(head => this.#isStuck(head)).map(({ offset }) => offset)),
       blockage: cause && { topic, partition, offset: cause.offset, ageMs: cause.ageMs, effect: cause.effect }
     }
   }
 
+  #judgeEmpty ({ topic, partition, start }: KeyReading, before: Watched | undefined, nowMs: number) {
+    if (before?.start !== start || before.stuckOffset === Infinity) return undefined
+    const offset = before.stuckOffset
+    const ageMs = nowMs - before.sinceMs.get(offset)!
+    const blockage: Blockage = { topic, partition, offset, ageMs, effect: 'empty' }
+    const isDue = before.blockage !== undefined || ageMs >= this.#limits.alertsKeyBlockedMs
+    return { ...before, starvedSinceMs: Infinity, blockage: isDue ? blockage : undefined }
+  }
+
+  #isStuck (head: AgedHead): boolean {
+    const { alertsForMs, alertsKeyBlockedMs } = this.#limits
+    return head.ageMs >= alertsKeyBlockedMs || (hasFailed(head) && head.ageMs >= alertsForMs)
+  }
+
   #causeOf (window: Window, heads: readonly AgedHead[], starvedMs: number, lacksMembers: boolean): Cause | undefined {
     const { alertsForMs, alertsKeyBlockedMs } = this.#limits
-    const stuck = heads.filter(head =>
-      head.ageMs >= alertsKeyBlockedMs || (hasFailed(head) && head.ageMs >= alertsForMs)
-    )
+    const stuck = heads.filter(head => this.#isStuck(head))
     if (window.isWindowFull && stuck.length > 0 && 2 * recordsOf(stuck) >= recordsOf(heads)) {
       return { ...longestOf(stuck), effect: 'window' }
     }
@@ -130,7 +154,7 @@ const recordsOf = (keys: readonly Head[]): number => keys.reduce((sum, key) => s
 const hasFailed = ({ deliveryCount, memberId }: Head): boolean => deliveryCount > (memberId === null ? 0 : 1)
 
 /** A head that does not move is worse than a backlog, which ends by itself. */
-const ranks = { backlog: 0, key: 1, members: 2, window: 3 }
+const ranks = { backlog: 0, key: 1, members: 2, empty: 2, window: 3 }
 
 const isWorse = (one: Blockage, other: Blockage | undefined): boolean =>
   other === undefined || (ranks[one.effect] - ranks[other.effect] || one.ageMs - other.ageMs) > 0
@@ -138,6 +162,7 @@ const isWorse = (one: Blockage, other: Blockage | undefined): boolean =>
 const effects = {
   key: 'which blocks its key',
   members: 'and no handler is free for the other keys',
+  empty: 'and all its members have gone',
   window: 'which blocks its key, and holds up the others while the window is full'
 }
 

@@ -82,6 +82,16 @@ t.test('a full window that keeps members idle raises the alert although its key 
   t.same(alertsOf(minute => burst(minute, minute % 2 === 0)), [])
 })
 
+t.test('a stuck key keeps its time when the members go', async t => {
+  const empty = { isEmpty: true }
+  const leavingAt = (end: number) => (minute: number) =>
+    minute < end ? holding(free, failed) : { ...empty, start: minute < 9 ? 7 : 8 }
+  t.match(alertsOf(leavingAt(4)), [/^5 .* offset 7 .* members have gone/, '9 resolved'])
+  t.same(alertsOf(minute => minute % 3 === 1 && minute > 1 ? empty : holding(free, failed)), [ownKey], 'crashes')
+  t.same(alertsOf(leavingAt(1)), [], 'a stop just after a failure')
+  t.same(alertsOf(minute => minute < 4 ? holding(free, { waitingCount: 5 }) : empty), [], 'a stop during slow work')
+})
+
 t.test('an election neither delays nor resolves the alert', async t => {
   t.same(alertsOf(minute => minute % 4 === 3 ? {} : holding(free, { ...failed, failingMs: -1 })), [ownKey])
   t.same(alertsOf(minute => minute < 9 ? holding(free, failed) : { start: 8 }), [ownKey, '9 resolved'])

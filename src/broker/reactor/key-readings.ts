@@ -14,8 +14,7 @@ const silenceMsMax = 1000
 type Place = Omit<KeyReading, 'window'>
 
 /**
- * Reads the partitions with unfinished records, those with the most first. Groups without members are left out, because
- * no key is the cause of their lag.
+ * Reads the partitions with unfinished records, those with the most first.
  * @param hasTime  whether more requests may be sent; the remaining partitions count as unknown
  */
 export async function readKeys (
@@ -23,18 +22,26 @@ export async function readKeys (
   groups: readonly GroupLag[],
   hasTime: () => boolean
 ): Promise<KeyReading[]> {
-  const places = groups.filter(({ isOrdered, members }) => isOrdered === true && members > 0)
-    .flatMap(({ groupId, topics }) =>
+  const places = groups.filter(({ isOrdered }) => isOrdered === true)
+    .flatMap(({ groupId, members, topics }) =>
       topics.flatMap(({ topic, partitions }) =>
         partitions.filter(({ lag }) => lag !== 0)
-          .map(({ index, committed, lag = 0 }) => ({ groupId, topic, partition: index, start: committed, lag }))
+          .map(({ index, committed, lag = 0 }) => ({
+            groupId,
+            isEmpty: members === 0,
+            topic,
+            partition: index,
+            start: committed,
+            lag
+          }))
       )
     ).sort((a, b) => b.lag - a.lag).values()
   const readings: KeyReading[] = []
   await Promise.all(Array.from({ length: requestsAtOnce }, async () => {
     for (const { lag, ...place } of places) {
       // The lag is 0 here only if the leader has just failed to report it.
-      readings.push({ ...place, window: lag > 0 && hasTime() ? await askLeader(gateway, place) : undefined })
+      const asks = lag > 0 && !place.isEmpty && hasTime()
+      readings.push({ ...place, window: asks ? await askLeader(gateway, place) : undefined })
     }
   }))
   return readings

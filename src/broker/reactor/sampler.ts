@@ -196,7 +196,8 @@ export class Sampler {
     this.#partitionsRead = (lags?.groups ?? []).flatMap(({ topics }) => topics)
       .reduce((sum, { partitions }) => sum + partitions.length, wanted.length)
     const groups = lags && await this.#groups.read(lags.groups, monotonicMs, () => this.#pause())
-    const keys = lags && await readKeys(gateway, lags.groups, () => this.#ageMs({ monotonicMs }) < keysMsMax)
+    const active = lags?.groups.filter(({ members, idleMs }) => members > 0 || idleMs < config.alertsAbandonedAfterMs)
+    const keys = active && await readKeys(gateway, active, () => this.#ageMs({ monotonicMs }) < keysMsMax)
     return { monotonicMs, groups, orderedEnds, blockages: keys && this.#keys.observe(keys, clock.monotonicMs()) }
   }
 
