@@ -3,6 +3,7 @@ import type { ConsumerLoopOptions } from '../consumer/consumer-options.ts'
 import { partitionsOf } from '../consumer/assignment.ts'
 import { keepRecent } from '../consumer/membership/topic-patterns.ts'
 import type { RunSignals } from '../runs.ts'
+import { isRetriable } from '../deadlines.ts'
 import { withRole } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -11,6 +12,7 @@ import { ProducerWriter } from '../producer/producer-writer.ts'
 import { untilAborted } from '../timers.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { TransactionSessionOptions } from '../transactions/transaction-session.ts'
+import { skipEarlierRetries } from './earlier-retries.ts'
 import { FailureStore } from './failure-store.ts'
 import { type RetryNames, retryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
@@ -35,10 +37,19 @@ export async function consumeRetrying (
 ): Promise<void> {
   const { router, consume } = client
   const namesOf = (topic: string): RetryNames => retryNames(topic, loop.group, policy.topicSuffix)
+  const open = async (topics: readonly string[], createsOrigins: boolean): Promise<void> => {
+    const names = topics.map(namesOf)
+    await openRetryTopics(router, names, createsOrigins)
+    if (loop.start === 'latest') return
+    // A failure costs only repeats, so one partition without a leader must not keep the consumer from the others.
+    await skipEarlierRetries(router.cluster, loop.group, names, 'classic').catch(error => {
+      if (isRetriable(error) && !signals.stop.aborted) loop.onError(error)
+    })
+  }
   const writer = await untilAborted(
     outlastOutage(
       async () => {
-        await openRetryTopics(router, loop.topics.map(namesOf))
+        await open(loop.topics, true)
         return await writerOf(client, options.transactions, loop.onError)
       },
       loop.onError,
@@ -59,7 +70,7 @@ export async function consumeRetrying (
     marks: new StartMarks(loop.messagesMax),
     store: new FailureStore(router, writer, policy)
   }
-  const prepare = (matched: readonly string[]): Promise<void> => openRetryTopics(router, matched.map(namesOf), false)
+  const prepare = (matched: readonly string[]): Promise<void> => open(matched, false)
   const companions = (matched: readonly string[]): string[] => {
     const names = [...loop.topics, ...matched].map(namesOf)
     keepRecent(shared.names, names.flatMap(each => [[each.topic, each], [each.retries, each]] as const))

@@ -11,7 +11,8 @@ import type { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { RingMQError, shown } from '../errors/error.ts'
-import { type RetryNames, retryNames } from '../retries/retry-names.ts'
+import { skipEarlierRetries } from '../retries/earlier-retries.ts'
+import { retryNames } from '../retries/retry-names.ts'
 import { type CheckedPolicy, checkedPolicy } from '../retries/retry-policy.ts'
 import { openRetryTopics } from '../retries/retry-topics.ts'
 import { nameTaken } from './share-member.ts'
@@ -34,10 +35,14 @@ export interface ShareOptions {
 export interface AttemptRules {
   readonly policy: CheckedPolicy
   readonly limit: TimeLimit | undefined
+  /** How long the consumer starts nothing else for the sake of suspects, before it takes a handler to be hung. */
+  readonly hungMs: number
 }
 
 /** How long a handler has to react to its timeout, if no order depends on it. */
 const reactMsMax = 1000
+/** A handler counts as hung this many lock durations after its timeout: five minutes by default. */
+const hungLocks = 10
 const defaultRetryDelayMs = 1000
 /** A dead member keeps its partitions until its session ends. A short one is safe, because locks protect messages. */
 const shortSession = { 'share.session.timeout.ms': '15000' }
@@ -79,38 +84,14 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
   }
   const names = topics.map(topic => retryNames(topic, group))
   await openRetryTopics(router, names)
-  await skipEarlierRetries(cluster, group, names)
+  await skipEarlierRetries(cluster, group, names, 'share')
   const policy = checkedPolicy({ initialDelay: retryDelayMs })
   const maxRetries = options.maxRetries ?? (orderBy === 'key' ? Infinity : policy.maxRetries)
+  const lockMs = Number(found.get('share.record.lock.duration.ms')!.value)
   // A handler that hangs keeps its key for as long as a consumer that is frozen would.
-  const graceMs = orderBy === 'key' ? Number(found.get('share.record.lock.duration.ms')!.value) : reactMsMax
-  return { policy: { ...policy, maxRetries }, limit: timeoutMs === undefined ? undefined : { timeoutMs, graceMs } }
-}
-
-/**
- * Moves a group that is new to a topic to the end of its retry topic. The messages there belong to an earlier group of
- * the same name, and are copies of those in the topic itself.
- */
-async function skipEarlierRetries (cluster: Cluster, group: string, all: readonly RetryNames[]): Promise<void> {
-  const admin = new GroupAdmin(cluster)
-  const known = Map.groupBy(await admin.offsets(group, 'share'), ({ topic }) => topic)
-  const unread = all
-    .filter(({ topic, retries }) => !known.has(retries) && known.get(topic)?.some(({ offset }) => offset > 0) !== true)
-    .map(({ retries }) => retries)
-  if (unread.length === 0) return
-  const ends = await retrying(cluster.timeoutMs, async () => {
-    const topics = await cluster.existingTopics(unread)
-    return await Promise.all(topics.map(async topic => {
-      const ranges = await cluster.offsets(topic, topic.partitions.map(({ index }) => index))
-      return Array.from(ranges, ([partition, { end }]) => ({ topic: topic.name, partition, offset: end }))
-    }))
-  })
-  const offsets = ends.flat().filter(({ offset }) => offset > 0)
-  if (offsets.length === 0) return
-  await admin.commit(group, offsets, 'share').catch(error => {
-    // Another consumer has joined first, and has done the same before.
-    if (!(error instanceof BrokerError && error.code === 'NON_EMPTY_GROUP')) throw error
-  })
+  const graceMs = orderBy === 'key' ? lockMs : reactMsMax
+  const limit = timeoutMs === undefined ? undefined : { timeoutMs, graceMs }
+  return { policy: { ...policy, maxRetries }, limit, hungMs: (timeoutMs ?? 0) + hungLocks * lockMs }
 }
 
 /** Apache Kafka has share groups too, but lacks the additions with which this consumer counts and delays attempts. */

@@ -16,7 +16,7 @@ import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'
 import { messageOf } from '../reader/message-feed.ts'
-import { endsWithin } from '../timers.ts'
+import { endsWithin, untilAborted } from '../timers.ts'
 import type { Lease } from './acknowledger.ts'
 import type { Acquired } from './leader-fetcher.ts'
 import type { LockHolders } from './lock-holders.ts'
@@ -32,6 +32,8 @@ export interface ShareWorkOptions extends LockOwner {
   readonly slots: Slots
   readonly retries: RetryAllowance
   readonly concurrency: number
+  /** The longest wait for the handlers before a group of suspects, and for those of the group. */
+  readonly hungMs: number
   readonly stop: AbortSignal
   /** Stops the consumer with an error. */
   readonly fail: (error: unknown) => void
@@ -46,7 +48,8 @@ interface Work extends Delivery {
 /** Suspects that run together, and beside nothing else. Those of several partitions may join until it starts. */
 interface Group {
   readonly members: Work[]
-  readonly ended: Promise<void>
+  /** Resolves with the members' runs once each has ended or hangs. */
+  readonly ended: Promise<ReadonlyArray<Promise<void>>>
   room: number
 }
 
@@ -64,6 +67,10 @@ export class ShareWork {
   /** Each function starts a message that waits for a running handler to end. */
   readonly #queued = new Set<() => void>()
   #running = 0
+  /** The running handlers that started in an earlier era. Suspects do not wait for them again. */
+  #hung = 0
+  #era = 0
+  /** Resolved when a handler ends and leaves only hung ones. */
   #idle: PromiseWithResolvers<void> | undefined
   #group: Group | undefined
 
@@ -97,7 +104,7 @@ export class ShareWork {
   /** Asks the running handlers to finish, and resolves when they have. */
   async drain (): Promise<void> {
     for (const lock of this.#locks) lock.interrupt()
-    await this.#untilIdle()
+    while (this.#running > 0) await this.#nextIdle()
   }
 
   /** Gives back the messages whose handlers have not ended, and resolves when all locks are settled. */
@@ -156,28 +163,32 @@ export class ShareWork {
       const members = [work]
       const room = work.maxSuspects > 1 ? Math.ceil(concurrency / 2) - 1 : 0
       this.#group = { members, room, ended: this.#runApart(members) }
-      await this.#group.ended
-    } else await this.#run(work)
-    release()
+      const [run] = await this.#group.ended
+      release()
+      await run
+    } else await this.#run(work).then(release)
   }
 
   async #join (group: Group, work: Work): Promise<void> {
     if (group.room === 0 || work.maxSuspects <= 1) return
     group.room--
     group.members.push(work)
-    await group.ended
+    const runs = await group.ended
+    await runs[group.members.indexOf(work)]
   }
 
   async #run (delivery: Delivery): Promise<void> {
     const { attempts, concurrency, stop } = this.#options
     if (this.#running < concurrency) this.#running++
     else if (!await this.#succeedHandler()) return
+    const era = this.#era
     while (this.#turns.isDue()) await this.#turns.next()
     if (delivery.lock.isDoubtful) await delivery.lock.renew()
     if (delivery.lock.isHeld && !stop.aborted) delivery.lock.settle(await attempts.run(delivery))
+    if (era !== this.#era) this.#hung--
     const [next] = this.#queued
     if (next !== undefined) next()
-    else if (--this.#running === 0) {
+    else if (--this.#running === this.#hung) {
       this.#idle?.resolve()
       this.#idle = undefined
     }
@@ -197,29 +208,40 @@ export class ShareWork {
   }
 
   /** Processes suspects while the consumer holds nothing else, so that another crash narrows the search to them. */
-  async #runApart (members: readonly Work[]): Promise<void> {
+  async #runApart (members: readonly Work[]): Group['ended'] {
     const { slots, concurrency } = this.#options
     slots.take(concurrency)
-    await this.#untilIdle()
+    await this.#untilIdleOrHung()
     this.#group!.room = 0
     await this.#flush(this.#locks.difference(new Set(members.map(({ lock }) => lock))))
     const { lock, maxSuspects } = members[0]!
-    if (members.length === 1 && maxSuspects > 0) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
-    await Promise.all(members.map(async work => {
+    const isAlone = members.length === 1 && this.#running === 0
+    if (isAlone && maxSuspects > 0) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
+    const runs = members.map(async work => {
       await this.#run(work)
       work.lock.settle(AcknowledgeType.giveBack)
-    }))
+    })
+    await this.#untilIdleOrHung()
     await this.#flush(this.#locks)
     slots.release(concurrency)
     this.#group = undefined
+    return runs
   }
 
   async #flush (locks: Iterable<MessageLock>): Promise<void> {
     await endsWithin(Promise.all(Array.from(locks, ({ settled }) => settled)), flushMsMax)
   }
 
-  async #untilIdle (): Promise<void> {
-    if (this.#running > 0) await (this.#idle ??= Promise.withResolvers()).promise
+  /** Gives up after a time, or one handler that never ends would stop all keys of this consumer. */
+  async #untilIdleOrHung (): Promise<void> {
+    const { stop, hungMs } = this.#options
+    if (this.#running === this.#hung || await endsWithin(untilAborted(this.#nextIdle(), stop), hungMs)) return
+    this.#era++
+    this.#hung = this.#running
+  }
+
+  async #nextIdle (): Promise<void> {
+    await (this.#idle ??= Promise.withResolvers()).promise
   }
 
   /** Settles the lock with `type`, unless its handler has decided already, and then forgets it. */

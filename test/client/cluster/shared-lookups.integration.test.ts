@@ -51,7 +51,7 @@ t.test('50 topics need only a few lookups', async t => {
     await untilFetching(client.retryingConsumer({ group: 'retrying', topics }).forEach(() => {}))
   await count(retry)
   const { metadata, ...rest } = await count(retry)
-  t.same(rest, { configs: 4, offsets: 1 })
+  t.same(rest, { configs: 4, offsets: 3 }, 'a group without offsets also finds the starts and ends of its retry topics')
   t.ok(metadata <= 15, `${metadata} Metadata requests with retry topics that exist`)
 })
 
