@@ -134,6 +134,8 @@ t.test('the command and the HTTP API skip a message, or say why not', async t =>
   t.match((await api('POST /groups/copies/skip', body)).json, { status: 409, detail: /consumer group/ })
   await consumer.close()
   await running
+  // A stopped group keeps the alert for its stuck keys.
+  await admin.deleteGroup(topic)
 })
 
 t.test('a delivery limit skips the message, and the alert resolves', async t => {
