@@ -26,3 +26,11 @@ export class StoreFull extends BackupError {
     super('failed', message, options)
   }
 }
+
+/** Returns a handler for `catch` that accepts only damage. A store that cannot be read has lost nothing. */
+export function ifDamaged<Result> (handle: (error: BackupError) => Result): (error: unknown) => Result {
+  return error => {
+    if (error instanceof BackupError && error.problem === 'damaged') return handle(error)
+    throw error
+  }
+}

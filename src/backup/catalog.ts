@@ -71,7 +71,7 @@ export async function readManifest (store: Store, backup?: string | ListedBackup
   return manifest
 }
 
-async function findBackup (store: Store, wanted: string | undefined): Promise<ListedBackup> {
+export async function findBackup (store: Store, wanted: string | undefined): Promise<ListedBackup> {
   const backups = await listBackups(store)
   const found = backups.findLast(({ id }) => wanted === undefined || id === wanted)
   if (found !== undefined) return found

@@ -1,5 +1,4 @@
 /** What a repaired or salvaged backup lacks. Its manifest keeps the list, so that every later use can print it. */
-import type { Range } from './batches.ts'
 
 export interface Loss {
   /**
@@ -11,20 +10,23 @@ export interface Loss {
    * - `pending`: delayed messages, half messages or jobs are back that may have ended in lost offsets.
    */
   readonly kind: 'offsets' | 'partition' | 'newest' | 'state' | 'transaction' | 'pending'
-  /** The topic's name, or that of {@link metadataLog}. */
+  /** The topic's name, or that of {@link metadataLog} or {@link allLogs}. */
   readonly topic: string
   readonly partition: number
-  readonly offsets?: Range
+  readonly offsets?: { readonly start: number, readonly end: number }
   /** Says what is lost, in words that follow the partition's name and a colon. */
   readonly text: string
 }
 
 export const metadataLog = { topic: '(metadata)', partition: 0 }
+/** Stands for every log, if a whole manifest or inventory is lost. */
+export const allLogs = { topic: '(all)', partition: 0 }
 
 /** Returns a line for each loss. Partitions of a topic that fared alike share one. */
 export function describeLosses (losses: readonly Loss[] = []): string[] {
   return Array.from(Map.groupBy(losses, ({ topic, text }) => `${topic} ${text}`).values(), alike => {
     const [{ topic, text }, numbers] = [alike[0]!, [...new Set(alike.map(({ partition }) => partition))]]
+    if (topic === allLogs.topic) return `LOST  all topics: ${text}`
     if (topic === metadataLog.topic) return `LOST  the metadata (topics, users and ACLs): ${text}`
     return `LOST  ${topic} ${numbers.length === 1 ? 'partition' : 'partitions'} ${asRanges(numbers)}: ${text}`
   })

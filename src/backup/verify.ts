@@ -1,19 +1,16 @@
 /** Downloads and checks a backup. It marks damaged objects in the store, so that the next backup replaces them. */
-import { BackupError } from './backup-error.ts'
-import { checkChunk } from './batches.ts'
+import { CheckedReader } from './assembly/checked-reader.ts'
 import { readManifest } from './catalog.ts'
 import { forEach } from './copy/concurrency.ts'
 import { copyTuning } from './copy/tuning.ts'
 import type { Chunk, Manifest, PartitionCopy, StoredObject } from './manifest.ts'
 import { damageSuffix, dataFolder } from './names.ts'
-import { getObject } from './objects.ts'
+import { objectsOf } from './objects.ts'
 import type { Store } from './stores/store.ts'
 
 export interface Verification {
   /** A sentence for each damaged or missing part. The backup is intact if there is none. */
   readonly problems: readonly string[]
-  /** The names of the damaged and missing objects. */
-  readonly damaged: ReadonlySet<string>
   /** Why a damaged object could not be marked, for example because the store is read-only. */
   readonly markFailure: string | undefined
 }
@@ -34,31 +31,34 @@ export async function verifyBackup (
     if (!isCovered(copy)) problems.push(`${owner}: its chunks do not cover offsets ${copy.firstOffset} to ${copy.end}`)
     for (const object of [copy.state, ...copy.chunks]) parts.push([owner, object])
   }
-  const listed = new Set(await Array.fromAsync(store.list(dataFolder(manifest.clusterId)), ({ name }) => name))
-  const damaged = new Set<string>()
-  let markFailure: string | undefined
+  const marks = new Set<string>()
+  for await (const { name } of store.list(dataFolder(manifest.clusterId))) {
+    if (name.endsWith(damageSuffix)) marks.add(name)
+  }
+  const reader = new CheckedReader(store, onChecked)
   await forEach(parts, copyTuning.chunksMax, async ([owner, object]) => {
-    const mark = object.name + damageSuffix
-    try {
-      const bytes = await getObject(store, object)
-      if ('start' in object) checkChunk(bytes, object)
-      // The object has been repaired. With its mark, a salvage would go on ignoring the whole partition.
-      if (listed.has(mark)) await store.remove(mark).catch(() => {})
-    } catch (error) {
-      if (!(error instanceof BackupError) || error.problem !== 'damaged') throw error
-      problems.push(`${owner}: ${error.message}`)
-      damaged.add(object.name)
-      // A missing object needs no mark, and may still arrive if the store is being copied.
-      if (listed.has(object.name)) {
-        await store.put(mark, []).catch((error: Error) => {
-          markFailure = error.message
-        })
-      }
-    }
-    onChecked?.(object.bytes)
+    const problem = await reader.problemOf(object)
+    if (problem !== undefined) problems.push(`${owner}: ${problem}`)
+    // The object has been put back, so backups may share it again.
+    else if (marks.has(object.name + damageSuffix)) await store.remove(object.name + damageSuffix).catch(() => {})
   })
   if (problems.length > 0) await readManifest(store, manifest.id)
-  return { problems: problems.sort(), damaged, markFailure }
+  return { problems: problems.sort(), markFailure: reader.markFailure }
+}
+
+/** Counts for each backup the objects that are missing, marked or of a wrong size. It downloads nothing. */
+export async function countDamaged (store: Store, manifests: readonly Manifest[]): Promise<number[]> {
+  const unseen = new Map(manifests.flatMap(objectsOf).map(({ name, bytes }) => [name, bytes]))
+  const marks = new Set<string>()
+  for (const clusterId of new Set(manifests.map(({ clusterId }) => clusterId))) {
+    for await (const { name, bytes } of store.list(dataFolder(clusterId))) {
+      if (name.endsWith(damageSuffix)) marks.add(name)
+      else if (unseen.get(name) === bytes) unseen.delete(name)
+    }
+  }
+  return manifests.map(one =>
+    objectsOf(one).filter(({ name }) => unseen.has(name) || marks.has(name + damageSuffix)).length
+  )
 }
 
 function isCovered ({ chunks, firstOffset, end }: PartitionCopy): boolean {

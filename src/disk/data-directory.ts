@@ -61,6 +61,8 @@ export interface DirectoryIdentity {
   readonly peers: readonly PeerAddress[]
   /** The backup from which the cluster was restored, if any. */
   readonly backupId?: string
+  /** Whether this identity only stands in for a lost one. It is never stored. */
+  readonly isLost?: boolean
 }
 
 /** The part of the identity that describes membership in a cluster of several brokers. */
@@ -74,6 +76,8 @@ export interface DataDirectoryOptions {
   readonly lock: boolean
   /** Overrides the boot id that the operating system reports. */
   readonly bootId?: string
+  /** For a salvage: accepts a damaged or missing identity file, and leaves it as it is. */
+  readonly mayLackIdentity?: boolean
 }
 
 export class DataDirectory {
@@ -123,7 +127,9 @@ export class DataDirectory {
       const content = await readChecked(disk, identityPath, journalFormatVersion)
       let identity: DirectoryIdentity
       if (content !== undefined) identity = identityOf(decode<StoredIdentity>(content))
-      else if (await disk.stat(identityPath) !== undefined) {
+      else if (options.mayLackIdentity === true && await readChecked(disk, identityPath, Infinity) === undefined) {
+        identity = { ...identityOf({ directoryId: uuidHex(random) }), isLost: true }
+      } else if (await disk.stat(identityPath) !== undefined) {
         throw new Error(
           await readChecked(disk, identityPath, Infinity) === undefined
             ? `${identityPath} is damaged: restore it, or start with an empty data_dir`

@@ -3,6 +3,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { readManifest } from '../../src/backup/catalog.ts'
+import type { Loss } from '../../src/backup/losses.ts'
 import { openStore } from '../../src/backup/stores/open-store.ts'
 import { RingMQ } from '../../src/index.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
@@ -24,7 +25,7 @@ t.test('a repair loses only what the damaged files held', async t => {
     if (value === 'c') await before.jobs().delete(2)
     t.equal((await backup('create', '--broker', original.address)).code, 0)
   }
-  const { partitions, metadata } = await readManifest(await openStore(store))
+  const { partitions } = await readManifest(await openStore(store))
   const copyOf = (name: string) => partitions.find(({ topic, partition }) => topic === name && partition === 0)!
   await rm(join(store, copyOf('first').chunks[0]!.name))
   await writeFile(join(store, copyOf('middle').chunks[1]!.name), 'changed')
@@ -33,7 +34,12 @@ t.test('a repair loses only what the damaged files held', async t => {
   await rm(join(store, copyOf('__jobs').chunks[1]!.name))
 
   const { id, losses } = JSON.parse(String((await backup('repair')).stdout))
-  t.same(losses.map(({ topic }: { topic: string }) => topic).sort(), ['__jobs', ...topics].sort())
+  t.same((losses as Loss[]).filter(({ kind }) => kind === 'offsets').map(({ topic }) => topic).sort(), [
+    '__jobs',
+    'first',
+    'last',
+    'middle'
+  ])
   t.match(JSON.parse(String((await backup('verify')).stdout)), { id, intact: true })
 
   const restored = await openBroker(t, {
@@ -43,7 +49,7 @@ t.test('a repair loses only what the damaged files held', async t => {
     restoreBackup: id
   })
   await using after = new RingMQ({ brokers: restored.address })
-  for (const [topic, expected] of Object.entries({ first: 'bcd', middle: 'acd', last: 'abd', all: 'd' })) {
+  for (const [topic, expected] of Object.entries({ first: 'bcd', middle: 'acd', last: 'abd', all: 'abcd' })) {
     await after.producer().send({ topic, partition: 0, value: 'd' })
     let values = ''
     for await (const { value } of after.reader({ topic, from: 'earliest' })) {
@@ -56,7 +62,4 @@ t.test('a repair loses only what the damaged files held', async t => {
     t.equal(String(job.body), body)
     await after.jobs().delete(job)
   }
-
-  await rm(join(store, metadata.name))
-  t.match(await backup('repair'), { code: 8, stderr: /choose another backup/ })
 })

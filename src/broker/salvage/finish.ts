@@ -1,50 +1,47 @@
 /** The second step of a salvage: makes a backup from the best copy of each log, be it a survivor's or a backup's. */
+import { type AssembledLog, intactManifest } from '../../backup/assembly/assembler.ts'
+import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
+import { heldByBackup, holesIn, keyOf, metadataName, type Source } from '../../backup/assembly/holdings.ts'
 import { BackupError } from '../../backup/backup-error.ts'
-import type { LogEnd, Manifest } from '../../backup/manifest.ts'
-import { damageSuffix, dataFolder, newBackupId, stateName } from '../../backup/names.ts'
-import { getObject, putObject } from '../../backup/objects.ts'
+import type { Range } from '../../backup/batches.ts'
+import { backupsOf, nextBackupId } from '../../backup/catalog.ts'
+import { allLogs, type Loss } from '../../backup/losses.ts'
+import { isCut, type Manifest } from '../../backup/manifest.ts'
 import type { ClusterPort } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
 import { version } from '../../base/package-version.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import {
-  bestOf,
+  doubtPrefix,
+  heldBySurvivor,
   type Inventory,
   inventoryName,
-  keyOf,
-  lastBackup,
   readInventories,
-  type SalvagedLog,
   writeInventory
 } from './inventory.ts'
 import { publish } from './publish.ts'
-import { metadataEntries } from './stored-states.ts'
-import { addUnnamedPartitions } from './unnamed-partitions.ts'
+import { lossesOf, recover } from './recover.ts'
 
-/** A survivor, or the cluster's last backup. */
-export interface Source {
-  readonly kind: 'survivor' | 'backup'
-  /** The broker's name, or the backup's id. */
-  readonly name: string
-  readonly createdMs: number
-}
-
-export interface Choice extends Omit<SalvagedLog, 'copy'> {
+export interface Choice {
+  readonly topic: string
+  readonly partition: number
   /** Null if no copy of the log is left. */
   readonly source: Source | null
   readonly end: number
   readonly lastTerm: number
+  readonly lost: readonly Range[]
+  readonly doubt: string | undefined
 }
 
 export interface Finished {
   readonly manifest: Manifest
   readonly sources: readonly Source[]
   readonly metadata: Choice
-  readonly partitions: ReadonlyArray<Choice & { readonly topic: string, readonly partition: number }>
+  readonly partitions: readonly Choice[]
+  /** Set if something is lost only because an upload is damaged, which the operator can repeat. */
+  readonly avoidable: string | undefined
 }
-
-type Holdings = Pick<Inventory, 'metadata' | 'partitions'> & { readonly source: Source }
 
 /** @param wantedCluster  needed only if survivors of several clusters wait in the store */
 export async function finishSalvage (
@@ -53,66 +50,56 @@ export async function finishSalvage (
   warn: (text: string) => void,
   { clock, random }: Pick<ClusterPort, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom }
 ): Promise<Finished> {
-  const inventories = await inventoriesToFinish(store, wantedCluster)
+  const damaged: string[] = []
+  const all = await readInventories(store, wantedCluster, (problem, name) => {
+    damaged.push(name)
+    warn(`${problem}; salvage that data folder again`)
+  })
+  const inventories = inventoriesToFinish(store, all, wantedCluster)
   const { clusterId } = inventories[0]!
-  const backup = await lastBackup(store, clusterId, warn)
-  const all = [...inventories.map(ofSurvivor), ...backup === undefined ? [] : [ofBackup(backup)]]
-  const metadatas = all.map(({ metadata, source }) => ({ ...metadata, source }))
-  const logs = all.flatMap(({ partitions, source }) => partitions.map(log => ({ ...log, source })))
-
-  const present = new Set(await Array.fromAsync(store.list(dataFolder(clusterId)), ({ name }) => name))
-  const isStored = (source: Source, objects: ReadonlyArray<{ readonly name: string }>): boolean => {
-    const missing = objects.find(({ name }) => !present.has(name) || present.has(name + damageSuffix))
-    if (missing === undefined) return true
-    const problem = `${store.url}/${missing.name} is missing or damaged`
-    // A salvage that was finished long ago may have been pruned since, but a new one must be whole.
-    if (inventories.some((one, index) => all[index]!.source === source && one.backup === undefined)) {
-      throw new BackupError('damaged', `${problem}; salvage the data folder of ${source.name} again`)
-    }
-    warn(`a log of ${source.kind} ${source.name} is not used: ${problem}`)
-    return false
+  const unread = damaged.filter(name => name.split('/')[1] === clusterId)
+  const [reader, backups] = [new CheckedReader(store), (await backupsOf(store, clusterId)).reverse()]
+  let backup: Manifest | undefined
+  for (let index = 0; index < backups.length && backup === undefined; index++) {
+    const manifest = await intactManifest({ reader, warn }, backups[index]!)
+    if (manifest === undefined) unread.push(backups[index]!.name)
+    else if (isCut(manifest)) backup = manifest
   }
-  const metadata = bestOf(metadatas.filter(({ source, copy }) => isStored(source, [copy])))!
-  const stored = logs.filter(({ source, copy }) => isStored(source, [copy.state, ...copy.chunks]))
-  const candidates = Map.groupBy(stored, ({ copy }) => keyOf(copy))
-
-  const entries = metadataEntries(await getObject(store, metadata.copy))
-  const { state } = entries.machine
-  addUnnamedPartitions(state, stored.map(({ copy }) => copy), warn)
-  const chosen = [...state.topics.values()].flatMap(({ id: topicId, name: topic, partitions }) =>
-    partitions.map((_, partition) => ({
-      topic,
-      partition,
-      log: bestOf(candidates.get(keyOf({ topicId, partition })) ?? [])
-    }))
-  )
+  const survivors = inventories.map(heldBySurvivor)
+  const choices = backup === undefined ? survivors : [...survivors, heldByBackup(backup)]
+  const { content, logs } = await recover({ reader, choices, survivors, backups, warn }, clusterId, backup, random)
 
   const createdMs = clock.wallMs()
-  const snapshot = await putObject(store, stateName(clusterId, 'metadata', random), [entries.snapshot()])
   const manifest = await publish(store, {
-    id: newBackupId(createdMs, random),
+    id: nextBackupId(backups, createdMs, random),
     clusterId,
     origin: 'salvage',
     createdMs,
     version,
-    featureLevel: state.featureLevel,
     securityMode: inventories.some(({ securityMode }) => securityMode === 'on') ? 'on' : 'off',
-    metadata: { ...metadata.copy, ...snapshot },
-    partitions: chosen.flatMap(({ topic, log }) => log === undefined ? [] : { ...log.copy, topic }),
-    excluded: []
+    excluded: [],
+    ...content,
+    losses: [
+      ...unread.map((name): Loss => ({
+        kind: 'newest',
+        ...allLogs,
+        text: `whatever only the damaged file ${name} lists`
+      })),
+      ...content.losses
+    ]
   })
   for (const inventory of inventories) await writeInventory(store, { ...inventory, backup: manifest.id })
-  return {
-    manifest,
-    sources: all.map(({ source }) => source),
-    metadata: choiceOf(metadata),
-    partitions: chosen.map(({ log, ...name }) => ({ ...name, ...choiceOf(log) }))
-  }
+  const sources = choices.map(holdings => holdings.get(keyOf(metadataName))!.source)
+  // A salvage that was finished long ago may have been pruned since, but a new one should be whole.
+  const waiting = sources.filter((_, index) => index < inventories.length && inventories[index]!.backup === undefined)
+  const spoiled = logs.flatMap(log => lossesOf(log).length > 0 ? log.rivals : [])
+    .find(({ problem, isWhole, chosen }) => problem !== undefined && !isWhole && waiting.includes(chosen.source))
+  const avoidable = spoiled && `${spoiled.problem}; salvage the data folder of ${spoiled.chosen.source.name} again`
+  return { manifest, sources, metadata: choiceOf(logs[0]!), partitions: logs.slice(1).map(choiceOf), avoidable }
 }
 
 /** Returns all inventories of the one cluster that has a new one. A survivor that turns up later can thus be added. */
-async function inventoriesToFinish (store: Store, wantedCluster: string | undefined): Promise<Inventory[]> {
-  const all = await readInventories(store, wantedCluster)
+function inventoriesToFinish (store: Store, all: readonly Inventory[], wantedCluster: string | undefined): Inventory[] {
   const waiting = Map.groupBy(all.filter(({ backup }) => backup === undefined), ({ clusterId }) => clusterId)
   if (waiting.size === 0) {
     const ofCluster = wantedCluster === undefined ? '' : ` of cluster ${wantedCluster}`
@@ -139,20 +126,9 @@ async function inventoriesToFinish (store: Store, wantedCluster: string | undefi
   )
 }
 
-function ofSurvivor ({ broker, createdMs, metadata, partitions }: Inventory): Holdings {
-  return { source: { kind: 'survivor', name: broker, createdMs }, metadata, partitions }
-}
-
-function ofBackup ({ id, createdMs, metadata, partitions }: Manifest): Holdings {
-  return {
-    source: { kind: 'backup', name: id, createdMs },
-    metadata: { copy: metadata, lost: [] },
-    partitions: partitions.map(copy => ({ copy, lost: [] }))
-  }
-}
-
-function choiceOf (log: SalvagedLog<LogEnd> & { readonly source: Source } | undefined): Choice {
-  if (log === undefined) return { source: null, end: 0, lastTerm: 0, lost: [] }
-  const { copy: { end, lastTerm }, source, lost, doubt } = log
-  return { source, end, lastTerm, lost, doubt }
+function choiceOf (log: AssembledLog): Choice {
+  const [{ topic, partition, winner }, losses] = [log, lossesOf(log)]
+  const { end = 0, lastTerm = 0 } = winner?.chosen.copy ?? {}
+  const doubt = losses.find(({ text }) => text.startsWith(doubtPrefix))?.text.slice(doubtPrefix.length)
+  return { topic, partition, source: winner?.chosen.source ?? null, end, lastTerm, lost: holesIn(losses), doubt }
 }

@@ -2,12 +2,18 @@
  * An inventory lists what a salvage has uploaded from one data folder. It is kept in the store as
  * `salvage/CLUSTER/FOLDER_ID.json`, so that each survivor can be salvaged on its own machine.
  */
-import { BackupError } from '../../backup/backup-error.ts'
-import { listBackups, readManifest } from '../../backup/catalog.ts'
-import type { LogEnd, Manifest, PartitionCopy, PartitionName } from '../../backup/manifest.ts'
+import {
+  type Holdings,
+  keyOf,
+  type LogLoss,
+  lostOffsets,
+  metadataCopy,
+  type Source
+} from '../../backup/assembly/holdings.ts'
+import { ifDamaged } from '../../backup/backup-error.ts'
+import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { getDocument, putDocument } from '../../backup/objects.ts'
 import type { Store } from '../../backup/stores/store.ts'
-import { groupOf } from '../../base/ids.ts'
 import type { OffsetRange } from './intact-batches.ts'
 
 export interface SalvagedLog<Copy = PartitionCopy> {
@@ -33,47 +39,36 @@ export interface Inventory extends Pick<Manifest, 'clusterId' | 'createdMs' | 's
 export const inventoryName = ({ clusterId, directoryId }: Inventory): string =>
   `salvage/${clusterId}/${directoryId}.json`
 
-export const keyOf = ({ topicId, partition }: Omit<PartitionName, 'topic'>): string => groupOf(topicId, partition)
-
 export async function writeInventory (store: Store, inventory: Inventory): Promise<void> {
   await putDocument(store, inventoryName(inventory), inventory)
 }
 
 /** Returns the inventories of one cluster or of all, newest first. */
-export async function readInventories (store: Store, clusterId?: string): Promise<Inventory[]> {
+export async function readInventories (
+  store: Store,
+  clusterId: string | undefined,
+  onDamaged: (problem: string, name: string) => void
+): Promise<Inventory[]> {
   const inventories: Inventory[] = []
   for await (const { name } of store.list('salvage/')) {
     if (!name.endsWith('.json') || (clusterId !== undefined && name.split('/')[1] !== clusterId)) continue
-    const inventory = await getDocument<Inventory>(store, name)
+    const inventory = await getDocument<Inventory>(store, name).catch(
+      ifDamaged(({ message }) => void onDamaged(message, name))
+    )
     if (inventory !== undefined) inventories.push(inventory)
   }
   return inventories.sort((a, b) => b.createdMs - a.createdMs)
 }
 
-/** Returns the newest backup that was made while the cluster ran, and whose manifest is intact. */
-export async function lastBackup (
-  store: Store,
-  clusterId: string,
-  warn: (text: string) => void
-): Promise<Manifest | undefined> {
-  for (const backup of (await listBackups(store)).filter(one => one.clusterId === clusterId).reverse()) {
-    try {
-      const manifest = await readManifest(store, backup)
-      if (manifest.origin === 'cluster') return manifest
-    } catch (error) {
-      if (!(error instanceof BackupError && error.problem === 'damaged')) throw error
-      warn(`backup ${backup.id} is not used: ${error.message}`)
-    }
-  }
-  return undefined
+export function heldBySurvivor ({ broker, createdMs, metadata, partitions }: Inventory): Holdings {
+  const source: Source = { kind: 'survivor', name: broker, createdMs }
+  const logs = [{ ...metadata, copy: metadataCopy(metadata.copy) }, ...partitions]
+  return new Map(logs.map(log => [keyOf(log.copy), { source, copy: log.copy, losses: damageOf(log) }]))
 }
 
-/**
- * Returns the copy of a log that Raft would elect: it has the highest last term, and then the highest end. Lost offsets
- * are subtracted from the end. Of equal copies, one without holes wins, and then the first.
- */
-export function bestOf<Log extends SalvagedLog<LogEnd>> (logs: readonly Log[]): Log | undefined {
-  const reach = ({ copy, lost }: Log): number =>
-    lost.reduce<number>((left, { start, end }) => start < copy.end ? left - (end - start) : left, copy.end)
-  return logs.toSorted((a, b) => b.copy.lastTerm - a.copy.lastTerm || reach(b) - reach(a) || a.copy.end - b.copy.end)[0]
+export const doubtPrefix = 'the newest writes may be missing, because '
+
+export function damageOf ({ lost, doubt }: Omit<SalvagedLog, 'copy'>): LogLoss[] {
+  const losses = lost.map(range => lostOffsets(range))
+  return doubt === undefined ? losses : [...losses, { kind: 'newest', text: doubtPrefix + doubt }]
 }

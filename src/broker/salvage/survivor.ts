@@ -1,6 +1,8 @@
 /** The data folder of a stopped broker, locked and opened for a salvage. */
 import { join } from 'node:path'
 import { metadataTopicId } from '../../actors/controller/options.ts'
+import { ranked } from '../../backup/assembly/assembler.ts'
+import { keyOf } from '../../backup/assembly/holdings.ts'
 import { BackupError } from '../../backup/backup-error.ts'
 import type { LogBounds, PartitionName } from '../../backup/manifest.ts'
 import type { TopicId } from '../../base/ids.ts'
@@ -14,7 +16,7 @@ import { JournalIndexes } from '../../log/journal/journal-indexes.ts'
 import { JournalReplay } from '../../log/journal/journal-replay.ts'
 import { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
 import { coordinatedEntries } from '../partitions/coordinator-shards.ts'
-import { bestOf, keyOf, type SalvagedLog } from './inventory.ts'
+import type { SalvagedLog } from './inventory.ts'
 import { coordinatorTopicOf, metadataEntries, type MetadataEntries } from './stored-states.ts'
 import {
   openSurvivingFiles,
@@ -31,11 +33,14 @@ export type FoundPartition = Found<(SurvivingLog | SurvivingPartition) & { reado
 
 export class Survivor {
   readonly directory: DataDirectory
+  /** Undefined if the folder has lost its identity, and the operator has not named its cluster. */
+  clusterId: string | undefined
   readonly #disk: Disk
   readonly #journals: JournalReplay
 
   private constructor (directory: DataDirectory, disk: Disk) {
     this.directory = directory
+    this.clusterId = directory.identity.clusterId
     this.#disk = disk
     this.#journals = new JournalReplay(disk, directory.metaFolder, new JournalIndexes(disk, directory.metaFolder).find)
   }
@@ -46,15 +51,21 @@ export class Survivor {
     { disk = new RealDisk(undefined, undefined, { isPrivate: true }), lock = true }: { disk?: Disk, lock?: boolean } =
       {}
   ): Promise<Survivor> {
-    if (await disk.stat(join(path, 'meta', 'identity')) === undefined) {
+    const signs = [
+      join(path, 'meta', 'identity'),
+      join(path, 'topics', keyOf({ topicId: metadataTopicId, partition: 0 }))
+    ]
+    if ((await Promise.all(signs.map(sign => disk.stat(sign)))).every(stat => stat === undefined)) {
       throw new BackupError('notFound', `${path} is not a broker's data folder: it has no file meta/identity`)
     }
-    const directory = await DataDirectory.open({ path, disk, random: cryptoRandom, lock }).catch(error => {
-      if (!(error instanceof FolderLockedError)) throw error
-      throw new BackupError('rejected', `${path} is in use by a broker or another salvage; stop that first`)
-    })
+    const directory = await DataDirectory.open({ path, disk, random: cryptoRandom, lock, mayLackIdentity: true }).catch(
+      error => {
+        if (!(error instanceof FolderLockedError)) throw error
+        throw new BackupError('rejected', `${path} is in use by a broker or another salvage; stop that first`)
+      }
+    )
     const survivor = new Survivor(directory, disk)
-    if (directory.identity.clusterId !== undefined) return survivor
+    if (directory.identity.clusterId !== undefined || directory.identity.isLost === true) return survivor
     await survivor.close()
     throw new BackupError('rejected', `${path} holds no data, because its broker has never joined a cluster`)
   }
@@ -113,7 +124,7 @@ export class Survivor {
       if (files.bases.length === 0) doubt = 'its segments are missing'
       found.push({ ...log, copy: log.bounds, doubt })
     }
-    return bestOf(found)!
+    return ranked(found)[0]!
   }
 
   /** Leaves the record of how the broker stopped as it was. */

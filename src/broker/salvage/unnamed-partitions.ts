@@ -1,9 +1,12 @@
 /**
- * Adds the salvaged partitions that the salvaged metadata does not name. The metadata is a log of its own, so it may
- * have lost the creation of a topic whose messages have survived.
+ * Fits the recovered metadata to the recovered partitions. The metadata is a log of its own, so it may have lost the
+ * creation of a topic whose messages have survived.
  */
 import { type MetadataState, targetOf } from '../../actors/controller/metadata/state.ts'
-import type { PartitionCopy } from '../../backup/manifest.ts'
+import type { AssembledLog, Sources } from '../../backup/assembly/assembler.ts'
+import { keyOf, metadataName } from '../../backup/assembly/holdings.ts'
+import { type Loss, metadataLog } from '../../backup/losses.ts'
+import type { Manifest } from '../../backup/manifest.ts'
 import type { MemberId } from '../../base/ids.ts'
 import { internalConfig, internalReplicas, internalTopic } from '../../domain/internal-topics.ts'
 
@@ -11,12 +14,31 @@ import { internalConfig, internalReplicas, internalTopic } from '../../domain/in
 const replicas = Array.from({ length: internalReplicas }, (_, index) => index + 1 as MemberId)
 const keepAll = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 
-export function addUnnamedPartitions (
+export function fitTopics (
   state: MetadataState,
-  copies: readonly PartitionCopy[],
-  warn: (text: string) => void
-): void {
-  for (const [id, found] of Map.groupBy(copies, ({ topicId }) => topicId)) {
+  { winner, rivals }: AssembledLog,
+  { choices, warn }: Sources,
+  backup: Manifest | undefined
+): Loss[] {
+  const losses: Loss[] = []
+  const logs = choices.flatMap(holdings => [...holdings.values()]).filter(({ copy }) =>
+    keyOf(copy) !== keyOf(metadataName)
+  )
+  // A source whose newer metadata is lost still knows the names of its partitions. The newest name of a topic counts.
+  const newer = rivals.slice(0, winner && rivals.indexOf(winner)).filter(rival => rival.state === undefined).map((
+    { chosen }
+  ) => chosen.source)
+  const named = newer.toReversed().flatMap(one =>
+    logs.filter(({ source, copy }) => source === one && copy.topic !== '')
+  )
+  const ids = new Map(named.map(({ copy }) => [copy.topic, copy.topicId]))
+  const newNames = new Map(Array.from(ids, ([name, id]) => [id, name]))
+  const listsAll = newer.some(({ kind }) => kind === 'backup') && backup?.origin === 'cluster'
+  for (const { id, name } of [...state.topics.values()]) {
+    const isDeleted = !newNames.has(id) && (ids.has(name) || (listsAll && !backup.excluded.includes(name)))
+    if (isDeleted) state.apply({ kind: 'topic-deleted', id })
+  }
+  for (const [id, found] of Map.groupBy(logs.map(({ copy }) => copy), ({ topicId }) => topicId)) {
     const count = found.reduce((count, { partition }) => Math.max(count, partition + 1), 0)
     const known = state.topics.get(id)?.partitions
     if (known !== undefined) {
@@ -26,9 +48,11 @@ export function addUnnamedPartitions (
     }
     const oldName = found.find(({ topic }) => topic !== '')?.topic
     const internal = internalTopic(oldName ?? '')
-    const name = internal?.name ?? `salvaged-${id}`
+    const knownName = internal?.name ?? newNames.get(id)
+    const name = knownName ?? `salvaged-${id}`
     // If only older metadata names a user's topic, that topic has been deleted.
-    if ((oldName !== undefined && internal === undefined) || state.topicByName(name) !== undefined) continue
+    const isDeleted = oldName !== undefined && knownName === undefined
+    if (isDeleted || state.topicByName(name) !== undefined) continue
     const partitions = internal?.partitions ?? count
     state.apply({
       kind: 'topic-created',
@@ -39,6 +63,10 @@ export function addUnnamedPartitions (
       config: internal === undefined ? keepAll : internalConfig(internal),
       assignments: Array.from({ length: partitions }, () => replicas)
     })
-    if (internal === undefined) warn(`the name and settings of a topic are lost; it is restored as ${name}`)
+    if (knownName === undefined) warn(`the name and settings of a topic are lost; it is restored as ${name}`)
+    else if (internal === undefined) {
+      losses.push({ kind: 'newest', ...metadataLog, text: `the settings of ${name}, which now keeps all messages` })
+    }
   }
+  return losses
 }

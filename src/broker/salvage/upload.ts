@@ -1,15 +1,17 @@
 /** The first step of a salvage: uploads the logs of one survivor, as far as the cluster's last backup lacks them. */
+import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
+import { without } from '../../backup/assembly/holdings.ts'
 import { Copier, type CopierOptions } from '../../backup/copy/copier.ts'
-import { Draft } from '../../backup/copy/draft.ts'
-import type { Chunk } from '../../backup/manifest.ts'
+import { Draft, emptyCopy } from '../../backup/copy/draft.ts'
+import type { PartitionName } from '../../backup/manifest.ts'
 import type { LogSource, LogStatus } from '../../backup/source.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { systemClock } from '../../base/clock.ts'
-import type { NodeId, Offset, Term } from '../../base/ids.ts'
+import type { NodeId, Term } from '../../base/ids.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
-import type { OffsetRange } from './intact-batches.ts'
 import { type Inventory, type SalvagedLog, writeInventory } from './inventory.ts'
+import { findCluster } from './lost-identity.ts'
 import type { FoundPartition, Survivor } from './survivor.ts'
 
 const systemPort = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => realDelay(ms) }
@@ -22,7 +24,8 @@ export async function uploadSurvivor (
   port: CopierOptions['port'] = systemPort
 ): Promise<{ readonly inventory: Inventory, readonly uploadedBytes: number }> {
   const { directoryId, nodeNumber, founders } = survivor.directory.identity
-  const clusterId = survivor.directory.identity.clusterId!
+  const { entries, bounds: { end, lastTerm }, lost, doubt } = await survivor.readMetadata()
+  const clusterId = survivor.clusterId ?? await findCluster(store, entries.machine.state)
   let [finished, copiedBytes] = [0, 0]
   const onCopied = (bytes: number): void => {
     copiedBytes += bytes
@@ -33,7 +36,6 @@ export async function uploadSurvivor (
     return { draft, copier: new Copier(draft, { port, onCopied }) }
   }
 
-  const { entries, bounds: { end, lastTerm }, lost, doubt } = await survivor.readMetadata()
   const intact = await openRun(directoryId)
   // Damaged logs get a draft that no run resumes. Otherwise their gaps would stay after the folder has been repaired.
   let damaged: ReturnType<typeof openRun> | undefined
@@ -41,7 +43,8 @@ export async function uploadSurvivor (
     clusterId,
     directoryId,
     broker: entries.machine.state.brokers.get(nodeNumber as NodeId)?.name ??
-      founders.find(({ nodeId }) => nodeId === nodeNumber)?.nodeName ?? `broker ${nodeNumber}`,
+      founders.find(({ nodeId }) => nodeId === nodeNumber)?.nodeName ??
+      `broker ${nodeNumber ?? `in ${survivor.directory.path}`}`,
     createdMs: port.clock.wallMs(),
     securityMode: await survivor.wasSecured() ? 'on' : 'off',
     metadata: {
@@ -58,10 +61,13 @@ export async function uploadSurvivor (
     const found = await survivor.readPartition(place, entries)
     const { topic, bounds, state, lost, doubt } = found
     const { draft, copier } = lost.length === 0 ? intact : await (damaged ??= openRun(uuidHex(port.random)))
+    await dropDamaged(draft, { ...place, topic })
     const backedUp = new Set(draft.get({ ...place, topic }).chunks)
     const copy = await copier.finish({ ...place, topic, bounds, log: sourceOf(found), state: async () => state })
     onProgress(++finished, copiedBytes)
-    return { copy, lost: outside(lost, copy.chunks.filter(chunk => backedUp.has(chunk)), bounds.firstOffset), doubt }
+    const filled = copy.chunks.filter(chunk => backedUp.has(chunk))
+      .map(({ start, end }) => ({ start: Math.max(start, bounds.firstOffset), end }))
+    return { copy, lost: lost.flatMap(range => without(range, filled)), doubt }
   })
 
   // The drafts stay, to keep pruning from the objects until the salvage is finished.
@@ -91,12 +97,10 @@ function sourceOf (found: FoundPartition): LogSource {
   }
 }
 
-/** Returns the parts of the ranges that the contiguous chunks do not cover from `firstOffset` on. */
-function outside (ranges: readonly OffsetRange[], chunks: readonly Chunk[], firstOffset: Offset): OffsetRange[] {
-  const [from, to] = [Math.max(firstOffset, chunks[0]?.start ?? 0), chunks.at(-1)?.end ?? firstOffset]
-  return ranges
-    .flatMap((
-      { start, end }
-    ) => [{ start, end: Math.min(end, from) as Offset }, { start: Math.max(start, to) as Offset, end }])
-    .filter(({ start, end }) => start < end)
+/** Downloads what the upload would take over from the store, because the folder may hold the last intact copy of it. */
+async function dropDamaged (draft: Draft, name: PartitionName): Promise<void> {
+  const [reader, copy] = [new CheckedReader(draft.store), draft.get(name)]
+  const state = copy.state !== undefined && await reader.isIntact(copy.state) ? copy.state : undefined
+  const verdicts = await Array.fromAsync(copy.chunks, async chunk => await reader.isIntact(chunk))
+  draft.set({ ...verdicts.includes(false) ? emptyCopy(copy) : copy, state })
 }

@@ -1,6 +1,7 @@
 /** Implements `ringmq backup replay`, which brings one topic of a backup into a running cluster. */
 import { BackupError } from '../../backup/backup-error.ts'
 import { readManifest } from '../../backup/catalog.ts'
+import { allLogs, describeLosses, metadataLog } from '../../backup/losses.ts'
 import { TopicReplay } from '../../backup/replay/replay.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
@@ -90,7 +91,9 @@ async function replayInto (
   progress?.update(offsets)
   progress?.stop()
   const { messages } = replay
-  const result = { id: manifest.id, topic: target, partitions: topic.partitionCount, messages }
+  const losses = (manifest.losses ?? []).filter(loss => [name, metadataLog.topic, allLogs.topic].includes(loss.topic))
+  for (const line of describeLosses(losses)) printNote(line)
+  const result = { id: manifest.id, topic: target, partitions: topic.partitionCount, messages, losses }
   printResult(flags, `replayed ${plural(messages, 'message')} from backup ${manifest.id} into ${target}`, result)
   printNote(`note: ${target} keeps all messages until you set its retention.ms or retention.bytes`)
   printNote("note: waiting delayed messages, schedules and the groups' offsets are not replayed")

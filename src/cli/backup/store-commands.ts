@@ -1,13 +1,13 @@
 /** Implements `ringmq backup list`, `verify` and `repair`, which need only the store. */
-import { BackupError } from '../../backup/backup-error.ts'
-import { listBackups, type ListedBackup, readManifest } from '../../backup/catalog.ts'
+import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
+import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
+import { findBackup, listBackups, readManifest } from '../../backup/catalog.ts'
 import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { bytesOf } from '../../backup/objects.ts'
+import { bytesOf, objectsOf } from '../../backup/objects.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
-import { type Verification, verifyBackup } from '../../backup/verify.ts'
-import { cryptoRandom } from '../../base/prng.ts'
+import { countDamaged, verifyBackup } from '../../backup/verify.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { readInventories } from '../../broker/salvage/inventory.ts'
 import { internalTopic } from '../../domain/internal-topics.ts'
@@ -22,14 +22,19 @@ export interface StoreFlags {
 }
 
 const originNotes = { cluster: '', salvage: 'salvaged', repair: 'repaired' }
+/** The list reads manifests until they name this many objects, and then compares them with one listing of the store. */
+const listedObjectsMax = 250_000
+
+const warn = (text: string): void => printNote(`warning: ${text}`)
 
 export async function list (flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
   const backups = []
   try {
-    for (const backup of await listBackups(store)) backups.push(await describe(store, backup))
+    for await (const backup of describeAll(store)) backups.push(backup)
+    backups.sort((a, b) => a.id < b.id ? -1 : 1)
     // This is only a hint, so an unreadable inventory must not hide the backups.
-    for (const { broker, clusterId, backup } of await readInventories(store).catch(() => [])) {
+    for (const { broker, clusterId, backup } of await readInventories(store, undefined, warn).catch(() => [])) {
       if (backup !== undefined) continue
       printNote(`note: the salvage of ${broker} of cluster ${clusterId} waits for "backup salvage --finish"`)
     }
@@ -40,45 +45,65 @@ export async function list (flags: StoreFlags): Promise<void> {
   if (backups.length === 0) return printLine(`${store.url} holds no backup`)
   const table = new Table(['backup', 'time (UTC)', 'cluster', 'topics', 'size', 'note'])
   for (const backup of backups) {
-    if (backup.problem !== undefined) {
+    if ('problem' in backup) {
       table.push([backup.id, '', backup.clusterId, '', '', 'unreadable'])
       printNote(`ringmq: ${backup.problem}`)
       continue
     }
-    const { id, createdMs, clusterId, topics, bytes, origin, excluded } = backup
+    const { id, createdMs, clusterId, topics, bytes, origin, excluded, damagedFiles, losses } = backup
     const time = new Date(createdMs).toISOString().slice(0, 16).replace('T', ' ')
-    const note = [originNotes[origin], excluded.length > 0 ? `without ${excluded.join(', ')}` : ''].join(' ').trim()
-    table.push([id, time, clusterId, topics.length, formatBytes(bytes), note])
+    const notes = [
+      damagedFiles > 0 ? `DAMAGED in ${plural(damagedFiles, 'file')}` : '',
+      originNotes[origin] + (losses.length > 0 ? ' with losses' : ''),
+      excluded.length > 0 ? `without ${excluded.join(', ')}` : ''
+    ]
+    table.push([id, time, clusterId, topics.length, formatBytes(bytes), notes.filter(note => note !== '').join(', ')])
   }
   console.log(table.toString())
+  for (const backup of backups) {
+    if ('losses' in backup) { for (const line of describeLosses(backup.losses)) printLine(`${backup.id}: ${line}`) }
+  }
 }
 
-/** Summarises a backup. An unreadable manifest becomes a `problem`, so that it does not hide the other backups. */
-async function describe (store: Store, backup: ListedBackup) {
-  const { id, clusterId } = backup
-  try {
-    const manifest = await readManifest(store, backup)
-    const { createdMs, origin, version, securityMode, excluded, partitions } = manifest
-    const topics = [...new Set(partitions.map(({ topic }) => topic))].filter(topic => !internalTopic(topic)).sort()
-    return { id, clusterId, createdMs, origin, version, securityMode, bytes: bytesOf(manifest), topics, excluded }
-  } catch (error) {
-    if (!(error instanceof BackupError) || !['damaged', 'rejected', 'notFound'].includes(error.problem)) throw error
-    return { id, clusterId, problem: error.message }
+/** Summarises each backup. An unreadable manifest becomes a `problem`, so that it does not hide the other backups. */
+async function* describeAll (store: Store) {
+  const unread = await listBackups(store)
+  while (unread.length > 0) {
+    const manifests: Manifest[] = []
+    for (let objects = 0; objects < listedObjectsMax && unread.length > 0;) {
+      const backup = unread.pop()!
+      try {
+        manifests.push(await readManifest(store, backup))
+        objects += objectsOf(manifests.at(-1)!).length
+      } catch (error) {
+        if (!(error instanceof BackupError) || !['damaged', 'rejected', 'notFound'].includes(error.problem)) throw error
+        yield { id: backup.id, clusterId: backup.clusterId, problem: error.message }
+      }
+    }
+    yield* (await countDamaged(store, manifests)).map((count, index) => describe(manifests[index]!, count))
   }
+}
+
+function describe (manifest: Manifest, damagedFiles: number) {
+  const { id, clusterId, createdMs, origin, version, securityMode, excluded, partitions, losses = [] } = manifest
+  const topics = [...new Set(partitions.map(({ topic }) => topic))].filter(topic => !internalTopic(topic)).sort()
+  const bytes = bytesOf(manifest)
+  return { id, clusterId, createdMs, origin, version, securityMode, bytes, topics, excluded, damagedFiles, losses }
 }
 
 export async function verify (wanted: string | undefined, flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
   try {
     const manifest = await readManifest(store, wanted)
-    const [{ id, clusterId }, bytes] = [manifest, bytesOf(manifest)]
+    const [{ id, clusterId, losses = [] }, bytes] = [manifest, bytesOf(manifest)]
     // After a disaster, the newest backup may be that of the empty cluster which has started in place of the lost one.
     if (wanted === undefined && (await listBackups(store)).some(other => other.clusterId !== clusterId)) {
       printNote(`note: the store has backups of several clusters; checking only the newest, of cluster ${clusterId}`)
     }
-    const { problems, markFailure } = await verifyWithProgress(store, manifest)
+    const { problems, markFailure } = await withProgress(bytes, onChecked => verifyBackup(store, manifest, onChecked))
     const intact = problems.length === 0
-    if (flags.json === true) printJson({ id, clusterId, bytes, intact, problems })
+    if (flags.json !== true) describeLosses(losses).forEach(printLine)
+    if (flags.json === true) printJson({ id, clusterId, bytes, intact, problems, losses })
     else if (intact) printLine(`backup ${id} is intact: ${formatBytes(bytes)} checked`)
     else problems.forEach(printLine)
     if (intact) return
@@ -95,24 +120,27 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
 export async function repair (wanted: string | undefined, flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
   try {
-    const manifest = await readManifest(store, wanted)
-    const { damaged } = await verifyWithProgress(store, manifest)
     const { repairBackup } = await import('../../broker/salvage/repair.ts')
-    const { id, losses = [] } = damaged.size === 0
-      ? manifest
-      : await repairBackup(store, manifest, damaged, cryptoRandom)
+    const backup = await findBackup(store, wanted)
+    const bytes = await readManifest(store, backup).then(bytesOf, ifDamaged(() => 0))
+    const { id, losses = [] } = await withProgress(
+      bytes,
+      onChecked => repairBackup(new CheckedReader(store, onChecked), backup, warn)
+    )
     if (flags.json === true) return printJson({ id, losses })
-    if (damaged.size === 0) return printLine(`backup ${id} has no damaged or missing file`)
     describeLosses(losses).forEach(printLine)
-    printLine(`made backup ${id} from the intact parts of ${manifest.id}`)
+    if (id === backup.id) return printLine(`backup ${id} has no damaged or missing file`)
+    printLine(`made backup ${id} from the intact parts of ${backup.id}`)
   } finally {
     store.close()
   }
 }
 
-async function verifyWithProgress (store: Store, manifest: Manifest): Promise<Verification> {
-  const bytes = bytesOf(manifest)
+async function withProgress<Result> (
+  bytes: number,
+  check: (onChecked: (bytes: number) => void) => Promise<Result>
+): Promise<Result> {
   const bar = await showProgress(`verifying {bar} {percentage}% of ${formatBytes(bytes)}`, bytes)
   let checkedBytes = 0
-  return await verifyBackup(store, manifest, more => bar?.update(checkedBytes += more)).finally(() => bar?.stop())
+  return await check(more => bar?.update(Math.min(bytes, checkedBytes += more))).finally(() => bar?.stop())
 }

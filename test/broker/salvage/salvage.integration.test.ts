@@ -93,6 +93,8 @@ t.test('missing files are listed, and a partition without any copy is restored e
   rmSync(site.path('late', orders, `${'0'.repeat(20)}.log`))
   t.match((await site.salvage('late')).stdout, 'LOST  orders partition 0: offsets 0 to')
   rmSync(site.path('late', orders), { recursive: true })
+  t.match((await site.salvage('late')).stdout, 'LOST  orders partition 0: everything written after the backup')
+  rmSync(site.store, { recursive: true })
   const { id, stdout } = await site.salvage('late')
   t.match(stdout, 'LOST  orders partition 0: everything, because')
   await using restored = await site.restore(id)

@@ -1,0 +1,139 @@
+/** Chooses a copy of each log, and fills its holes from all others in the store. See docs/internals/assembly.md. */
+import { BackupError, ifDamaged } from '../backup-error.ts'
+import type { Range } from '../batches.ts'
+import { type ListedBackup, readManifest } from '../catalog.ts'
+import { forEach } from '../copy/concurrency.ts'
+import { copyTuning } from '../copy/tuning.ts'
+import type { LogEnd, Manifest, PartitionName } from '../manifest.ts'
+import type { CheckedReader } from './checked-reader.ts'
+import { heldByBackup, type Holdings, keyOf } from './holdings.ts'
+import { LogAssembly } from './log-assembly.ts'
+
+export interface Sources {
+  readonly reader: CheckedReader
+  /** The sources whose copies may be chosen. Of equal copies, the first wins. */
+  readonly choices: readonly Holdings[]
+  /** All survivors and backups of the cluster, newest first. */
+  readonly survivors: readonly Holdings[]
+  readonly backups: readonly ListedBackup[]
+  /** The backup that is being repaired. Only its snapshots may be replaced, and only by older ones. */
+  readonly repaired?: Manifest
+  readonly warn: (text: string) => void
+}
+
+export interface WantedLog extends PartitionName {
+  /** Whether this is a coordinator or the metadata, which have nothing but a snapshot. */
+  readonly isSnapshot: boolean
+}
+
+export interface AssembledLog extends WantedLog {
+  /** The copies that were considered, beginning with the one that would win if all were intact. */
+  readonly rivals: LogAssembly[]
+  /** Undefined if nothing is left. */
+  winner?: LogAssembly | undefined
+}
+
+export async function assemble (sources: Sources, wanted: readonly WantedLog[]): Promise<AssembledLog[]> {
+  const { reader, choices, backups, repaired } = sources
+  const logs = wanted.map((log): AssembledLog => ({ ...log, rivals: [] }))
+  await forEach(logs, copyTuning.chunksMax, async log => {
+    for (const held of ranked(choices.flatMap(holdings => holdings.get(keyOf(log)) ?? []))) {
+      if (log.rivals.at(-1)?.isWhole !== true || held.losses?.length) {
+        log.rivals.push(await LogAssembly.open(reader, held))
+      }
+    }
+  })
+  await fill(sources, logs.flatMap(({ rivals }) => rivals))
+
+  const lacking = new Set(logs.filter(log => (log.isSnapshot || repaired === undefined) && !isSupplied(log)))
+  const substitutes: LogAssembly[] = []
+  for (const backup of backups.filter(({ id }) => repaired === undefined || id < repaired.id)) {
+    if (lacking.size === 0) break
+    const holdings = await holdingsOf(sources, backup)
+    await forEach([...lacking].filter(log => holdings.has(keyOf(log))), copyTuning.chunksMax, async log => {
+      const substitute = await LogAssembly.open(reader, holdings.get(keyOf(log))!)
+      if (!isUsable(log, substitute)) return
+      lacking.delete(log)
+      log.rivals.push(substitute)
+      substitutes.push(substitute)
+    })
+  }
+  await fill(sources, substitutes)
+
+  for (const log of logs) {
+    const usable = await Array.fromAsync(log.rivals.filter(rival => isUsable(log, rival)), async rival => ({
+      rival,
+      copy: { end: rival.chosen.copy.end, lastTerm: await rival.lastTerm() },
+      lost: rival.holes
+    }))
+    // A partition without any batch still keeps its bounds, so that its offsets are not used again.
+    log.winner = ranked(usable)[0]?.rival ?? log.rivals.find(({ state }) => !log.isSnapshot || state !== undefined)
+  }
+  return logs
+}
+
+/**
+ * Sorts the copies of a log as Raft would elect them: by the highest last term, and then the highest end. Lost offsets
+ * are subtracted from the end. Of equal copies, one without holes comes first.
+ */
+export function ranked<Log extends { readonly copy: LogEnd, readonly lost?: readonly Range[] }> (
+  logs: readonly Log[]
+): Log[] {
+  const reach = ({ copy, lost = [] }: Log): number =>
+    lost.reduce<number>((left, { start, end }) => start < copy.end ? left - (end - start) : left, copy.end)
+  return logs.toSorted((a, b) => b.copy.lastTerm - a.copy.lastTerm || reach(b) - reach(a) || a.copy.end - b.copy.end)
+}
+
+function isUsable ({ isSnapshot }: WantedLog, { state, isVoid, chosen: { copy, losses = [] } }: LogAssembly): boolean {
+  return (isSnapshot ? state !== undefined : !isVoid) && (copy.end > 0 || losses.length === 0)
+}
+
+/** A survivor's coordinator ends at its first damage, so it may be older than any backup's. */
+function isSupplied (log: AssembledLog): boolean {
+  const isCutShort = ({ chosen, losses }: LogAssembly): boolean =>
+    log.isSnapshot && chosen.source.kind === 'survivor' && losses.length > 0
+  return log.rivals.some(rival => isUsable(log, rival) && !isCutShort(rival))
+}
+
+/** A proof may lead through a copy that comes later, so after a refusal the sources are read in the other direction. */
+async function fill (sources: Sources, logs: readonly LogAssembly[]): Promise<void> {
+  const newestFirst = [...sources.survivors, ...sources.backups]
+  const failures = new Map<LogAssembly, unknown>()
+  for (const pass of [newestFirst, newestFirst.toReversed()]) {
+    const refusing = new Set<LogAssembly>()
+    for (const source of pass) {
+      logs = logs.filter(({ isWhole }) => !isWhole)
+      if (logs.length === 0) break
+      let reading: Promise<Holdings> | undefined
+      await forEach(logs, copyTuning.chunksMax, async log => {
+        try {
+          const holdings = 'id' in source ? await (reading ??= holdingsOf(sources, source)) : source
+          const other = holdings.get(keyOf(log.chosen.copy))
+          if (other !== undefined && !await log.fillFrom(other)) refusing.add(log)
+        } catch (error) {
+          if (!(error instanceof BackupError) || error.problem === 'unreachable') throw error
+          failures.set(log, error)
+        }
+      })
+    }
+    logs = [...refusing]
+  }
+  // What the store cannot deliver now may still exist, so it must not become a loss.
+  for (const [{ isWhole }, error] of failures) if (!isWhole) throw error
+}
+
+async function holdingsOf (sources: Sources, backup: ListedBackup): Promise<Holdings> {
+  const manifest = await intactManifest(sources, backup)
+  return manifest === undefined ? new Map() : heldByBackup(manifest)
+}
+
+export async function intactManifest (
+  { reader, warn }: Pick<Sources, 'reader' | 'warn'>,
+  backup: ListedBackup
+): Promise<Manifest | undefined> {
+  return await readManifest(reader.store, backup).catch(
+    ifDamaged(async ({ message }) =>
+      await reader.once(backup.name, async () => void warn(`backup ${backup.id} is not used: ${message}`))
+    )
+  )
+}

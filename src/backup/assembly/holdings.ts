@@ -1,0 +1,81 @@
+/** The copies of logs that backups and survivors hold, in one form. */
+import { groupOf, type Offset, type TopicId } from '../../base/ids.ts'
+import type { Range } from '../batches.ts'
+import { type Loss, metadataLog } from '../losses.ts'
+import type { Chunk, Manifest, PartitionCopy, PartitionName } from '../manifest.ts'
+
+export interface Source {
+  readonly kind: 'survivor' | 'backup'
+  /** The broker's name, or the backup's id. */
+  readonly name: string
+  readonly createdMs: number
+}
+
+export type LogLoss = Omit<Loss, 'topic' | 'partition'>
+
+export interface HeldLog {
+  readonly source: Source
+  readonly copy: PartitionCopy
+  /** Undefined for a repair or salvage that has kept no list, so that any of its gaps may be a hole. */
+  readonly losses: readonly LogLoss[] | undefined
+}
+
+/** The logs of one source, by {@link keyOf}. */
+export type Holdings = ReadonlyMap<string, HeldLog>
+
+export const keyOf = ({ topicId, partition }: Omit<PartitionName, 'topic'>): string => groupOf(topicId, partition)
+export const nameOf = ({ kind, name }: Source): string => `${kind} ${name}`
+export const metadataName: PartitionName = { ...metadataLog, topicId: 'metadata' as TopicId }
+
+/** Describes the metadata like a coordinator's partition, which is also only a snapshot. */
+export function metadataCopy ({ end, lastTerm, ...state }: Manifest['metadata']): PartitionCopy {
+  const bounds = { firstOffset: end, logStart: end, visibleStart: end, visibleEnd: end, end }
+  return { ...metadataName, ...bounds, previousTerm: lastTerm, lastTerm, state, chunks: [], cleanEnd: 0 }
+}
+
+export function heldByBackup ({ id, createdMs, origin, metadata, partitions, losses }: Manifest): Holdings {
+  const source: Source = { kind: 'backup', name: id, createdMs }
+  const listed = Map.groupBy(losses ?? [], ({ topic, partition }) => `${topic}/${partition}`)
+  const none = origin === 'cluster' || losses !== undefined ? [] : undefined
+  return new Map([metadataCopy(metadata), ...partitions].map(copy => [
+    keyOf(copy),
+    { source, copy, losses: listed.get(`${copy.topic}/${copy.partition}`) ?? none }
+  ]))
+}
+
+export function lostOffsets ({ start, end }: Range, reason = ''): LogLoss {
+  return { kind: 'offsets', offsets: { start, end }, text: `offsets ${start} to ${end - 1} are damaged${reason}` }
+}
+
+export const holesIn = (losses: readonly LogLoss[] = []): Range[] =>
+  losses.flatMap(({ kind, offsets }) => kind === 'offsets' ? offsets! : []).sort((a, b) => a.start - b.start)
+
+/** A part of a chunk of `copy`. */
+export interface Piece extends Range {
+  readonly chunk: Chunk
+  readonly copy: PartitionCopy
+}
+
+/** Returns the parts of a log's chunks that lie within a range, without its listed holes. */
+export function piecesOf ({ copy, losses }: HeldLog, range: Range): Piece[] {
+  return without(range, holesIn(losses)).flatMap(part =>
+    copy.chunks.filter(chunk => overlap(chunk, part)).map(chunk => ({
+      start: Math.max(part.start, chunk.start),
+      end: Math.min(part.end, chunk.end),
+      chunk,
+      copy
+    }))
+  )
+}
+
+export const overlap = (a: Range, b: Range): boolean => Math.max(a.start, b.start) < Math.min(a.end, b.end)
+
+/** @param parts  in ascending order */
+export function without ({ start, end }: Range, parts: readonly Range[]): Array<{ start: Offset, end: Offset }> {
+  const rest = []
+  for (const part of [...parts, { start: end, end }]) {
+    rest.push({ start: start as Offset, end: Math.min(part.start, end) as Offset })
+    start = Math.max(start, part.end)
+  }
+  return rest.filter(({ start, end }) => start < end)
+}

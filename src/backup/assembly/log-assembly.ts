@@ -1,0 +1,202 @@
+/** One log in the making: the intact pieces of the chosen copy, and those of other copies that fill its holes. */
+import type { Offset, Term } from '../../base/ids.ts'
+import { gapBatch, isGap } from '../../record/gap-batch.ts'
+import { baseOffsetOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
+import { batchesOf, type Range, trimBatches } from '../batches.ts'
+import type { Chunk, PartitionCopy, StoredObject } from '../manifest.ts'
+import { getObject } from '../objects.ts'
+import type { CheckedReader } from './checked-reader.ts'
+import { isThinned, mayBeCompactedBeyond, mayMissDeletion } from './compacted-pieces.ts'
+import { History } from './history.ts'
+import {
+  type HeldLog,
+  holesIn,
+  type LogLoss,
+  lostOffsets,
+  nameOf,
+  overlap,
+  type Piece,
+  piecesOf,
+  without
+} from './holdings.ts'
+
+const gapOffsetsMax = 2 ** 31 - 1
+
+export class LogAssembly {
+  readonly chosen: HeldLog
+  /** Undefined while no intact snapshot is known. */
+  state: StoredObject | undefined
+  /** Describes the first of the chosen copy's objects that is damaged or missing. */
+  problem: string | undefined
+  readonly #reader: CheckedReader
+  readonly #history: History
+  /** The offsets that the log should have. They begin below the copy's if a survivor has lost its first segments. */
+  readonly #range: Range
+  /** In ascending order. */
+  readonly #pieces: Piece[] = []
+  /** The pieces that could not be used. They do not overlap, which bounds their number. */
+  readonly #refusals: Array<Range & { readonly reason: string }> = []
+  #isChanged = false
+
+  private constructor (reader: CheckedReader, chosen: HeldLog) {
+    const { firstOffset, logStart, end } = chosen.copy
+    this.chosen = chosen
+    this.#reader = reader
+    this.#history = new History(reader, chosen)
+    const head = logStart === firstOffset ? holesIn(chosen.losses)[0] : undefined
+    this.#range = { start: Math.min(firstOffset, head?.start ?? Infinity), end }
+  }
+
+  /** Downloads and checks all objects of the copy. */
+  static async open (reader: CheckedReader, chosen: HeldLog): Promise<LogAssembly> {
+    const [log, { state, chunks }] = [new LogAssembly(reader, chosen), chosen.copy]
+    const intact = new Set<StoredObject>()
+    for (const object of [state, ...chunks]) {
+      const problem = await reader.problemOf(object)
+      if (problem === undefined) intact.add(object)
+      log.problem ??= problem
+    }
+    log.state = intact.has(state) ? state : undefined
+    log.#isChanged = !chunks.every(chunk => intact.has(chunk))
+    for (const piece of piecesOf(chosen, log.#range).filter(({ chunk }) => intact.has(chunk))) {
+      // A repair that has kept no list has put a chunk with one gap in place of each lost one.
+      if (chosen.losses !== undefined || await log.#has(piece, batch => !isGap(batch, 0))) log.#pieces.push(piece)
+    }
+    return log
+  }
+
+  get holes (): Range[] {
+    return without(this.#range, this.#pieces)
+  }
+
+  get isWhole (): boolean {
+    return this.state !== undefined && this.holes.length === 0
+  }
+
+  /** Whether all of the batches that the log should have are lost. */
+  get isVoid (): boolean {
+    return this.#pieces.length === 0 && this.holes.length > 0
+  }
+
+  get hasAnything (): boolean {
+    return this.state !== undefined || this.#pieces.length > 0
+  }
+
+  /** The losses of the chosen copy as they are now, without their consequences for transactions and jobs. */
+  get losses (): LogLoss[] {
+    const { losses = [] } = this.chosen
+    const outside = holesIn(losses).flatMap(hole => without(hole, [this.#range]))
+    return [
+      ...[...this.holes, ...outside].map(hole =>
+        lostOffsets(hole, this.#refusals.find(one => overlap(one, hole))?.reason)
+      ),
+      ...losses.filter(({ kind }) => kind === 'newest' || kind === 'state' || kind === 'partition')
+    ]
+  }
+
+  /** Returns the term of the last batch that is left. */
+  async lastTerm (): Promise<Term> {
+    const [last, { end, lastTerm, previousTerm }] = [this.#pieces.at(-1), this.chosen.copy]
+    if (this.holes.at(-1)?.end !== end) return lastTerm
+    return last === undefined ? previousTerm : leaderEpochOf(await this.#batchAt(last, last.end - 1), 0) as Term
+  }
+
+  /** Takes what is missing from another copy, as far as that is safe. Returns false if it had to refuse a piece. */
+  async fillFrom (other: HeldLog): Promise<boolean> {
+    const [reader, { holes }, { copy }] = [this.#reader, this, this.chosen]
+    const { state } = other.copy
+    if (this.state === undefined && state.sha256 === copy.state.sha256 && await reader.isIntact(state)) {
+      this.state = state
+    }
+    if (holes.length === 0) return true
+    const offered: Piece[] = []
+    for (const piece of holes.flatMap(hole => piecesOf(other, hole))) {
+      if (!await reader.isIntact(piece.chunk)) continue
+      if (other.losses !== undefined || !await this.#has(piece, batch => isGap(batch, 0))) offered.push(piece)
+    }
+    const commonEnd = await this.#history.commonEnd(other, holes[0]!.start, offered.length > 0)
+    const hashes = new Set(copy.chunks.map(({ sha256 }) => sha256))
+    let isAllUsed = true
+    const refuse = (range: Range, why: string): void => {
+      const reason = `; ${nameOf(other.source)} has some of them, but ${why}`
+      for (const part of without(range, this.#refusals)) insert(this.#refusals, { ...part, reason })
+      isAllUsed = false
+    }
+    // The last piece comes first, because an earlier one may need its tombstones.
+    for (const { start, end, chunk } of offered.reverse()) {
+      const piece = { start, end: Math.min(end, commonEnd), chunk, copy: hashes.has(chunk.sha256) ? copy : other.copy }
+      if (end > commonEnd) {
+        refuse({ start: Math.max(start, commonEnd), end }, 'nothing proves that they are the same messages')
+      }
+      if (start >= commonEnd) continue
+      if (await this.#fitsCompaction(piece, other, commonEnd)) {
+        insert(this.#pieces, piece)
+        this.#isChanged = true
+      } else refuse(piece, 'it is compacted differently, so deleted keys could return')
+    }
+    return isAllUsed
+  }
+
+  async #fitsCompaction (piece: Piece, other: HeldLog, commonEnd: number): Promise<boolean> {
+    const { copy } = this.chosen
+    const laterHoles = without({ start: piece.end, end: copy.end }, this.#pieces).map(hole => ({ ...hole, copy }))
+    const conflicts = [...this.#pieces, ...laterHoles].filter(part => mayMissDeletion(piece, part))
+    if (conflicts.some(({ start }) => start > piece.start)) return false
+    if (!await this.#has(piece, isThinned)) return true
+    return conflicts.length === 0 &&
+      (piece.copy === copy || !await mayBeCompactedBeyond(this.#reader, other, commonEnd))
+  }
+
+  /**
+   * Returns the log with gaps in its holes. Whole chunks are shared with their sources.
+   * @param put  stores a new chunk
+   */
+  async build (put: (range: Range, bytes: Uint8Array) => Promise<Chunk>): Promise<PartitionCopy> {
+    let { copy } = this.chosen
+    const [first] = this.#pieces
+    if (first !== undefined && first.start < copy.firstOffset) {
+      const batch = await this.#batchAt(first, first.start)
+      const [firstOffset, logStart] = [baseOffsetOf(batch, 0) as Offset, first.start as Offset]
+      const previousTerm = (firstOffset === 0 ? 0 : leaderEpochOf(batch, 0)) as Term
+      copy = { ...copy, firstOffset, previousTerm, logStart, visibleStart: logStart }
+      this.#pieces[0] = { ...first, start: firstOffset }
+      // The snapshot already includes the effects of the added batches.
+      this.state = undefined
+    } else if (!this.#isChanged) return copy
+
+    const chunks: Chunk[] = []
+    let { cleanEnd, purgeEnd = 0, firstOffset: offset }: { cleanEnd: number, purgeEnd?: number, firstOffset: number } =
+      copy
+    const addGaps = async (holeEnd: number, term: number): Promise<void> => {
+      for (; offset < holeEnd; offset += gapOffsetsMax) {
+        const end = Math.min(holeEnd, offset + gapOffsetsMax)
+        chunks.push(await put({ start: offset, end }, gapBatch({ offset, endOffset: end, term, forgottenMax: -1 })))
+      }
+    }
+    for (const piece of this.#pieces) {
+      const { start, end, chunk } = piece
+      // Terms must never fall within a log, so a gap takes the term of the next intact batch.
+      if (offset < start) await addGaps(start, leaderEpochOf(await this.#batchAt(piece, start), 0))
+      if (start === chunk.start && end === chunk.end) chunks.push(chunk)
+      else chunks.push(await put(piece, trimBatches(await getObject(this.#reader.store, chunk), piece, chunk.name)))
+      cleanEnd = Math.min(cleanEnd, piece.copy.cleanEnd)
+      purgeEnd = Math.max(purgeEnd, Math.min(piece.copy.purgeEnd ?? 0, end))
+      offset = end
+    }
+    await addGaps(copy.end, copy.lastTerm)
+    return { ...copy, chunks, cleanEnd, purgeEnd }
+  }
+
+  async #batchAt ({ chunk }: Piece, offset: number): Promise<Uint8Array> {
+    return batchesOf(await getObject(this.#reader.store, chunk)).find(batch => nextOffsetOf(batch, 0) > offset)!
+  }
+
+  async #has ({ chunk, start, end }: Piece, isWanted: (batch: Uint8Array) => boolean): Promise<boolean> {
+    return batchesOf(await getObject(this.#reader.store, chunk))
+      .some(batch => nextOffsetOf(batch, 0) > start && baseOffsetOf(batch, 0) < end && isWanted(batch))
+  }
+}
+
+function insert<Part extends Range> (ascending: Part[], part: Part): void {
+  ascending.splice(ascending.findLastIndex(({ start }) => start < part.start) + 1, 0, part)
+}

@@ -1,0 +1,110 @@
+/** Assembles the metadata and all partitions for a repair or a salvage, and says what is lost. */
+import { PartitionState } from '../../actors/partition/partition-state.ts'
+import { assemble, type AssembledLog, type Sources } from '../../backup/assembly/assembler.ts'
+import { holesIn, type LogLoss, lostOffsets, metadataName, nameOf, without } from '../../backup/assembly/holdings.ts'
+import { BackupError } from '../../backup/backup-error.ts'
+import type { Loss } from '../../backup/losses.ts'
+import type { Chunk, Manifest, PartitionCopy } from '../../backup/manifest.ts'
+import { chunkName, stateName } from '../../backup/names.ts'
+import { getObject, putObject } from '../../backup/objects.ts'
+import type { RandomSource } from '../../base/prng.ts'
+import { groupsTopic, heldBy, transactionsTopic } from '../../domain/internal-topics.ts'
+import { metadataEntries, replicaState } from './stored-states.ts'
+import { fitTopics } from './unnamed-partitions.ts'
+
+export interface Recovered {
+  readonly content: Required<Pick<Manifest, 'featureLevel' | 'metadata' | 'partitions' | 'losses'>>
+  /** The metadata, and then the partitions. */
+  readonly logs: readonly AssembledLog[]
+}
+
+/** @param backup  the backup among the choices, if there is one */
+export async function recover (
+  sources: Sources,
+  clusterId: string,
+  backup: Manifest | undefined,
+  random: RandomSource
+): Promise<Recovered> {
+  const { reader: { store }, repaired } = sources
+  const metadata = (await assemble(sources, [{ ...metadataName, isSnapshot: true }]))[0]!
+  const entries = metadataEntries(metadata.winner && await getObject(store, metadata.winner.state!))
+  const { state } = entries.machine
+  const losses: Loss[] = fitTopics(state, metadata, sources, backup)
+  state.featureLevel = Math.max(state.featureLevel, backup?.featureLevel ?? 0)
+
+  const names = repaired?.partitions ??
+    [...state.topics.values()].flatMap(({ id: topicId, name: topic, partitions }) =>
+      partitions.map((_, partition) => ({ topic, topicId, partition }))
+    )
+  const logs = await assemble(
+    sources,
+    names.map(({ topic, topicId, partition }) => {
+      const holds = heldBy(state.topics.get(topicId)!)
+      return { topic, topicId, partition, isSnapshot: holds === groupsTopic.holds || holds === transactionsTopic.holds }
+    })
+  )
+  if (metadata.winner === undefined && logs.every(({ winner }) => winner === undefined || !winner.hasAnything)) {
+    throw new BackupError(
+      'damaged',
+      `${store.url} has no intact data of cluster ${clusterId}; is it a complete copy of the store?`
+    )
+  }
+
+  const partitions: PartitionCopy[] = []
+  for (const log of [metadata, ...logs]) {
+    const { topic, partition, winner } = log
+    for (const loss of lossesOf(log, repaired)) losses.push({ ...loss, topic, partition })
+    if (log === metadata || winner === undefined) continue
+    const copy = await winner.build(async ({ start, end }, bytes) =>
+      ({ ...await putObject(store, chunkName(clusterId, log, start, end, random), [bytes]), start, end }) as Chunk
+    )
+    const snapshot = winner.state ?? await putObject(store, stateName(clusterId, log, random), [emptyState(copy)])
+    partitions.push({ ...copy, topic, state: snapshot })
+    if (winner.state !== undefined || copy.firstOffset === 0) continue
+    const text =
+      `no messages, but what it knew of producers, duplicates and ordered routing before offset ${copy.firstOffset}`
+    losses.push({ kind: 'state', topic, partition, text })
+  }
+  const { end, lastTerm } = (metadata.winner ?? metadata.rivals[0]!).chosen.copy
+  const snapshot = repaired !== undefined && metadata.winner === metadata.rivals[0]
+    ? metadata.winner!.state!
+    : await putObject(store, stateName(clusterId, 'metadata', random), [entries.snapshot()])
+  return {
+    content: { featureLevel: state.featureLevel, metadata: { ...snapshot, end, lastTerm }, partitions, losses },
+    logs: [metadata, ...logs]
+  }
+}
+
+function emptyState ({ firstOffset }: PartitionCopy): Uint8Array {
+  const owner = new PartitionState()
+  if (firstOffset > 0) owner.missed()
+  return replicaState(owner, undefined).snapshot(firstOffset)
+}
+
+export function lossesOf ({ winner, rivals, isSnapshot }: AssembledLog, repaired?: Manifest): LogLoss[] {
+  if (winner === undefined) {
+    const reason = rivals.length === 0
+      ? 'no survivor or backup has a copy'
+      : 'its snapshot is damaged, and no older one is left'
+    return [{ kind: 'partition', text: `everything, because ${reason}` }]
+  }
+  const { losses, chosen: { copy, source } } = winner
+  const best = rivals[0]!.chosen.source
+  if (source.kind === 'backup' && source.name !== repaired?.id) {
+    const age = formatAge(best.createdMs - source.createdMs)
+    const older = best === source ? '' : `, which is ${age} older than ${nameOf(best)}`
+    losses.push({ kind: 'newest', text: `everything written after the backup ${source.name}${older}` })
+    if (isSnapshot) return losses
+  }
+  for (const { chosen: rival } of rivals.filter(({ chosen }) => chosen.copy.lastTerm >= copy.lastTerm)) {
+    const end = Math.max(rival.copy.end, holesIn(rival.losses).at(-1)?.end ?? 0)
+    for (const range of without({ start: copy.end, end }, holesIn(losses))) {
+      losses.push(lostOffsets(range, ` in ${nameOf(rival.source)}, or follow its damage`))
+    }
+  }
+  return losses
+}
+
+/** Rounds up to whole minutes or hours. */
+const formatAge = (ms: number): string =>
+  ms > 7_200_000 ? `${Math.ceil(ms / 3_600_000)} h` : `${Math.max(1, Math.ceil(ms / 60_000))} min`
