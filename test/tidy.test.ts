@@ -197,6 +197,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:worker_threads': ['src/runtime/', 'src/disk/busy-paths.ts'],
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
+    'src/backup/stores/s3-store.ts',
     'src/broker/security/token-keys-watch.ts',
     'src/monitor/post.ts',
     'src/net/http/',

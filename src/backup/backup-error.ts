@@ -20,6 +20,20 @@ export class BackupError extends Error {
   }
 }
 
+/** An object cannot be read until it is brought back from an archive. It is not lost, so this is no damage. */
+export class ObjectArchived extends BackupError {
+  constructor (message: string, options?: ErrorOptions) {
+    super('rejected', message, options)
+  }
+}
+
+/** A retention rule of the bucket forbids removing or replacing an object. */
+export class ObjectLocked extends BackupError {
+  constructor (message: string, options?: ErrorOptions) {
+    super('denied', message, options)
+  }
+}
+
 /** A write has failed because the store's disk or quota is used up. */
 export class StoreFull extends BackupError {
   constructor (message: string, options?: ErrorOptions) {

@@ -49,16 +49,19 @@ export const sizeOf = (objects: ReadonlyArray<{ readonly bytes: number }>): numb
 export const bytesOf = (manifest: Manifest): number => sizeOf(objectsOf(manifest))
 
 /**
- * Checks that the store lists every object of a backup with the right size. It downloads nothing.
- * @throws BackupError  `damaged`
+ * Checks that the store lists every object of a backup with the right size. It downloads at most one.
+ * @throws BackupError  `damaged`, or `ObjectArchived`
  */
 export async function checkPresent (store: Store, manifest: Manifest): Promise<void> {
   const missing = new Map(objectsOf(manifest).map(({ name, bytes }) => [name, bytes]))
-  for await (const { name, bytes } of store.list(dataFolder(manifest.clusterId))) {
+  let archived: string | undefined
+  for await (const { name, bytes, isArchived } of store.list(dataFolder(manifest.clusterId))) {
     const expected = missing.get(name) ?? bytes
     if (bytes !== expected) throw damaged(store, name, `it has ${bytes} bytes instead of ${expected}`)
-    missing.delete(name)
+    if (missing.delete(name) && isArchived === true) archived = name
   }
+  // An object that has been brought back is still listed as archived, so only a read can tell.
+  if (archived !== undefined) await store.get(archived)
   const [first] = missing.keys()
   if (first === undefined) return
   const others = missing.size > 1 ? `, and ${missing.size - 1} more of its objects` : ''

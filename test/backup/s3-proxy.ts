@@ -1,4 +1,4 @@
-/** An HTTP proxy in front of an S3 server, which lets requests fail, hang or repeat. */
+/** An HTTP proxy in front of an S3 server, which lets requests fail, hang or repeat, or locks the bucket. */
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -11,6 +11,11 @@ export type Fault = (typeof quickFaults | typeof hangs)[number] | 'web page'
 export class S3Proxy {
   /** Chooses the fault of each request. */
   fault: (request: IncomingMessage) => Fault | undefined = () => undefined
+  /** Refuses to replace or remove an object that was written through this proxy, as a retention policy does. */
+  isLocked = false
+  /** The paths of the writes that the lock has refused. */
+  readonly overwrites: string[] = []
+  readonly #written = new Set<string>()
   readonly #server = createServer((incoming, response) => {
     this.#serve(incoming, response).catch(() => response.destroy())
   })
@@ -44,10 +49,16 @@ export class S3Proxy {
     if (fault === 'reset') return incoming.socket.resetAndDestroy()
     if (fault === 'silence') return
     const body = await buffer(incoming)
+    const path = incoming.url!.split('?')[0]!
+    if (this.isLocked && incoming.method !== 'GET' && this.#written.has(path)) {
+      if (incoming.method === 'PUT') this.overwrites.push(path)
+      return response.writeHead(403).end('<Error><Code>RetentionPolicyNotMet</Code></Error>')
+    }
     if (fault === 'changed' && body.length > 0) body[0]! ^= 1
     if (fault === 'repeated') await buffer(await this.#forward(incoming, body))
     const upstream = await this.#forward(incoming, body)
     const content = await buffer(upstream)
+    if (incoming.method === 'PUT' && upstream.statusCode === 200) this.#written.add(path)
     if (fault === 'response lost') return response.destroy()
     response.writeHead(upstream.statusCode!, upstream.headers)
     if (fault !== 'response cut' && fault !== 'response stalls') return response.end(content)

@@ -33,6 +33,8 @@ t.test('S3', needsSeaweed, async t => {
   }
   t.beforeEach(() => {
     proxy.fault = () => undefined
+    proxy.isLocked = false
+    proxy.overwrites.length = 0
   })
 
   await t.test('objects are stored under any prefix', async t => {
@@ -55,6 +57,19 @@ t.test('S3', needsSeaweed, async t => {
     const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', script, process.execPath], { cwd: root, env })
     t.match(stdout, /^created backup (\S+): .*\nbackup \1 is intact/)
     t.match((await readManifest(await open(t, server.url))).partitions, [{ topic: 'orders' }])
+  })
+
+  await t.test('a write whose response is lost succeeds, and no write replaces other content', async t => {
+    const content = randomBytes(3 << 20)
+    for (const isLocked of [false, true]) {
+      const store = await open(t, `s3://backups/locked-${isLocked}`, proxied)
+      let count = 0
+      proxy.isLocked = isLocked
+      proxy.fault = () => count++ === 0 ? 'response lost' : undefined
+      await store.put('a', [content])
+      await t.rejects(store.put('a', [content.toReversed()]), isLocked ? /is locked/ : /exists already/)
+      t.ok(content.equals((await store.get('a'))!))
+    }
   })
 
   await t.test('a listing omits what other programs have added', async t => {

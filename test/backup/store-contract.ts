@@ -11,8 +11,7 @@ export async function checkStore (t: Test, store: Store): Promise<void> {
   const parts = [randomBytes(3 << 20), new Uint8Array(0), new Uint8Array(randomBytes(100)).subarray(10, 20)]
   await store.put('data/a/-0/one', parts)
   await store.put('data/a/empty', [])
-  await store.put('data/ab/other', [Buffer.from('old')])
-  await store.put('data/ab/other', [Buffer.from('new')])
+  for (let repeat = 0; repeat < 2; repeat++) await store.put('data/ab/other', [Buffer.from('new')])
   t.ok(Buffer.concat(parts).equals((await store.get('data/a/-0/one'))!))
   t.equal((await store.get('data/a/empty'))?.length, 0)
   t.equal(Buffer.from((await store.get('data/ab/other'))!).toString(), 'new')

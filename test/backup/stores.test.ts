@@ -1,6 +1,6 @@
 /** Tests the folder store, the ways to name a store, and the checks of stored objects. */
 import { existsSync, statSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { listBackups, readManifest, writeManifest } from '../../src/backup/catalog.ts'
@@ -27,12 +27,31 @@ t.test('a folder store keeps objects for its owner alone', async t => {
   await t.rejects(store.get('../outside'), /lies outside/)
 })
 
+t.test("a colon does not make a folder's name a URL", async t => {
+  for (const name of ['backup-2026-12-28T10:00', 'monday:full/ringmq']) {
+    await t.rejects(openStore(name), { problem: 'notFound', message: `${resolve(name)} does not exist` })
+  }
+})
+
+t.test("a folder's listing finds the successor of a file that vanishes meanwhile", async t => {
+  const store = await openStore(t.testdir({ drafts: { a: '', b: '' } }))
+  const names: string[] = []
+  for await (const { name } of store.list('drafts/')) {
+    if (names.push(name) > 1) continue
+    await store.put('drafts/c', [])
+    for (const old of ['drafts/a', 'drafts/b']) await store.remove(old)
+  }
+  t.same(names.slice(1), ['drafts/c'])
+})
+
 t.test('an invalid store is refused with the cause, and without its secret', async t => {
   const env = { AWS_ENDPOINT_URL: `http://127.0.0.1:${await freePort()}` }
   for (
     const [url, cause] of [
       ['', /folder's path/],
       ['s3:/bucket', /folder's path/],
+      ['s3:bucket', /folder's path/],
+      ['minio://bucket', /folder's path/],
       [`${env.AWS_ENDPOINT_URL}/bucket`, /AWS_ENDPOINT_URL/],
       ['file://backups', /absolute path/],
       ['s3://', /s3:\/\/BUCKET/],

@@ -11,6 +11,8 @@ import { isForeign, type ListedObject, type Store } from './store.ts'
 
 /** Another run's {@link FolderStore.remove} can remove a folder just after it was made. It is then made again. */
 const createAttemptsMax = 3
+/** A folder is read again if one of its files vanishes during a listing, because that file may have a successor. */
+const listPassesMax = 5
 
 export class FolderStore implements Store {
   readonly url: string
@@ -34,7 +36,7 @@ export class FolderStore implements Store {
 
   async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
     const path = this.#pathOf(name)
-    await this.#explained(replaceFile(path, parts, this.#direct))
+    await this.#explained(writeAtomically(path, parts, this.#direct))
     // The parents are synced too, because a put that is still in flight may have made them.
     await this.#explained(syncFolders(dirname(path), this.url))
   }
@@ -50,12 +52,18 @@ export class FolderStore implements Store {
 
   /** Also lists the temporary files of killed runs, so that pruning removes them like any other unused object. */
   async *list (folder: string): AsyncIterable<ListedObject> {
-    for (const entry of await this.#explained(orAbsent(readdir(this.#pathOf(folder)))) ?? []) {
-      const name = folder + entry
-      if (isForeign(name)) continue
-      const found = await this.#explained(orAbsent(stat(this.#pathOf(name))))
-      if (found?.isDirectory() === true) yield* this.list(`${name}/`)
-      else if (found !== undefined) yield { name, bytes: found.size, modifiedMs: found.mtimeMs }
+    const seen = new Set<string>()
+    for (let pass = 0, hasChanged = true; hasChanged && pass < listPassesMax; pass++) {
+      hasChanged = false
+      for (const entry of await this.#explained(orAbsent(readdir(this.#pathOf(folder)))) ?? []) {
+        const name = folder + entry
+        if (isForeign(name) || seen.has(entry)) continue
+        seen.add(entry)
+        const found = await this.#explained(orAbsent(stat(this.#pathOf(name))))
+        if (found === undefined) hasChanged = true
+        else if (found.isDirectory()) yield* this.list(`${name}/`)
+        else yield { name, bytes: found.size, modifiedMs: found.mtimeMs }
+      }
     }
   }
 
@@ -98,7 +106,7 @@ async function readAtOnce (path: string): Promise<Uint8Array> {
   }
 }
 
-async function replaceFile (path: string, parts: readonly Uint8Array[], direct: DirectWrites): Promise<void> {
+async function writeAtomically (path: string, parts: readonly Uint8Array[], direct: DirectWrites): Promise<void> {
   const temporary = `${path}.${cryptoRandom.uint32().toString(16)}.tmp`
   try {
     const file = await createFile(temporary)

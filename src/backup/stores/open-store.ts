@@ -17,6 +17,10 @@ export interface StoreOptions {
   readonly retries?: S3Retries
 }
 
+/** Any scheme before a slash, or a known one without it. A single letter is a drive of Windows. */
+const likeUrl = /^([a-z][a-z\d+.-]+:[/\\]|(s3[an]?|gc?s|b2|r2|oss|cos|azure|arn|https?|s?ftp|file):)/i
+const s3Options = ['credentials=auto', 'addressing=virtual', 'addressing=path']
+
 /** No error repeats the URL, because a user may have put a secret into it. */
 const invalid = (message: string): BackupError => new BackupError('usage', message)
 
@@ -37,7 +41,7 @@ function pathOf (text: string): string {
     }
   }
   // A mistyped URL such as "s3:/bucket" must not become a local folder, where nobody would look for the backups.
-  if (text === '' || /^[a-z][a-z\d+.-]+:/i.test(text)) {
+  if (text === '' || likeUrl.test(text)) {
     throw invalid(
       "a store is a folder's path or s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names a server other than Amazon's"
     )
@@ -46,7 +50,8 @@ function pathOf (text: string): string {
 }
 
 function placeOf (text: string, env: Environment): S3Place {
-  const [path = '', query] = text.split('?')
+  const [path = '', ...queries] = text.split('?')
+  const options = queries.flatMap(query => query.split('&'))
   const [bucket = '', ...folders] = path.split('/')
   if (bucket.includes('@') || (bucket.includes(':') && path.includes('@'))) {
     throw invalid("a store's URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead")
@@ -54,8 +59,10 @@ function placeOf (text: string, env: Environment): S3Place {
   if (!/^[\w.-]+$/.test(bucket) || folders.some(folder => /^\.\.?$/.test(folder))) {
     throw invalid("an S3 store has the form s3://BUCKET/PREFIX; AWS_ENDPOINT_URL names a server other than Amazon's")
   }
-  if (query !== undefined && query !== 'credentials=auto') {
-    throw invalid("the only option in an S3 store's URL is ?credentials=auto; the AWS_* variables set everything else")
+  if (!options.every(option => s3Options.includes(option))) {
+    throw invalid(
+      `the only options in an S3 store's URL are ${s3Options.join(', ')}; the AWS_* variables set everything else`
+    )
   }
   const endpoint = variable(env, 'AWS_ENDPOINT_URL_S3') ?? variable(env, 'AWS_ENDPOINT_URL')
   if (endpoint !== undefined && !(/^https?:\/\/[^@]+$/i.test(endpoint) && URL.canParse(endpoint))) {
@@ -66,7 +73,10 @@ function placeOf (text: string, env: Environment): S3Place {
     prefix: folders.filter(folder => folder !== '').map(folder => `${folder}/`).join(''),
     endpoint,
     region: variable(env, 'AWS_REGION') ?? variable(env, 'AWS_DEFAULT_REGION') ?? 'us-east-1',
-    credentials: query === undefined ? credentialsOf(env) : undefined
+    // Servers other than Amazon's rarely have a host name for each bucket.
+    isPathStyle: endpoint === undefined ? options.includes('addressing=path') : !options.includes('addressing=virtual'),
+    namesProxy: ['HTTPS_PROXY', 'https_proxy', 'HTTP_PROXY', 'http_proxy'].some(name => variable(env, name)),
+    credentials: options.includes('credentials=auto') ? undefined : credentialsOf(env)
   }
 }
 

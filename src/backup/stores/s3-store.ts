@@ -1,12 +1,15 @@
 /** A store in a bucket of Amazon S3, or of a server with the same API. */
 import { createHash } from 'node:crypto'
+import http from 'node:http'
+import https from 'node:https'
 import { Readable } from 'node:stream'
 import type * as S3 from '@aws-sdk/client-s3'
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { loadPackage } from '../../base/load-package.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { realDelay, realTimers } from '../../base/host/real-timers.ts'
-import { BackupError, type BackupProblem } from '../backup-error.ts'
+import { BackupError } from '../backup-error.ts'
+import { explainS3Error, type S3Error, statusOf } from './s3-errors.ts'
 import { isForeign, type ListedObject, type Store } from './store.ts'
 
 export interface S3Place {
@@ -16,6 +19,10 @@ export interface S3Place {
   /** Undefined for Amazon's own. */
   readonly endpoint: string | undefined
   readonly region: string
+  /** Whether requests have the bucket's name in their path, and not in their host name. */
+  readonly isPathStyle: boolean
+  /** Whether the environment has a variable such as `HTTPS_PROXY`. */
+  readonly namesProxy: boolean
   /** If undefined, the S3 client looks in profiles, web identities and the machine's metadata service. */
   readonly credentials: { accessKeyId: string, secretAccessKey: string, sessionToken?: string } | undefined
 }
@@ -33,16 +40,9 @@ const usualRetries: S3Retries = { attemptsMax: 14, backOff: { firstMs: 100, msMa
 const firstAttemptsMax = 4
 /** Ends an attempt whose connection is never idle, but too slow to finish. */
 const attemptMsMax = 15 * 60_000
-/** Errors with a status from 400 to 499 that a retry can overcome. The client corrects its clock after the last one. */
-const passingErrors = new Set([
-  'RequestTimeout',
-  'BadDigest',
-  'IncompleteBody',
-  'OperationAborted',
-  'RequestTimeTooSkewed'
-])
-
-type S3Error = Error & { readonly code?: string, readonly $metadata?: { readonly httpStatusCode?: number } }
+/** Amazon's `GLACIER_IR` and Google's `ARCHIVE` are not among these, because they can be read at any time. */
+const archiveClasses = new Set<string | undefined>(['GLACIER', 'DEEP_ARCHIVE'])
+const directoryBucketSuffix = '--x-s3'
 
 export class S3Store implements Store {
   readonly url: string
@@ -50,18 +50,23 @@ export class S3Store implements Store {
   readonly #retries: S3Retries
   readonly #client: S3.S3
   readonly #closed = new AbortController()
+  readonly #hasUnusedProxy: boolean
+  /** False once the server has shown that it takes a write only without `If-None-Match`. */
+  #takesConditions = true
 
   private constructor (place: S3Place, retries: S3Retries) {
     const { bucket, prefix, endpoint, region, credentials } = place
     this.url = `s3://${bucket}/${prefix}`.slice(0, -1)
     this.#place = place
     this.#retries = retries
+    const agents = proxyAgents(retries.idleMs)
+    this.#hasUnusedProxy = place.namesProxy && agents === undefined
     this.#client = new (loadClient().S3)({
       region,
       ...credentials === undefined ? {} : { credentials },
-      // Other servers rarely have a host name for each bucket.
-      ...endpoint === undefined ? {} : { endpoint, forcePathStyle: true },
-      // Many servers reject the client's newer checksums, and all accept Content-MD5.
+      ...endpoint === undefined ? {} : { endpoint },
+      forcePathStyle: place.isPathStyle,
+      // Many servers reject the checksums that the client would add, so `put` chooses one.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
       // The mode `auto`, which the environment could select, asks the machine's metadata service.
@@ -69,8 +74,16 @@ export class S3Store implements Store {
       // The client's own retries do not cover a response whose body breaks off, so `#request` retries instead.
       maxAttempts: 1,
       logger: { debug () {}, info () {}, warn () {}, error () {} },
-      requestHandler: { connectionTimeout: retries.idleMs, socketTimeout: retries.idleMs }
+      requestHandler: { connectionTimeout: retries.idleMs, socketTimeout: retries.idleMs, ...agents }
     })
+    // A gateway's sign-in page must pass neither for a stored object, nor for the content of a damaged one.
+    this.#client.middlewareStack.add((next, { commandName }) => async request => {
+      const result = await next(request)
+      const { statusCode, headers } = result.response as http.IncomingMessage
+      const isPage = statusCode === 200 && headers.etag === undefined && /html/.test(headers['content-type'] ?? '')
+      if (isPage && /^(Get|Put)Object/.test(commandName ?? '')) throw new Error('the response is a web page')
+      return result
+    }, { step: 'deserialize', priority: 'low' })
   }
 
   /** Makes one request, so that a wrong bucket or key is reported before any work begins. */
@@ -91,22 +104,15 @@ export class S3Store implements Store {
   }
 
   async put (name: string, parts: readonly Uint8Array[]): Promise<void> {
-    const headers = {
-      ...this.#keyOf(name),
-      ContentLength: parts.reduce((sum, part) => sum + part.length, 0),
-      ContentMD5: parts.reduce((hash, part) => hash.update(part), createHash('md5')).digest('base64')
-    }
-    await this.#request(
-      `write ${this.url}/${name}`,
-      options => this.#client.putObject({ ...headers, Body: Readable.from(parts) }, options)
-    )
+    await this.#write(name, parts, this.#takesConditions).catch(async (error: BackupError) => {
+      // An attempt whose response was lost may have stored the object, so that the server has refused the next one.
+      const stored = await this.#read(name, error.problem === 'unreachable' ? 1 : undefined).catch(() => undefined)
+      if (stored === undefined || digestOf('sha256', [stored]) !== digestOf('sha256', parts)) throw error
+    })
   }
 
   async get (name: string): Promise<Uint8Array | undefined> {
-    return await this.#request(`read ${this.url}/${name}`, async options => {
-      const response = await orAbsent(this.#client.getObject(this.#keyOf(name), options))
-      return await response?.Body!.transformToByteArray()
-    })
+    return await this.#read(name)
   }
 
   async *list (folder: string): AsyncIterable<ListedObject> {
@@ -117,12 +123,14 @@ export class S3Store implements Store {
       const page = await this.#request(`list ${this.url}/${folder}`, async options => {
         const page = await this.#client.listObjectsV2(query, options)
         // A listing that wrongly looks empty or complete would let pruning remove chunks that backups need.
-        if (page.IsTruncated !== false && !page.NextContinuationToken) throw new Error('the listing is incomplete')
+        const advances = Boolean(page.NextContinuationToken) && page.NextContinuationToken !== token
+        if (page.IsTruncated !== false && !advances) throw new Error('the listing is incomplete')
         return page
       })
-      for (const { Key, Size, LastModified } of page.Contents ?? []) {
+      for (const { Key, Size, LastModified, StorageClass } of page.Contents ?? []) {
         const name = Key!.slice(prefix.length)
-        if (!isForeign(name)) yield { name, bytes: Size!, modifiedMs: LastModified!.getTime() }
+        if (isForeign(name)) continue
+        yield { name, bytes: Size!, modifiedMs: LastModified!.getTime(), isArchived: archiveClasses.has(StorageClass) }
       }
       token = page.IsTruncated === false ? undefined : page.NextContinuationToken
     } while (token !== undefined)
@@ -144,6 +152,36 @@ export class S3Store implements Store {
     return { Bucket: this.#place.bucket, Key: this.#place.prefix + name }
   }
 
+  async #write (name: string, parts: readonly Uint8Array[], isConditional: boolean): Promise<void> {
+    const headers = {
+      ...this.#keyOf(name),
+      ...isConditional ? { IfNoneMatch: '*' } : {},
+      ContentLength: parts.reduce((sum, part) => sum + part.length, 0),
+      // Only Amazon's directory buckets refuse Content-MD5.
+      ...this.#place.bucket.endsWith(directoryBucketSuffix)
+        ? { ChecksumSHA256: digestOf('sha256', parts) }
+        : { ContentMD5: digestOf('md5', parts) }
+    }
+    await this.#request(
+      `write ${this.url}/${name}`,
+      options => this.#client.putObject({ ...headers, Body: Readable.from(parts) }, options)
+    ).catch(async (error: BackupError) => {
+      // Servers that lack conditional writes say so with various codes.
+      if (!isConditional || error.problem !== 'failed' || ![400, 501].includes(statusOf(error.cause as S3Error))) {
+        throw error
+      }
+      await this.#write(name, parts, false)
+      this.#takesConditions = false
+    })
+  }
+
+  async #read (name: string, attemptsMax?: number): Promise<Uint8Array | undefined> {
+    return await this.#request(`read ${this.url}/${name}`, async options => {
+      const response = await orAbsent(this.#client.getObject(this.#keyOf(name), options))
+      return await response?.Body!.transformToByteArray()
+    }, attemptsMax)
+  }
+
   async #request<Result> (
     action: string,
     send: (options: { abortSignal: AbortSignal }) => Promise<Result>,
@@ -158,11 +196,13 @@ export class S3Store implements Store {
       } catch (cause) {
         // A server that responds before it has read the whole body leaves the upload open.
         deadline.abort()
-        const [problem, reason] = this.#explain(cause as S3Error)
-        if (problem !== 'unreachable' || attempt >= attemptsMax || signal.aborted) {
-          const attempts = attempt > 1 ? ` in ${attempt} attempts` : ''
-          throw new BackupError(problem, `cannot ${action}${attempts}: ${reason}`, { cause })
-        }
+        const target = { ...this.#place, hasUnusedProxy: this.#hasUnusedProxy }
+        const error = explainS3Error(
+          cause as S3Error,
+          attempt > 1 ? `${action} in ${attempt} attempts` : action,
+          target
+        )
+        if (error.problem !== 'unreachable' || attempt >= attemptsMax || signal.aborted) throw error
       } finally {
         realTimers.clearTimeout(timer)
       }
@@ -170,31 +210,20 @@ export class S3Store implements Store {
       await realDelay(pauseMs, { signal: AbortSignal.any([signal]) }).catch(() => {})
     }
   }
+}
 
-  /** Only the problem `unreachable` is worth a retry. */
-  #explain ({ name, message, code, $metadata }: S3Error): [BackupProblem, string] {
-    const { bucket, region, endpoint = `Amazon S3 in ${region}` } = this.#place
-    const status = $metadata?.httpStatusCode ?? 0
-    const detail = message.split('\n')[0] || code
-    if (name === 'NoSuchBucket') return ['notFound', `${endpoint} has no bucket "${bucket}"`]
-    if (name === 'CredentialsProviderError') return ['denied', `no credentials were found (${detail})`]
-    if (name === 'PermanentRedirect' || name === 'AuthorizationHeaderMalformed') {
-      return ['usage', `the bucket is not in the region ${region}; set AWS_REGION (${detail})`]
-    }
-    if (/CERT|UNABLE_TO_VERIFY/.test(code ?? '')) {
-      return [
-        'denied',
-        `the certificate of ${endpoint} is not trusted (${detail}); NODE_EXTRA_CA_CERTS can name its CA`
-      ]
-    }
-    // Whatever its status, a response that broke off does not tell what the server meant.
-    const isBroken = status < 300 || code === 'ECONNRESET' || name === 'TimeoutError'
-    if (isBroken) return ['unreachable', `the request to ${endpoint} failed (${detail})`]
-    const response = `${endpoint} responded with ${status} ${name} (${detail})`
-    if (status >= 500 || status === 408 || status === 429 || passingErrors.has(name)) return ['unreachable', response]
-    if (status !== 401 && status !== 403) return ['failed', response]
-    return ['denied', `${response}; check the access key, its secret and its rights`]
-  }
+const digestOf = (algorithm: string, parts: readonly Uint8Array[]): string =>
+  parts.reduce((hash, part) => hash.update(part), createHash(algorithm)).digest('base64')
+
+/**
+ * Returns agents with the proxy of Node's global agents, if those have one. Mere options would not do, because the
+ * client then makes a plain agent for each large upload.
+ */
+function proxyAgents (idleMs: number): { httpAgent: http.Agent, httpsAgent: https.Agent } | undefined {
+  const proxyEnv = https.globalAgent.options?.proxyEnv ?? (http.globalAgent as https.Agent).options?.proxyEnv
+  if (proxyEnv === undefined) return undefined
+  const options = { proxyEnv, keepAlive: true, timeout: idleMs }
+  return { httpAgent: new http.Agent(options), httpsAgent: new https.Agent(options) }
 }
 
 function loadClient (): typeof S3 {

@@ -5,6 +5,8 @@ export interface ListedObject {
   readonly bytes: number
   /** The time of the last write by the store's clock, in milliseconds since 1970. */
   readonly modifiedMs: number
+  /** Whether the object lies in an archive. It is then readable only for a while, after a request to the provider. */
+  readonly isArchived?: boolean
 }
 
 /**
@@ -22,14 +24,16 @@ export interface Store {
   /** The store's path or URL, for messages. */
   readonly url: string
   /**
-   * Durably stores the parts as one object. Readers see the whole object, or else its previous version. The caller may
-   * overwrite the parts once the call has ended.
+   * Durably stores the parts as one object. Readers see all of it or nothing. The caller may overwrite the parts once
+   * the call has ended.
+   * @param name  must be new, or belong to an object with the same content, because a store may refuse to replace one
    */
   put(name: string, parts: readonly Uint8Array[]): Promise<void>
   /** Returns undefined if there is no such object. */
   get(name: string): Promise<Uint8Array | undefined>
   /**
-   * Lists all objects below a folder, at any depth and in no particular order. Foreign ones are left out.
+   * Lists all objects below a folder, at any depth and in no particular order. Foreign ones are left out. If an object
+   * is written meanwhile, and one that sorts before it in its folder is then removed, one of the two is listed.
    * @param folder  ends with a slash
    */
   list(folder: string): AsyncIterable<ListedObject>
