@@ -52,8 +52,8 @@ export const bytesOf = (manifest: Manifest): number => sizeOf(objectsOf(manifest
  * Checks that the store lists every object of a backup with the right size. It downloads at most one.
  * @throws BackupError  `damaged`, or `ObjectArchived`
  */
-export async function checkPresent (store: Store, manifest: Manifest): Promise<void> {
-  const missing = new Map(objectsOf(manifest).map(({ name, bytes }) => [name, bytes]))
+export async function checkPresent (store: Store, manifest: Manifest, objects = objectsOf(manifest)): Promise<void> {
+  const missing = new Map(objects.map(({ name, bytes }) => [name, bytes]))
   let archived: string | undefined
   for await (const { name, bytes, isArchived } of store.list(dataFolder(manifest.clusterId))) {
     const expected = missing.get(name) ?? bytes

@@ -7,6 +7,7 @@ import type { Loss } from '../../src/backup/losses.ts'
 import { openStore } from '../../src/backup/stores/open-store.ts'
 import { RingMQ } from '../../src/index.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
+import { Site } from '../broker/salvage/kit.ts'
 import { ringmq } from '../cli/kit.ts'
 
 t.setTimeout(300_000)
@@ -62,4 +63,43 @@ t.test('a repair loses only what the damaged files held', async t => {
     t.equal(String(job.body), body)
     await after.jobs().delete(job)
   }
+})
+
+t.test('lost snapshots and manifests cost no more than they must, and every command names the loss', async t => {
+  const site = await Site.open(t)
+  await using running = await site.start('data')
+  const backUp = async (...lines: string[]) => {
+    for (const line of [...lines, 'backup create']) await running.run(line)
+    return await readManifest(await openStore(site.store))
+  }
+  const remove = async ({ name }: { name: string }) => await rm(join(site.store, name), { force: true })
+  const repair = async () => JSON.parse((await site.run('backup repair --json')).stdout).id as string
+  await running.sdk.producer({ transactionalId: 'shop' }).transaction(tx => tx.send({ topic: 'orders', value: 'a' }))
+  const commit = 'group reset-offsets --group billing --topic orders --to-latest --execute'
+  const older = await backUp('produce deleted a', commit)
+  const newer = await backUp('topic delete deleted', 'produce orders b', 'produce recent c', commit)
+
+  for (const { state } of newer.partitions) await remove(state)
+  t.match((await site.run('backup list')).stdout, `DAMAGED in ${newer.partitions.length} files`)
+  t.match((await running.run('backup replay --topic orders --as again')).stdout, 'replayed 2 messages')
+
+  await remove(newer.metadata)
+  const id = await repair()
+  t.equal((await readManifest(await openStore(site.store), id)).keepsCut, false)
+  const loss = new RegExp(`LOST {2}the metadata.* after the backup ${older.id}, which is \\d+ min older`)
+  for (const line of ['backup list', 'backup verify']) t.match((await site.run(line)).stdout, loss)
+  t.match((await running.run('backup replay --topic recent --as recent-2')).stderr, loss)
+  await using restored = await site.restore(id)
+  t.same([await restored.values('orders'), await restored.values('recent')], [['a', 'b'], ['c']])
+  t.notMatch((await restored.run('topic list')).stdout, 'deleted')
+  t.match((await restored.run('group describe billing')).stdout, 'orders')
+
+  await remove(older.metadata)
+  await writeFile(join(site.store, 'backups', newer.clusterId, `${id}.json`), '{')
+  await using bare = await site.restore(await repair())
+  t.same(await bare.values('orders'), ['a', 'b'])
+  t.match((await site.run('backup verify')).stdout, `because the manifest of ${id} is damaged`)
+
+  await rm(join(site.store, 'data'), { recursive: true })
+  t.match(await site.attempt('backup repair'), { code: 8, stderr: /is it a complete copy/ })
 })

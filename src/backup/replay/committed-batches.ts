@@ -12,7 +12,8 @@ import type { Store } from '../stores/store.ts'
 export async function* committedBatches (
   store: Store,
   copy: PartitionCopy,
-  outcomes: Outcomes
+  outcomes: Outcomes | undefined,
+  committing: () => Promise<readonly number[]>
 ): AsyncGenerator<Uint8Array> {
   const amend = amender(outcomes)
   async function* batchesFrom (offset: number): AsyncGenerator<Uint8Array> {
@@ -24,14 +25,20 @@ export async function* committedBatches (
     if (isMarker(batch, 0)) transactions.end(producerIdOf(batch, 0))
     if (isControl(batch, 0)) continue
     if (isTransactional(batch, 0)) {
-      committed ??= await findCommitted(batchesFrom(baseOffsetOf(batch, 0)), outcomes.committed)
+      committed ??= await findCommitted(
+        batchesFrom(baseOffsetOf(batch, 0)),
+        async () => outcomes?.committed ?? await committing()
+      )
       if (!committed.has(transactions.join(producerIdOf(batch, 0)))) continue
     }
     yield batch
   }
 }
 
-async function findCommitted (batches: AsyncIterable<Uint8Array>, committing: readonly number[]): Promise<Bits> {
+async function findCommitted (
+  batches: AsyncIterable<Uint8Array>,
+  committing: () => Promise<readonly number[]>
+): Promise<Bits> {
   const transactions = new TransactionNumbers()
   const committed = new Bits()
   const end = (producerId: number, isCommit: boolean): void => {
@@ -42,7 +49,7 @@ async function findCommitted (batches: AsyncIterable<Uint8Array>, committing: re
     if (isMarker(batch, 0)) end(producerIdOf(batch, 0), markerOf(batch).isCommit)
     else if (isTransactional(batch, 0)) transactions.join(producerIdOf(batch, 0))
   }
-  for (const producerId of committing) end(producerId, true)
+  if (transactions.hasOpen) { for (const producerId of await committing()) end(producerId, true) }
   return committed
 }
 
@@ -50,6 +57,10 @@ async function findCommitted (batches: AsyncIterable<Uint8Array>, committing: re
 class TransactionNumbers {
   readonly #open = new Map<number, number>()
   #count = 0
+
+  get hasOpen (): boolean {
+    return this.#open.size > 0
+  }
 
   join (producerId: number): number {
     if (!this.#open.has(producerId)) this.#open.set(producerId, this.#count++)

@@ -36,7 +36,9 @@ export interface StoredTopic {
   readonly config: Readonly<Record<string, string>>
   readonly copies: readonly PartitionCopy[]
   /** Says what becomes of a partition's transactions that lack their markers. */
-  readonly outcomesOf: (copy: PartitionCopy) => Outcomes
+  readonly outcomesOf: (copy: PartitionCopy) => Outcomes | undefined
+  /** Without outcomes, reads from the coordinators which producers were committing. Few replays need their files. */
+  readonly committing: () => Promise<readonly number[]>
 }
 
 export class TopicReplay {
@@ -82,7 +84,9 @@ export class TopicReplay {
   async #producePartition (copy: PartitionCopy, onOffset: (offset: number) => void): Promise<void> {
     let writer: TopicWriter | undefined
     let codec: number = Codec.none
-    for await (const batch of committedBatches(this.#store, copy, this.#topic.outcomesOf(copy))) {
+    for await (
+      const batch of committedBatches(this.#store, copy, this.#topic.outcomesOf(copy), this.#topic.committing)
+    ) {
       // The first codec that the partition uses serves for the rest of it, because each change needs a new writer.
       if (writer === undefined || (codec === Codec.none && codecOf(batch, 0) !== Codec.none)) {
         await writer?.flush()

@@ -55,6 +55,7 @@ export async function finishSalvage (
     damaged.push(name)
     warn(`${problem}; salvage that data folder again`)
   })
+  if (all.length === 0 && damaged.length > 0) throw new BackupError('damaged', 'no salvaged folder can be read')
   const inventories = inventoriesToFinish(store, all, wantedCluster)
   const { clusterId } = inventories[0]!
   const unread = damaged.filter(name => name.split('/')[1] === clusterId)
@@ -65,7 +66,7 @@ export async function finishSalvage (
     if (manifest === undefined) unread.push(backups[index]!.name)
     else if (isCut(manifest)) backup = manifest
   }
-  const survivors = inventories.map(heldBySurvivor)
+  const survivors = inventories.flatMap(heldBySurvivor)
   const choices = backup === undefined ? survivors : [...survivors, heldByBackup(backup)]
   const { content, logs } = await recover({ reader, choices, survivors, backups, warn }, clusterId, backup, random)
 
@@ -89,7 +90,7 @@ export async function finishSalvage (
     ]
   })
   for (const inventory of inventories) await writeInventory(store, { ...inventory, backup: manifest.id })
-  const sources = choices.map(holdings => holdings.get(keyOf(metadataName))!.source)
+  const sources = choices.flatMap(holdings => holdings.get(keyOf(metadataName))?.source ?? [])
   // A salvage that was finished long ago may have been pruned since, but a new one should be whole.
   const waiting = sources.filter((_, index) => index < inventories.length && inventories[index]!.backup === undefined)
   const spoiled = logs.flatMap(log => lossesOf(log).length > 0 ? log.rivals : [])

@@ -30,6 +30,8 @@ export interface Inventory extends Pick<Manifest, 'clusterId' | 'createdMs' | 's
   readonly broker: string
   readonly metadata: SalvagedLog<Manifest['metadata']>
   readonly partitions: readonly SalvagedLog[]
+  /** The second logs of the partitions that the broker was fetching again after damage. */
+  readonly spares?: readonly SalvagedLog[]
   /** False until all logs of the folder are uploaded. */
   readonly isComplete: boolean
   /** The id of the backup that has been made from this inventory. */
@@ -60,10 +62,12 @@ export async function readInventories (
   return inventories.sort((a, b) => b.createdMs - a.createdMs)
 }
 
-export function heldBySurvivor ({ broker, createdMs, metadata, partitions }: Inventory): Holdings {
+export function heldBySurvivor ({ broker, createdMs, metadata, partitions, spares = [] }: Inventory): Holdings[] {
   const source: Source = { kind: 'survivor', name: broker, createdMs }
   const logs = [{ ...metadata, copy: metadataCopy(metadata.copy) }, ...partitions]
-  return new Map(logs.map(log => [keyOf(log.copy), { source, copy: log.copy, losses: damageOf(log) }]))
+  return [logs, spares].map(some =>
+    new Map(some.map(log => [keyOf(log.copy), { source, copy: log.copy, losses: damageOf(log) }]))
+  )
 }
 
 export const doubtPrefix = 'the newest writes may be missing, because '

@@ -29,7 +29,7 @@ export async function repairBackup (
   if (repaired === undefined) {
     throw new BackupError('damaged', `the manifest of backup ${id} is damaged, and its cluster has no older one`)
   }
-  const survivors = (await readInventories(store, clusterId, warn)).map(heldBySurvivor)
+  const survivors = (await readInventories(store, clusterId, warn)).flatMap(heldBySurvivor)
   const sources = { reader, choices: [heldByBackup(repaired)], survivors, backups, repaired, warn }
   const { content, logs } = await recover(sources, clusterId, repaired, random)
   const namesIn = (manifest: Manifest): string => objectsOf(manifest).map(({ name }) => name).join()

@@ -1,7 +1,7 @@
 /** Finds a topic in the backups of a store, for a replay. */
 import { targetOf } from '../../actors/controller/metadata/state.ts'
 import { TransactionTable } from '../../actors/transactions/transaction-table.ts'
-import { BackupError } from '../../backup/backup-error.ts'
+import { BackupError, ifDamaged } from '../../backup/backup-error.ts'
 import { listBackups, type ListedBackup, readManifest } from '../../backup/catalog.ts'
 import type { Manifest, PartitionCopy } from '../../backup/manifest.ts'
 import { checkPresent, getObject } from '../../backup/objects.ts'
@@ -55,10 +55,7 @@ async function findNewest (
 ): Promise<Manifest | undefined> {
   let damage: BackupError | undefined
   for (const backup of backups.toReversed()) {
-    const manifest = await readManifest(store, backup).catch((error: unknown) => {
-      if (!(error instanceof BackupError && error.problem === 'damaged')) throw error
-      damage ??= error
-    })
+    const manifest = await readManifest(store, backup).catch(ifDamaged(error => void (damage ??= error)))
     if (manifest === undefined || !isWanted(manifest)) continue
     if (damage === undefined) return manifest
     // The older backup may hold fewer messages, so the user must choose it.
@@ -77,26 +74,29 @@ export async function storedTopic (store: Store, manifest: Manifest, name: strin
   }
   const copies = copiesOf(manifest, name)
   if (copies.length === 0) throw new BackupError('notFound', `backup ${manifest.id} omits the messages of ${name}`)
-  await checkPresent(store, { ...manifest, partitions: copies })
-  const committed = [...await committingProducers(store, manifest)]
+  await checkPresent(
+    store,
+    manifest,
+    copies.flatMap(({ chunks, logStart }) => chunks.filter(({ end }) => end > logStart))
+  )
+  let committing: Promise<number[]> | undefined
   return {
     partitionCount: topic.partitions.length,
     replicas: targetOf(topic.partitions[0]!).length,
     config: topic.config,
     copies,
-    outcomesOf: copy => outcomesOf(manifest, copy) ?? { committed }
+    outcomesOf: copy => outcomesOf(manifest, copy),
+    committing: () => committing ??= committingProducers(store, manifest)
   }
 }
 
-async function committingProducers (store: Store, manifest: Manifest): Promise<Set<number>> {
-  const producers = new Set<number>()
-  // A repair or salvage has decided for each partition.
-  if (manifest.origin !== 'cluster') return producers
+async function committingProducers (store: Store, manifest: Manifest): Promise<number[]> {
+  const producers: number[] = []
   for (const { state } of copiesOf(manifest, transactionsTopic.name)) {
     const table = new TransactionTable()
     replicaState(new LogEntries(table), await getObject(store, state))
     for (const { phase, isCommit, writer } of table.rows.values()) {
-      if (phase === 'ending' && isCommit && writer !== null) producers.add(writer.producerId)
+      if (phase === 'ending' && isCommit && writer !== null) producers.push(writer.producerId)
     }
   }
   return producers

@@ -13,6 +13,7 @@ import { epochsFormatVersion, epochsPath } from '../../log/recovery/recovery.ts'
 import { StateSnapshots } from '../../log/recovery/state-snapshots.ts'
 import { SegmentSyncs } from '../../log/segments/segment-syncs.ts'
 import { offsetOfName } from '../../log/segments/segment.ts'
+import { isGap } from '../../record/gap-batch.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../../record/record-batch.ts'
 import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
 import { visibleStartIn } from '../../replica/replica-state.ts'
@@ -74,9 +75,10 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
   if (firstOffset > (snapshot?.offset ?? 0)) owner.missed()
   const savedStart = Math.max(firstOffset, checkpoint?.logStartOffset ?? 0)
   const savedVisible = (checkpoint?.logStartOffset === savedStart ? checkpoint.visible?.start : undefined) ?? savedStart
-  let visibleEnd = savedVisible
+  let [visibleEnd, hasGaps] = [savedVisible, false]
   const batches = await scan(files, batch => {
     if (baseOffsetOf(batch, 0) >= (snapshot?.offset ?? 0)) state.apply(batch)
+    hasGaps ||= isGap(batch, 0)
     if (!isHidden(batch, 0)) visibleEnd = Math.max(visibleEnd, nextOffsetOf(batch, 0))
   })
   const { end } = batches
@@ -100,7 +102,8 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     batches,
     lost: [...lostBefore(files, firstOffset), ...batches.holes, ...lostAfter(files, batches, end)],
     owner,
-    cleanEnd: (await readCleaned(files.disk, files.directory)).cleanEnd
+    // A log that has lost this file must not pass for one that still has all its tombstones.
+    cleanEnd: (await readCleaned(files.disk, files.directory)).cleanEnd || (hasGaps ? owner.purgeTo : 0) as Offset
   }
 }
 

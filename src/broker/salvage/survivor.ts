@@ -27,7 +27,7 @@ import {
   type SurvivingPartition
 } from './surviving-log.ts'
 
-type Place = Omit<PartitionName, 'topic'>
+export type Place = Omit<PartitionName, 'topic'>
 type Found<Log> = Log & SalvagedLog<LogBounds>
 export type FoundPartition = Found<(SurvivingLog | SurvivingPartition) & { readonly topic: string }>
 
@@ -84,10 +84,11 @@ export class Survivor {
   }
 
   async readMetadata (): Promise<Found<SurvivingLog & { readonly entries: MetadataEntries }>> {
-    const found = await this.#read({ topicId: metadataTopicId, partition: 0 }, async files => {
+    const logs = await this.#read({ topicId: metadataTopicId, partition: 0 }, async files => {
       const entries = metadataEntries()
       return { ...await readStateMachine(files, entries), entries }
     })
+    const found = logs[0]!
     if (found.entries.machine.state.featureLevel <= featureRange.max) return found
     throw new BackupError(
       'rejected',
@@ -95,7 +96,8 @@ export class Survivor {
     )
   }
 
-  async readPartition (place: Place, metadata: MetadataEntries): Promise<FoundPartition> {
+  /** Returns the partition's logs, the best one first. */
+  async readPartition (place: Place, metadata: MetadataEntries): Promise<FoundPartition[]> {
     const topic = metadata.machine.state.topics.get(place.topicId)
     return await this.#read(place, async files => {
       const { name, holds } = topic === undefined
@@ -112,7 +114,7 @@ export class Survivor {
   async #read<Log extends SurvivingLog> (
     place: Place,
     read: (files: SurvivingFiles) => Promise<Log>
-  ): Promise<Found<Log>> {
+  ): Promise<Array<Found<Log>>> {
     const current = join(this.directory.path, 'topics', keyOf(place))
     const notes = new AmnesiaNotes(this.#disk, current, () => {})
     const found: Array<Found<Log>> = []
@@ -124,7 +126,7 @@ export class Survivor {
       if (files.bases.length === 0) doubt = 'its segments are missing'
       found.push({ ...log, copy: log.bounds, doubt })
     }
-    return ranked(found)[0]!
+    return ranked(found)
   }
 
   /** Leaves the record of how the broker stopped as it was. */

@@ -64,7 +64,7 @@ export function fitTopics (
       assignments: Array.from({ length: partitions }, () => replicas)
     })
     if (knownName === undefined) warn(`the name and settings of a topic are lost; it is restored as ${name}`)
-    else if (internal === undefined) {
+    if (internal === undefined) {
       losses.push({ kind: 'newest', ...metadataLog, text: `the settings of ${name}, which now keeps all messages` })
     }
   }

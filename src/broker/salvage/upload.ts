@@ -12,7 +12,7 @@ import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
 import { type Inventory, type SalvagedLog, writeInventory } from './inventory.ts'
 import { findCluster } from './lost-identity.ts'
-import type { FoundPartition, Survivor } from './survivor.ts'
+import type { FoundPartition, Place, Survivor } from './survivor.ts'
 
 const systemPort = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => realDelay(ms) }
 
@@ -39,6 +39,7 @@ export async function uploadSurvivor (
   const intact = await openRun(directoryId)
   // Damaged logs get a draft that no run resumes. Otherwise their gaps would stay after the folder has been repaired.
   let damaged: ReturnType<typeof openRun> | undefined
+  let spare: typeof damaged
   const begun: Inventory = {
     clusterId,
     directoryId,
@@ -57,23 +58,38 @@ export async function uploadSurvivor (
   }
   await writeInventory(store, begun)
 
-  const partitions = await intact.copier.map(await survivor.listPartitions(), async (place): Promise<SalvagedLog> => {
-    const found = await survivor.readPartition(place, entries)
+  const upload = async (
+    place: Place,
+    found: FoundPartition,
+    { draft, copier }: typeof intact
+  ): Promise<SalvagedLog> => {
     const { topic, bounds, state, lost, doubt } = found
-    const { draft, copier } = lost.length === 0 ? intact : await (damaged ??= openRun(uuidHex(port.random)))
     await dropDamaged(draft, { ...place, topic })
     const backedUp = new Set(draft.get({ ...place, topic }).chunks)
     const copy = await copier.finish({ ...place, topic, bounds, log: sourceOf(found), state: async () => state })
-    onProgress(++finished, copiedBytes)
     const filled = copy.chunks.filter(chunk => backedUp.has(chunk))
       .map(({ start, end }) => ({ start: Math.max(start, bounds.firstOffset), end }))
     return { copy, lost: lost.flatMap(range => without(range, filled)), doubt }
+  }
+  const spares: SalvagedLog[] = []
+  const partitions = await intact.copier.map(await survivor.listPartitions(), async place => {
+    const [best, other] = await survivor.readPartition(place, entries)
+    const log = await upload(
+      place,
+      best!,
+      best!.lost.length === 0 ? intact : await (damaged ??= openRun(uuidHex(port.random)))
+    )
+    if (other !== undefined && other.bounds.end > (log.lost[0]?.start ?? log.copy.end)) {
+      spares.push(await upload(place, other, await (spare ??= openRun(uuidHex(port.random)))))
+    }
+    onProgress(++finished, copiedBytes)
+    return log
   })
 
   // The drafts stay, to keep pruning from the objects until the salvage is finished.
-  const runs = damaged === undefined ? [intact] : [intact, await damaged]
+  const runs = [intact, await damaged, await spare].filter(run => run !== undefined)
   for (const { draft } of runs) await draft.save()
-  const inventory = { ...begun, partitions, isComplete: true }
+  const inventory = { ...begun, partitions, spares, isComplete: true }
   await writeInventory(store, inventory)
   return { inventory, uploadedBytes: runs.reduce((sum, { copier }) => sum + copier.uploadedBytes, 0) }
 }

@@ -26,6 +26,9 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
   try {
     await replayInto(target, store, id, session, flags)
   } catch (error) {
+    if (error instanceof BackupError && error.problem === 'damaged') {
+      printNote('note: "backup repair" makes a backup from the intact parts, which you can then replay')
+    }
     // The broker's errors concern the new topic, and not the one that --topic names.
     const { text, code } = describeFailure(error, { ...placeOf(session.config), topic: target })
     if (error instanceof BrokerError && isDenial(error)) {

@@ -4,6 +4,7 @@ import { basename } from 'node:path'
 import t, { type Test } from 'tap'
 import { metadataGroupKey } from '../../../src/actors/controller/options.ts'
 import { exitCode } from '../../../src/cli/failure.ts'
+import { runHere } from '../../cli/in-process.ts'
 import { until } from '../../until.ts'
 import { Site } from './kit.ts'
 
@@ -81,6 +82,43 @@ t.test('a backup fills the damage that it covers, also in a log that the broker 
   t.same(await restored.values('orders'), without(30))
 })
 
+t.test('a log that the broker had begun to fetch again fills the one that it has put aside', async t => {
+  const site = await openSite(t)
+  damage(site, values[3]!)
+  renameSync(site.path('late', orders), site.path('late', `${orders}.damaged`))
+  site.copy(`early/${orders}`, `late/${orders}`)
+  const { id, stdout } = await site.salvage('late')
+  t.notMatch(stdout, /LOST/)
+  await using restored = await site.restore(id)
+  t.same(await restored.values('orders'), values)
+})
+
+t.test('a folder without its identity and its first segment finds its cluster, whose backup has the rest', async t => {
+  const site = await openSite(t, { hasBackup: true })
+  writeFileSync(site.path('late/meta/identity'), 'damaged')
+  rmSync(site.path('late', orders, `${'0'.repeat(20)}.log`))
+  const { id, stdout } = await site.salvage('late')
+  t.notMatch(stdout, /LOST/)
+  t.equal(readFileSync(site.path('late/meta/identity'), 'utf8'), 'damaged')
+  await using restored = await site.restore(id)
+  t.same(await restored.values('orders'), values)
+})
+
+t.test('a damaged inventory is listed, and the suggested commands quote the store', async t => {
+  const site = await openSite(t)
+  const store = site.path('my store')
+  const salvage = async (...words: string[]) => await runHere(t, ['backup', 'salvage', '--store', store, ...words])
+  t.match((await salvage('--data-dir', site.path('late'))).stdout, `--store '${store}'`)
+  for (const path of globSync(`${store}/salvage/**/*.json`)) writeFileSync(path, '{')
+  t.match(await salvage('--finish'), { code: exitCode.damaged })
+  const [cluster] = globSync(`${store}/salvage/*`)
+  rmSync(site.path('early/meta/identity'))
+  await salvage('--data-dir', site.path('early'), '--cluster', basename(cluster!))
+  const { stdout } = await salvage('--finish')
+  t.match(stdout, 'LOST  all topics: whatever only the damaged file salvage/')
+  t.match(stdout, `--restore-from '${store}'`)
+})
+
 t.test('a backup wins over a survivor that lags, and a newer survivor over both', async t => {
   const site = await openSite(t, { hasBackup: true })
   t.match((await site.salvage('early')).stdout, 'LOST  orders partition 0: everything written after the backup')
@@ -107,7 +145,8 @@ for (const lags of [true, false]) {
     rmSync(site.path('late/topics', metadataGroupKey), { recursive: true })
     if (lags) site.copy(`early/topics/${metadataGroupKey}`, `late/topics/${metadataGroupKey}`)
     const { id, stdout, stderr } = await site.salvage('late')
-    t.equal(stdout.includes('LOST  the metadata'), !lags)
+    t.match(stdout, /LOST {2}the metadata.*: the settings of salvaged-/)
+    t.equal(stdout.includes('its segments are missing'), !lags)
     await using restored = await site.restore(id)
     const found = await Promise.all(stderr.match(/salvaged-\w+/g)!.map(restored.values))
     t.same(found.flat().sort(), [...lags ? [] : values, 'hello'].sort())
