@@ -113,6 +113,10 @@ const trial: Choices = {
     about: 'backs up a cluster under load and faults, and restores and checks every backup',
     command: 'test/backup/trial/run.ts'
   },
+  'backup-chain': {
+    about: 'compares the uploads of 30 backups of a compacted topic with those of an earlier release',
+    command: 'test/backup/chain/run.ts'
+  },
   deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
   kubernetes: {
     about: "installs the Helm chart in Kubernetes' API server, and runs its pods as processes",

@@ -29,17 +29,21 @@ export interface CheckedBatches extends LogEnd {
  * @param origin  names the bytes in errors
  */
 export function checkBatches (bytes: Uint8Array, origin: string): CheckedBatches {
+  const intact = intactStart(bytes)
+  if (intact.bytes > 0 && intact.bytes === bytes.length) return intact
+  throw new BackupError('damaged', `${origin} has a damaged batch at offset ${intact.end}`)
+}
+
+/** Describes the batches before the first damaged one. There may be none. */
+export function intactStart (bytes: Uint8Array): CheckedBatches & { readonly bytes: number } {
   const start = baseOffsetOf(bytes, 0) as Offset
   let [at, lastAt, end] = [0, 0, start]
-  do {
-    if (validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none || baseOffsetOf(bytes, at) !== end) {
-      throw new BackupError('damaged', `${origin} has a damaged batch at offset ${end}`)
-    }
+  for (; at < bytes.length; at += batchBytesOf(bytes, at)) {
+    if (validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none || baseOffsetOf(bytes, at) !== end) break
     end = nextOffsetOf(bytes, at) as Offset
     lastAt = at
-    at += batchBytesOf(bytes, at)
-  } while (at < bytes.length)
-  return { start, end, lastTerm: leaderEpochOf(bytes, lastAt) as Term, lastAt }
+  }
+  return { start, end, lastTerm: leaderEpochOf(bytes, lastAt) as Term, lastAt, bytes: at }
 }
 
 /** Checks a chunk's batches, and that they cover exactly the offsets that the manifest gives. */

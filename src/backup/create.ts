@@ -3,19 +3,21 @@
  * Copying first keeps the cut short, which matters because the brokers delete and compact nothing while it lasts.
  */
 import { version } from '../base/package-version.ts'
+import type { BackupNote, NotedStore } from '../domain/backup-note.ts'
 import { BackupError } from './backup-error.ts'
-import { writeManifest } from './catalog.ts'
+import { listBackups, type ListedBackup, nextBackupId, writeManifest } from './catalog.ts'
 import { Copier, type CopierOptions } from './copy/copier.ts'
 import { Draft } from './copy/draft.ts'
 import type { Manifest } from './manifest.ts'
-import { newBackupId } from './names.ts'
-import { checkPresent, sizeOf } from './objects.ts'
-import { type ClusterSource, type Cut, type SourcePartition, TopicDeleted } from './source.ts'
+import { bytesOf, checkPresent, sha256Of, sizeOf } from './objects.ts'
+import { type ClusterSource, type Cut, type DescribedCluster, type SourcePartition, TopicDeleted } from './source.ts'
 import type { Store } from './stores/store.ts'
 
 /** A pass over the logs that takes this long is repeated before the cut, because much may have arrived meanwhile. */
 const longPassMs = 60_000
 const passesMax = 3
+/** A larger difference between the clocks of the client and a broker gets a warning. */
+const skewMsMax = 5 * 60_000
 
 export interface BackupOptions extends CopierOptions {
   readonly source: ClusterSource
@@ -33,21 +35,24 @@ export interface CreatedBackup extends Pick<Cut, 'pauseMs'> {
   readonly manifest: Manifest
   /** The size of the chunks and snapshots that this run has added to the store. */
   readonly uploadedBytes: number
+  /** The caller gives this to the cluster, so that the next run can rely on this backup. */
+  readonly note: BackupNote & { readonly place: NotedStore }
 }
 
 /** A run that fails or is aborted leaves a draft, from which the next one resumes. */
 export async function createBackup (options: BackupOptions): Promise<CreatedBackup> {
   const { source, store, port, full, excluded = [] } = options
-  const { clusterId, partitions } = await source.describe()
-  for (const name of excluded) {
-    if (!partitions.some(({ topic }) => topic === name)) options.onWarning?.(`there is no topic ${name} to exclude`)
-  }
-  const draft = await Draft.open({ store, clusterId, port, full })
-  const copier = new Copier(draft, options)
+  const cluster = await source.describe()
+  const { clusterId, partitions, notes, incarnation } = cluster
+  for await (const text of warningsAbout(cluster, options)) options.onWarning?.(text)
+  const draft = await Draft.open({ store, clusterId, port, full, notes, incarnation })
+  const copier = new Copier(draft, options, incarnation)
   let backup: CreatedBackup
   try {
     await copyUpToNow(partitions.filter(({ topic }) => !excluded.includes(topic)))
-    backup = await source.withCut(excluded, copyCut)
+    // A backup that appears after this listing may have a later cut, so this run's id need not follow it.
+    const earlier = await predecessorsIn(store, cluster)
+    backup = await source.withCut(excluded, async cut => await copyCut(cut, earlier))
     await checkPresent(store, backup.manifest)
   } catch (error) {
     await draft.save(true).catch(() => {})
@@ -82,13 +87,16 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
     }
   }
 
-  async function copyCut (cut: Cut): Promise<CreatedBackup> {
+  async function copyCut (cut: Cut, earlier: readonly ListedBackup[]): Promise<CreatedBackup> {
     if (cut.clusterId !== clusterId) {
       throw new BackupError('rejected', `cluster ${clusterId} was replaced by ${cut.clusterId} during the backup`)
     }
-    const { createdMs, featureLevel, securityMode, pauseMs, metadata: { state, end, lastTerm } } = cut
+    const { createdMs, featureLevel, securityMode, pauseMs, excludedIds, metadata: { state, end, lastTerm } } = cut
+    const copies = await copier.map(cut.partitions, async partition => await unlessDeleted(copier.finish(partition)))
+    const deleted = new Map(cut.partitions.filter((_, index) => !copies[index]).map(one => [one.topicId, one.topic]))
+    for (const topic of deleted.values()) options.onWarning?.(`${topic} was deleted during the backup, and is left out`)
     const manifest: Manifest = {
-      id: newBackupId(createdMs, port.random),
+      id: nextBackupId(earlier, createdMs, port.random),
       clusterId,
       origin: 'cluster',
       createdMs,
@@ -96,10 +104,50 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
       featureLevel,
       securityMode,
       excluded,
-      partitions: await copier.map(cut.partitions, async partition => await copier.finish(partition)),
+      excludedIds,
+      deletedIds: [...deleted.keys()],
+      partitions: copies.flatMap(copy => copy === undefined || deleted.has(copy.topicId) ? [] : copy),
       metadata: { ...await copier.storeState('metadata', state), end, lastTerm }
     }
-    return { manifest, pauseMs, uploadedBytes: copier.uploadedBytes }
+    const replaces = notes.map(({ id }) => id).filter(id => earlier.some(backup => backup.id === id))
+    const note = { id: manifest.id, createdMs, bytes: bytesOf(manifest), place: { store: hashOf(store), replaces } }
+    return { manifest, note, pauseMs, uploadedBytes: copier.uploadedBytes }
+  }
+}
+
+const hashOf = ({ url }: Store): string => sha256Of([url]).slice(0, 16)
+
+/** Returns the cluster's backups, and those of the cluster that it was restored from while it has a note of one. */
+async function predecessorsIn (store: Store, { clusterId, notes }: DescribedCluster): Promise<ListedBackup[]> {
+  const all = await listBackups(store)
+  const noted = all.filter(backup => notes.some(({ id }) => id === backup.id))
+  const clusters = new Set([clusterId, ...noted.map(backup => backup.clusterId)])
+  return all.filter(backup => clusters.has(backup.clusterId))
+}
+
+async function* warningsAbout (cluster: DescribedCluster, options: BackupOptions): AsyncGenerator<string> {
+  const { source, store, port, excluded = [] } = options
+  if (Math.abs(cluster.wallMs - port.clock.wallMs()) > skewMsMax) {
+    const [own, theirs] = [port.clock.wallMs(), cluster.wallMs].map(ms => new Date(ms).toISOString())
+    yield `this machine's clock shows ${own}, and the broker's ${theirs}; the backup gets the broker's time`
+  }
+  const ofStore = cluster.notes.findLast(note => note.store === hashOf(store))
+  const note = ofStore ?? cluster.notes.findLast(note => note.store === '')
+  if (note !== undefined && (await predecessorsIn(store, cluster)).length === 0) {
+    yield `${store.url} holds no backup of this cluster, although backup ${note.id} was written ` +
+      `${ofStore ? 'there' : 'to this or another store'}; unless the store is new, check that its disk is mounted`
+  }
+  for (const name of excluded) {
+    if (!cluster.partitions.some(({ topic }) => topic === name)) {
+      yield `there is no topic ${name} to exclude`
+      continue
+    }
+    const count = await source.countSchedules(name)
+    if (count === 0) continue
+    yield `excluding ${name} also leaves out its schedules${
+      count === undefined ? ', if it has any' : ` (${count})`
+    }; ` +
+      'set them again after a restore'
   }
 }
 

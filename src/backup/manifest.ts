@@ -56,6 +56,8 @@ export interface PartitionCopy extends PartitionName, LogBounds {
   readonly purgeEnd?: number
   /** The checksum of the last batch, unless compaction had reached it. The next backup compares it with the log's. */
   readonly lastCrc?: number | undefined
+  /** The incarnation of a broker at the time when the copy last agreed with the log. */
+  readonly checkedIn?: number | undefined
   /**
    * The id of an earlier backup whose copy was found to agree with this log, and that copy's end. Its chunks can fill
    * holes below `end`, even if the two copies share no chunk.
@@ -96,6 +98,10 @@ export interface Manifest {
   readonly partitions: readonly PartitionCopy[]
   /** The topics that were left out on purpose. */
   readonly excluded: readonly string[]
+  /** The ids of those that existed. Versions before 0.4.0 did not record them. */
+  readonly excludedIds?: readonly TopicId[]
+  /** The topics that the metadata still names, but that were deleted before they were copied. A restore drops them. */
+  readonly deletedIds?: readonly TopicId[]
   /** What a repair or salvage could not recover. Versions before 0.4.0 kept no such list. */
   readonly losses?: readonly Loss[]
   /** The decisions of a repair or salvage, by the `groupOf` of each affected partition. */

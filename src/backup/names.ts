@@ -4,6 +4,7 @@
  * ```
  * backups/CLUSTER/ID.json                             the manifest of a finished backup
  * drafts/CLUSTER/ID.json                              what an unfinished run has uploaded so far
+ * removed/CLUSTER/ID-RANDOM.json                      the objects of a backup that was removed within the last day
  * data/CLUSTER/TOPIC_ID-PARTITION/START-END-RANDOM    a chunk
  * data/CLUSTER/TOPIC_ID-PARTITION/state-RANDOM        a partition's snapshot
  * data/CLUSTER/metadata/state-RANDOM                  the metadata's snapshot
@@ -15,6 +16,7 @@ import type { PartitionName } from './manifest.ts'
 
 export const manifestsFolder = 'backups/'
 export const draftsFolder = (clusterId: string): string => `drafts/${clusterId}/`
+export const removedFolder = (clusterId: string): string => `removed/${clusterId}/`
 export const dataFolder = (clusterId: string): string => `data/${clusterId}/`
 export const damageSuffix = '.damaged'
 

@@ -1,6 +1,7 @@
 /** What a backup is copied from: single logs, and a running cluster. See docs/internals/backup.md. */
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
+import type { StoreNote } from '../domain/backup-note.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import type { LogBounds, LogEnd, Manifest, PartitionName } from './manifest.ts'
 
@@ -37,9 +38,11 @@ export interface LogSource {
   termAt(offset: Offset): Promise<Term | undefined>
   /** Reads from `offset` towards `end`. It may return less than `bytesMax`, and more only if one batch is larger. */
   read(offset: Offset, end: Offset, bytesMax: number): Promise<LogRead>
+  /** Reports that a read was damaged. Returns whether it is worth repeating, because another replica may serve it. */
+  suspect?(): boolean
 }
 
-/** Thrown by a log of {@link ClusterSource.describe} whose topic has been deleted. The copier skips that log. */
+/** Thrown by a log whose topic has been deleted. The backup leaves that topic out. */
 export class TopicDeleted extends Error {
   override name = 'TopicDeleted'
 }
@@ -59,16 +62,30 @@ export interface CutPartition extends SourcePartition {
 
 /** A consistent state of the whole cluster. The brokers keep its data until the cut is released. */
 export interface Cut extends ClusterFacts {
+  /** By a broker's clock. */
   readonly createdMs: number
   /** An upper bound on how long transactions were paused. */
   readonly pauseMs: number
   readonly metadata: LogEnd & { readonly state: Uint8Array }
   readonly partitions: readonly CutPartition[]
+  /** The excluded topics that exist. */
+  readonly excludedIds: readonly TopicId[]
+}
+
+export interface DescribedCluster extends ClusterFacts {
+  /** The partitions that have batches to copy, which are all but the coordinators'. Reads follow the leaders. */
+  readonly partitions: readonly SourcePartition[]
+  /** A broker's time, or the client's if the broker is too old to tell it. */
+  readonly wallMs: number
+  /** Changes when that broker restarts. While it stays the same, the cluster cannot have been put back. */
+  readonly incarnation?: number | undefined
+  readonly notes: readonly StoreNote[]
 }
 
 export interface ClusterSource {
-  /** Lists the partitions that have batches to copy, which are all but the coordinators'. Reads follow the leaders. */
-  describe(): Promise<ClusterFacts & { readonly partitions: readonly SourcePartition[] }>
+  describe(): Promise<DescribedCluster>
+  /** Returns undefined if a partition's leader does not say at once. */
+  countSchedules(topic: string): Promise<number | undefined>
   /**
    * Takes a cut, keeps it while `copy` runs, and releases it. If a broker loses its part of the cut, reads of that
    * part throw. `copy` must then end its other work and pass the error on, and is called again with a new cut.

@@ -139,6 +139,9 @@ export const suspectGroupsLevel = 15
 /** From this level on, an operator can skip a record of a share group. */
 export const shareSkipLevel = 15
 
+/** From this level on, the metadata notes the last backup in each of several stores. */
+export const storeNotesLevel = 15
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -165,5 +168,5 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'share groups and group settings',
   15: 'brokers that are unfit to lead; fewer heartbeats; rebalancing; three replicas by default in new clusters; ' +
     'schedules whose runs wait; pinned partitions for the keys of delayed messages; ' +
-    'parked keys and skips in share groups'
+    'parked keys and skips in share groups; a note of the last backup in each store'
 }

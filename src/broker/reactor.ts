@@ -416,6 +416,7 @@ class Reactor {
       moves: moveOptions(this.#context, this.#load),
       requestMemoryBytes: memoryBytes,
       wallMs: () => this.#ports.clock.wallMs(),
+      incarnation: init.incarnation,
       ...requestSettings(this.#context, this.#logger),
       describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#ports.disk),
       security: brokerSecurity(init, this.#ports.securityFiles, this.#total),

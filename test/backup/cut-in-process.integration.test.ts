@@ -1,11 +1,13 @@
 /** Cuts of one broker with several threads. */
 import t from 'tap'
+import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
 import { type Cut, TopicDeleted } from '../../src/backup/source.ts'
 import { decode } from '../../src/base/encoding/msgpack.ts'
 import type { Offset } from '../../src/base/ids.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { cutLimits } from '../../src/domain/cut-steps.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
+import { RingMQ } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { append, batchOf, createTopic, deleteTopic } from '../broker/requests.ts'
@@ -49,12 +51,23 @@ t.test('a broker with three threads', async t => {
     const { partitions } = await cutter.source.describe()
     await deleteTopic(client, 'orders')
     await until(() => partitions[0]!.log.status().then(() => false, error => error instanceof TopicDeleted))
-    cutter.before = step => step === 'confirm' && cutter.repeats.length === 0 && createTopic(client, 'new')
-    t.same(await cutter.source.withCut([], namesOf), ['scratch', 'new'])
-    t.same(cutter.repeats, ['new-0: created during the cut'])
+    const before = (actions: Record<string, () => Promise<unknown>>): void => {
+      cutter.before = async step => {
+        const action = actions[step]
+        delete actions[step]
+        await action?.()
+      }
+    }
+    t.intercept(clusterWaits, 'newTopicMs', { value: 60_000 })
+    before({ mark: () => createTopic(client, 'early'), confirm: () => createTopic(client, 'late') })
+    t.same(await cutter.source.withCut([], namesOf), ['scratch', 'early'], 'only the early one can matter to the cut')
+    before({ mark: () => deleteTopic(client, 'early'), confirm: () => deleteTopic(client, 'late') })
+    t.same(await cutter.source.withCut([], namesOf), ['scratch'])
+    t.same(cutter.repeats, [])
 
-    cutter.before = step => step === 'confirm' && createTopic(client, `new${cutter.repeats.length}`)
-    await t.rejects(cutter.source.withCut([], namesOf), { message: /^the cut failed 5 times: new5-0: created/ })
+    await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
+    cutter.before = step => step === 'confirm' && sdk.admin().addPartitions('scratch', cutter.repeats.length + 2)
+    await t.rejects(cutter.source.withCut([], namesOf), { message: /^the cut failed 5 times: scratch-5: created/ })
   })
 
   await t.test('holds are renewed until they are released', async t => {

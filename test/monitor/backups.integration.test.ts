@@ -37,7 +37,7 @@ t.test('a note is refused during an upgrade', async t => {
   const responses: unknown[] = []
   const exchange = { respond: (response: unknown) => responses.push(response) }
   const context = { metadata: { cluster: { featureLevel: 13 } } }
-  handleNoteBackup(exchange as never, { id: 'a', createdMs: 1, bytes: 1 }, context as never)
+  handleNoteBackup(exchange as never, { id: 'a', createdMs: 1, bytes: 1, place: null }, context as never)
   t.match(responses, [{ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /level 14.*upgrade all brokers/ }])
 })
 

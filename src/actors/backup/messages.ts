@@ -45,6 +45,7 @@ export interface BackupRead extends Request {
   readonly kind: 'backup-read'
   readonly cutId: number
   readonly isSnapshot: boolean
+  readonly fromFollower?: boolean
   readonly offset: number
   readonly end: number
   readonly bytesMax: number
@@ -59,6 +60,8 @@ export interface BackupFound extends Reply {
   readonly bytes?: number
   readonly cleanEnd?: number
   readonly purgeEnd?: number
+  readonly cleanTo?: number
+  readonly schedules?: number
   readonly previousTerm?: number
   readonly data?: Uint8Array
   readonly plan?: ReadPlan | undefined

@@ -10,7 +10,8 @@ import type { BackupCheck, BackupMessage, BackupRead } from './messages.ts'
 export interface PartitionParts {
   readonly offsets: { visibleEnd(end: Offset): Offset }
   /** `floorBytes` is the free disk space below which the partition rejects new jobs or delayed messages. */
-  readonly pending: { readonly floorBytes: number }
+  readonly pending: { readonly floorBytes: number, readonly scheduleCount: number | undefined }
+  readonly state: { readonly compactions: { readonly last: { readonly cleanTo: number } } }
 }
 
 export class PartitionCuts extends Cuts {
@@ -72,10 +73,10 @@ export class PartitionCuts extends Cuts {
     })
   }
 
-  protected override readLog ({ cutId, offset, end: wantedEnd, bytesMax }: BackupRead): Found {
+  protected override readLog ({ cutId, fromFollower, offset, end: wantedEnd, bytesMax }: BackupRead): Found {
     const { log, highWatermark } = this.replica
     const hold = this.holds.get(cutId)
-    if (cutId === noCut && !this.leads) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+    if (cutId === noCut && fromFollower !== true && !this.leads) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
     if (cutId !== noCut && hold?.bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
     const end = hold?.bounds?.end ?? highWatermark
     const readEnd = Math.min(wantedEnd, end)
@@ -88,6 +89,8 @@ export class PartitionCuts extends Cuts {
       end,
       bytes: log.bytes,
       cleanEnd: log.compaction.cleaned.cleanEnd,
+      cleanTo: this.#parts.state.compactions.last.cleanTo,
+      schedules: this.#parts.pending.scheduleCount ?? -1,
       purgeEnd: hold?.purgeEnd ?? this.purgeEnd,
       previousTerm: offset < log.firstOffset || offset > end ? -1 : this.termBefore(offset) ?? -1,
       plan: plan && { ...plan, memory: undefined }

@@ -1,6 +1,6 @@
 /** The controller's requests that store what alerts depend on: silences, and the newest backup. */
 import type { Silence } from '../../domain/alert.ts'
-import type { BackupNote } from '../../domain/backup-note.ts'
+import type { BackupNote, NotedStore } from '../../domain/backup-note.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Outcome } from './outcome.ts'
 
@@ -21,6 +21,8 @@ export interface SilenceAltered extends Reply, Outcome {
 export interface NoteBackup extends Request {
   readonly kind: 'note-backup'
   readonly backup: BackupNote
+  /** Since feature level 15. */
+  readonly place?: NotedStore
   /** The time on the requesting broker, because the controller has no wall clock. */
   readonly nowMs: number
 }

@@ -131,6 +131,11 @@ export abstract class Pending implements RowsWatcher {
   get isDelivering (): boolean {
     return this.relocation.isRunning || this.busy.count > 0 || this.#schedules?.isBehind === true
   }
+  /** Undefined while a new leader is still replaying its log. */
+  get scheduleCount (): number | undefined {
+    if (!this.isReady && this.replay !== undefined) return undefined
+    return this.scheduleStatus?.count ?? this.store?.rows.countIn(RowState.schedule) ?? 0
+  }
   get scheduleStatus (): ScheduleStatus | undefined {
     return this.#schedules?.status
   }

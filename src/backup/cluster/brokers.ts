@@ -1,14 +1,16 @@
 /** Sends a backup's requests, and separates the failures that may pass from those that end the backup. */
 import { backOffMs } from '../../base/back-off.ts'
 import type { TopicId } from '../../base/ids.ts'
+import { noCut } from '../../domain/cut-steps.ts'
 import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { backupRead } from '../../protocol/apis/backup-read.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
+import { zeroUuid } from '../../protocol/schema.ts'
 import { BackupError } from '../backup-error.ts'
 import type { LogBounds, PartitionName } from '../manifest.ts'
-import type { ClusterFacts, ClusterPort } from '../source.ts'
+import { type ClusterFacts, type ClusterPort, type DescribedCluster, TopicDeleted } from '../source.ts'
 
 /** How long a backup waits for the cluster. Tests lower these. */
 export const clusterWaits = {
@@ -16,6 +18,8 @@ export const clusterWaits = {
   leaderMs: 60_000,
   /** For a replica that has a hold. It is short, because a new cut can use another replica. */
   holderMs: 5000,
+  /** For the first leader of a topic that was created during a cut. Transactions are paused meanwhile. */
+  newTopicMs: 1000,
   retry: { firstMs: 20, msMax: 1000 },
   /** Between two cuts. */
   repeat: { firstMs: 1000, msMax: 8000 }
@@ -30,7 +34,7 @@ export interface Located extends PartitionName {
   readonly slotRelease: string
 }
 
-export interface Description {
+export interface Description extends Pick<DescribedCluster, 'wallMs' | 'incarnation'> {
   readonly facts: ClusterFacts
   /** All partitions with their leaders, by {@link keyOf}. */
   readonly partitions: ReadonlyMap<string, Located>
@@ -61,11 +65,18 @@ const reasons: Readonly<Record<number, string>> = {
   [ErrorCode.INVALID_TXN_STATE]: 'had to resume transactions before the cut was complete',
   [ErrorCode.CONCURRENT_TRANSACTIONS]: 'has just paused transactions for another cut',
   [ErrorCode.REQUEST_TIMED_OUT]: 'did not finish in time',
-  [ErrorCode.KAFKA_STORAGE_ERROR]: 'cannot read its log'
+  [ErrorCode.KAFKA_STORAGE_ERROR]: 'cannot read its log',
+  [ErrorCode.OFFSET_NOT_AVAILABLE]: 'does not find the batch in its files'
 }
 
 export const reasonOf = (broker: number, errorCode: number): string =>
   `broker ${broker} ${reasons[errorCode] ?? `responded with ${errorName(errorCode)}`}`
+
+export interface BrokersOptions {
+  /** Ends all retries with the signal's reason. A cut is still released. */
+  readonly signal?: AbortSignal | undefined
+  readonly onWarning?: ((text: string) => void) | undefined
+}
 
 export class Brokers {
   readonly port: ClusterPort
@@ -73,10 +84,48 @@ export class Brokers {
   /** Selects the broker that describes the cluster. It advances when that broker fails. */
   #turn = 0
   #clusterId: string | undefined
+  /** The partitions of the most recently requested description that has arrived, and that request's number. */
+  #known = { number: 0, partitions: new Map<string, Located>() }
+  #descriptions = 0
+  #refreshing: Promise<unknown> | undefined
+  readonly #onWarning: BrokersOptions['onWarning']
+  readonly #warned = new Set<string>()
 
-  constructor (port: ClusterPort, signal?: AbortSignal) {
+  constructor (port: ClusterPort, { signal, onWarning }: BrokersOptions) {
     this.port = port
     this.#signal = signal
+    this.#onWarning = onWarning
+  }
+
+  /** All partitions with their leaders, by {@link keyOf}, as they were last described. */
+  get partitions (): Description['partitions'] {
+    return this.#known.partitions
+  }
+
+  isDeleted (located: Located): boolean {
+    return located.topicId !== zeroUuid && !this.partitions.has(keyOf(located))
+  }
+
+  /** Returns a partition with its last known leader. @throws TopicDeleted */
+  locate (located: Located): Located {
+    if (this.isDeleted(located)) throw new TopicDeleted(`the topic ${located.topic} was deleted`)
+    return this.partitions.get(keyOf(located)) ?? located
+  }
+
+  /** Updates {@link partitions} if the cluster responds. Reads that fail together share one request. */
+  async tryRefresh (): Promise<void> {
+    await (this.#refreshing ??= this.describe(noCut).catch(unlessUnavailable).finally(() => {
+      this.#refreshing = undefined
+    }))
+  }
+
+  async ids (): Promise<readonly number[]> {
+    return await this.port.brokers().catch(rethrow)
+  }
+
+  warnOnce (partition: string, text: string): void {
+    if (!this.#warned.has(partition)) this.#onWarning?.(text)
+    this.#warned.add(partition)
   }
 
   /** Sends a request once. @throws Unavailable, or another error if a retry is pointless */
@@ -106,7 +155,8 @@ export class Brokers {
 
   /** Reads the current metadata once. Unless `cutId` is `noCut`, the broker holds a snapshot of it. */
   async describe (cutId: number): Promise<Description> {
-    const brokers = await this.port.brokers().catch(rethrow)
+    const brokers = await this.ids()
+    const number = ++this.#descriptions
     const broker = brokers[this.#turn % brokers.length] ?? -1
     const response = await this.request(broker, backupStep, { cutId, step: 'describe' }).catch((error: unknown) => {
       this.#turn++
@@ -120,9 +170,14 @@ export class Brokers {
     const partitions = topics.flatMap(({ name: topic, topicId, leaders, ...rest }) =>
       leaders.map((broker, partition) => ({ topic, topicId: topicId as TopicId, partition, broker, ...rest }))
     )
+    const byKey = new Map(partitions.map(located => [keyOf(located), located]))
+    // A late response lacks the newest topics, which must not pass for deleted ones.
+    if (number > this.#known.number) this.#known = { number, partitions: byKey }
     return {
       facts: facts as ClusterFacts,
-      partitions: new Map(partitions.map(located => [keyOf(located), located])),
+      partitions: byKey,
+      wallMs: response.wallMs || this.port.clock.wallMs(),
+      incarnation: response.incarnation || undefined,
       broker,
       bounds: response.partitions[0]?.bounds as LogBounds | undefined
     }
@@ -144,6 +199,11 @@ export class Brokers {
       await this.port.sleep(backOffMs(clusterWaits.retry, failures, random), this.#signal)
     }
   }
+}
+
+export function unlessUnavailable (error: unknown): undefined {
+  if (error instanceof Unavailable) return undefined
+  throw error
 }
 
 function rethrow (error: unknown): never {

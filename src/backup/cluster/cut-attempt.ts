@@ -4,7 +4,6 @@ import { uint53 } from '../../base/prng.ts'
 import { cutLimits, type CutStep, noCut } from '../../domain/cut-steps.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { groupsTopic, jobsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
-import { backupRead } from '../../protocol/apis/backup-read.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { LogBounds } from '../manifest.ts'
@@ -42,6 +41,8 @@ export class CutAttempt {
   /** Every replica that has taken a hold, including those that have since lost their leadership. */
   readonly #holders = new Map<string, Located>()
   readonly #bounds = new Map<string, LogBounds>()
+  /** What must be added to the monotonic clock to get a broker's time. */
+  #clockOffsetMs = 0
   readonly #released = new AbortController()
 
   /** The caller must call {@link release} in the end. */
@@ -55,7 +56,9 @@ export class CutAttempt {
   async hold (): Promise<void> {
     this.#keepRenewing().catch(() => {})
     await this.#brokers.retrying(clusterWaits.leaderMs, async () => {
-      this.#replicas = this.#included(await this.#brokers.describe(noCut))
+      const description = await this.#brokers.describe(noCut)
+      this.#clockOffsetMs = description.wallMs - this.#brokers.port.clock.monotonicMs()
+      this.#replicas = this.#included(description)
       await this.#step('hold', this.#replicas)
     })
   }
@@ -63,20 +66,44 @@ export class CutAttempt {
   /** @throws Unavailable  if the cut must be repeated */
   async take (): Promise<Cut> {
     const { clock } = this.#brokers.port
-    const [createdMs, pausedAtMs] = [clock.wallMs(), clock.monotonicMs()]
+    const pausedAtMs = clock.monotonicMs()
     const coordinators = this.#holding(transactionsTopic.holds)
     for (const holds of this.markOrder()) await this.#step('mark', this.#holding(holds))
+    await this.#addNewTopics()
     await this.#step('resume', coordinators)
     const pauseMs = coordinators.length === 0 ? 0 : Math.min(clock.monotonicMs() - pausedAtMs, cutLimits.pauseMsMax)
     await this.confirm()
 
+    const description = await this.readMetadata()
+    const { end, lastTerm } = description.bounds!
+    const excluded = description.partitions.values().filter(({ topic }) => this.#excluded.has(topic))
+    return {
+      ...description.facts,
+      createdMs: Math.floor(pausedAtMs + this.#clockOffsetMs),
+      pauseMs: Math.ceil(pauseMs),
+      metadata: { end, lastTerm, state: description.state },
+      partitions: this.#matching(description).map(replica => this.#partitionOf(replica)),
+      excludedIds: [...new Set(excluded.map(({ topicId }) => topicId))]
+    }
+  }
+
+  /** Describes the cluster, and downloads the snapshot of that same metadata. An attempt can do so only once. */
+  async readMetadata (): Promise<Description & { readonly state: Uint8Array }> {
     const description = await this.#brokers.describe(this.#cutId)
     const controller = { ...metadataLog, broker: description.broker }
     this.#noteHolder(controller)
-    const partitions = this.#matching(description).map(replica => this.#partitionOf(replica))
-    const { end, lastTerm } = description.bounds!
-    const metadata = { end, lastTerm, state: await this.#logOf(controller).snapshot() }
-    return { ...description.facts, createdMs, pauseMs: Math.ceil(pauseMs), metadata, partitions }
+    return { ...description, state: await new RemoteLog(this.#brokers, controller, this.#cutId).snapshot() }
+  }
+
+  /** Marks the topics that were created since the holds. A marked transaction, offset or job may depend on them. */
+  async #addNewTopics (): Promise<void> {
+    let added = this.#included(await this.#brokers.describe(noCut)).filter(this.#newTopicTest())
+    await this.#brokers.retrying(clusterWaits.newTopicMs, async () => {
+      added = added.flatMap(replica => this.#brokers.partitions.get(keyOf(replica)) ?? [])
+      await this.#step('hold', added)
+    })
+    await this.#step('mark', added)
+    this.#replicas = [...this.#replicas, ...added]
   }
 
   /** Returns the kinds of partitions in the order in which they mark: progress before the data that it refers to. */
@@ -92,7 +119,7 @@ export class CutAttempt {
   /** Ends the holds and the pause. It never fails, because a broker that misses it ends them by itself. */
   async release (): Promise<void> {
     this.#released.abort()
-    await this.#step('release', [...this.#holders.values()]).catch(() => {})
+    await this.#send('release', [...this.#holders.values()]).catch(() => {})
   }
 
   /** Failures are ignored: a lost hold matters only if it is still needed, and then the next read fails. */
@@ -101,12 +128,18 @@ export class CutAttempt {
     for (;;) {
       await this.#brokers.port.sleep(cutLimits.holdMs / renewals, signal)
       if (signal.aborted) return
-      await this.#step('renew', [...this.#holders.values()]).catch(() => {})
+      await this.#send('renew', [...this.#holders.values()]).catch(() => {})
     }
   }
 
   #included ({ partitions }: Description): Located[] {
     return [...partitions.values()].filter(located => isCoordinator(located) || !this.#excluded.has(located.topic))
+  }
+
+  /** Returns a test for the partitions of ordinary topics that take no part in the cut so far. */
+  #newTopicTest (): (replica: Located) => boolean {
+    const known = new Set(this.#replicas.map(({ topicId }) => topicId))
+    return ({ topicId, holds }) => holds === '' && !known.has(topicId)
   }
 
   #holding (kind: string): Located[] {
@@ -117,10 +150,11 @@ export class CutAttempt {
     this.#holders.set(`${keyOf(replica)}@${replica.broker}`, replica)
   }
 
-  /** Returns the marked replica of each partition that the final metadata names. */
+  /** Returns the marked replica of each partition that the final metadata names. Newer topics stay empty. */
   #matching (description: Description): Located[] {
     const marked = new Map(this.#replicas.map(replica => [keyOf(replica), replica]))
-    const named = this.#included(description)
+    const isNew = this.#newTopicTest()
+    const named = this.#included(description).filter(replica => !isNew(replica))
     throwIfAny(named.flatMap(replica => {
       const before = marked.get(keyOf(replica))
       if (before === undefined) return { replica, reason: 'created during the cut' }
@@ -131,25 +165,21 @@ export class CutAttempt {
 
   #partitionOf (replica: Located): CutPartition {
     const { topic, topicId, partition } = replica
-    const log = this.#logOf(replica)
+    const log = new RemoteLog(this.#brokers, replica, this.#cutId)
     return { topic, topicId, partition, log, bounds: this.#bounds.get(keyOf(replica))!, state: () => log.snapshot() }
   }
 
-  #logOf (replica: Located): RemoteLog {
-    const { broker, topicId, partition } = replica
-    return new RemoteLog(nameOf(replica), async range => {
-      const request = { cutId: this.#cutId, topicId, partition, ...range }
-      return await this.#brokers.retrying(
-        clusterWaits.holderMs,
-        () => this.#brokers.request(broker, backupRead, request)
-      )
-    })
+  /** @throws Unavailable  if the step fails for a topic that still exists */
+  async #step (step: CutStep, replicas: readonly Located[]): Promise<void> {
+    const failures = await this.#send(step, replicas.filter(replica => !this.#brokers.isDeleted(replica)))
+    if (failures.length > 0) await this.#brokers.tryRefresh()
+    throwIfAny(failures.filter(({ replica }) => !this.#brokers.isDeleted(replica)))
   }
 
   /** Sends a step to all brokers at once, and waits for all of them. */
-  async #step (step: CutStep, replicas: readonly Located[]): Promise<void> {
+  async #send (step: CutStep, replicas: readonly Located[]): Promise<Failure[]> {
     const byBroker = Map.groupBy(replicas, ({ broker }) => broker)
-    throwIfAny((await Promise.all(Array.from(byBroker, ([broker, own]) => this.#stepAt(broker, step, own)))).flat())
+    return (await Promise.all(Array.from(byBroker, ([broker, own]) => this.#stepAt(broker, step, own)))).flat()
   }
 
   async #stepAt (broker: number, step: CutStep, partitions: readonly Located[]): Promise<Failure[]> {

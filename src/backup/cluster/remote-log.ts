@@ -1,25 +1,20 @@
 /** A log that is read with BackupRead. */
 import type { Offset, Term } from '../../base/ids.ts'
 import { cutLimits } from '../../domain/cut-steps.ts'
-import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
-import type { backupRead } from '../../protocol/apis/backup-read.ts'
 import type { LogRead, LogSource, LogStatus } from '../source.ts'
-import { Unavailable } from './brokers.ts'
-
-/** Sends a read to the right replica, with retries. */
-export type SendRead = (
-  range: Omit<RequestToWrite<typeof backupRead>, 'cutId' | 'topicId' | 'partition'>
-) => Promise<ResponseToRead<typeof backupRead>>
+import type { Brokers, Located } from './brokers.ts'
+import { ReplicaReads } from './replica-reads.ts'
 
 export class RemoteLog implements LogSource {
-  readonly #send: SendRead
+  readonly #reads: ReplicaReads
 
-  /** @param name  names the log in errors */
-  constructor (name: string, send: SendRead) {
-    this.#send = async range =>
-      await send(range).catch((error: unknown) => {
-        throw error instanceof Unavailable ? new Unavailable(`cannot read ${name}: ${error.message}`) : error
-      })
+  /** @param cutId  if given, reads go to the hold on `located.broker` instead of following the leader */
+  constructor (brokers: Brokers, located: Located, cutId?: number) {
+    this.#reads = new ReplicaReads(brokers, located, cutId)
+  }
+
+  suspect (): boolean {
+    return this.#reads.suspect()
   }
 
   async status (): Promise<LogStatus> {
@@ -31,7 +26,7 @@ export class RemoteLog implements LogSource {
   }
 
   async read (offset: number, wantedEnd: number, maxBytes: number): Promise<LogRead> {
-    const response = await this.#send({ offset, end: wantedEnd, maxBytes })
+    const response = await this.#reads.send({ offset, end: wantedEnd, maxBytes })
     const { firstOffset, end, bytes, cleanEnd, purgeEnd, data: batches } = response
     const previousTerm = response.previousTerm < 0 ? undefined : response.previousTerm
     return { firstOffset, end, bytes, cleanEnd, purgeEnd, batches, previousTerm } as LogRead
@@ -41,7 +36,7 @@ export class RemoteLog implements LogSource {
   async snapshot (): Promise<Uint8Array> {
     const pieces: Uint8Array[] = []
     for (let offset = 0;;) {
-      const { data, bytes } = await this.#send({ isSnapshot: true, offset, maxBytes: cutLimits.pieceBytesMax })
+      const { data, bytes } = await this.#reads.send({ isSnapshot: true, offset, maxBytes: cutLimits.pieceBytesMax })
       pieces.push(data)
       offset += data.length
       if (offset >= bytes) return Buffer.concat(pieces)

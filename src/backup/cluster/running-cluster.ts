@@ -1,46 +1,59 @@
 /** A running cluster as the source of a backup. Reads follow the leaders, and a cut that fails is repeated. */
 import { backOffMs } from '../../base/back-off.ts'
-import { noCut } from '../../domain/cut-steps.ts'
+import { decode } from '../../base/encoding/msgpack.ts'
+import { type Noted, notesOf } from '../../domain/backup-note.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
 import { BackupError } from '../backup-error.ts'
-import { type ClusterPort, type ClusterSource, type Cut, type SourcePartition, TopicDeleted } from '../source.ts'
+import type { ClusterPort, ClusterSource, Cut, DescribedCluster, SourcePartition } from '../source.ts'
 import {
   Brokers,
+  type BrokersOptions,
   clusterWaits,
-  type Description,
   isCoordinator,
-  keyOf,
   type Located,
-  nameOf,
-  Unavailable
+  Unavailable,
+  unlessUnavailable
 } from './brokers.ts'
 import { CutAttempt } from './cut-attempt.ts'
 import { RemoteLog } from './remote-log.ts'
 
-export interface RunningClusterOptions {
-  /** Ends all retries with the signal's reason. A cut is still released. */
-  readonly signal?: AbortSignal | undefined
+export interface RunningClusterOptions extends BrokersOptions {
   /** Called when a cut has failed and will be repeated. */
   readonly onRepeat?: ((reason: string) => void) | undefined
 }
+
+/** The start of a snapshot of the metadata. */
+type Snapshot = readonly [form: string, offset: number, topics: unknown, tables: Noted]
 
 const cutsMax = 5
 
 export class RunningCluster implements ClusterSource {
   readonly #brokers: Brokers
   readonly #options: RunningClusterOptions
-  #leaders: Description['partitions'] = new Map()
-  #refreshing: Promise<Description> | undefined
 
   constructor (port: ClusterPort, options: RunningClusterOptions = {}) {
-    this.#brokers = new Brokers(port, options.signal)
+    this.#brokers = new Brokers(port, options)
     this.#options = options
   }
 
-  async describe (): ReturnType<ClusterSource['describe']> {
-    const { facts, partitions } = await this.#brokers.retrying(clusterWaits.leaderMs, () => this.#refresh())
+  async describe (): Promise<DescribedCluster> {
+    const { facts, partitions, wallMs, incarnation, state } = await this.#readMetadata()
     const logs = [...partitions.values()].filter(located => !isCoordinator(located))
-    return { ...facts, partitions: logs.map(located => this.#partitionOf(located)) }
+    // The notes come from a snapshot, because older brokers show them to the role `backup` in no other way.
+    const notes = notesOf(decode<Snapshot>(state)[3])
+    return { ...facts, wallMs, incarnation, notes, partitions: logs.map(located => this.#partitionOf(located)) }
+  }
+
+  async countSchedules (name: string): Promise<number | undefined> {
+    let count = 0
+    for (const { topic, topicId, partition, broker } of this.#brokers.partitions.values()) {
+      if (topic !== name) continue
+      const request = { topicId, partition, offset: 0, maxBytes: 0 }
+      const response = await this.#brokers.request(broker, backupRead, request).catch(unlessUnavailable)
+      if (response === undefined || response.schedules < 0) return undefined
+      count += response.schedules
+    }
+    return count
   }
 
   async withCut<Result> (excluded: readonly string[], copy: (cut: Cut) => Promise<Result>): Promise<Result> {
@@ -65,24 +78,22 @@ export class RunningCluster implements ClusterSource {
     }
   }
 
-  /** Looks up the leaders. Reads that fail together share one request. */
-  async #refresh (): Promise<Description> {
-    const description = await (this.#refreshing ??= this.#brokers.describe(noCut).finally(() => {
-      this.#refreshing = undefined
-    }))
-    this.#leaders = description.partitions
-    return description
+  async #readMetadata (): ReturnType<CutAttempt['readMetadata']> {
+    return await this.#brokers.retrying(clusterWaits.leaderMs, async () => {
+      const attempt = new CutAttempt(this.#brokers, [])
+      try {
+        return await attempt.readMetadata()
+      } catch (error) {
+        // Even a lost hold is worth a retry here, which takes a new one.
+        throw error instanceof Unavailable ? new Unavailable(error.message) : error
+      } finally {
+        await attempt.release()
+      }
+    })
   }
 
   #partitionOf (located: Located): SourcePartition {
     const { topic, topicId, partition } = located
-    const log = new RemoteLog(nameOf(located), range =>
-      this.#brokers.retrying(clusterWaits.leaderMs, async isRetry => {
-        if (isRetry) await this.#refresh()
-        const leader = this.#leaders.get(keyOf(located))
-        if (leader === undefined) throw new TopicDeleted(`the topic ${topic} was deleted`)
-        return await this.#brokers.request(leader.broker, backupRead, { topicId, partition, ...range })
-      }))
-    return { topic, topicId, partition, log }
+    return { topic, topicId, partition, log: new RemoteLog(this.#brokers, located) }
   }
 }

@@ -3,13 +3,14 @@
  * log. Reading continues while full chunks are hashed and uploaded.
  */
 import type { Offset, Term } from '../../base/ids.ts'
-import { crcOf } from '../../record/record-batch.ts'
+import { baseOffsetOf, crcOf, isControl } from '../../record/record-batch.ts'
 import { BackupError } from '../backup-error.ts'
-import { checkBatches, trimBatches } from '../batches.ts'
+import { batchesOf, intactStart, trimBatches } from '../batches.ts'
 import type { Chunk, PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
 import { chunkName, stateName } from '../names.ts'
-import { putObject, sha256Of, sizeOf } from '../objects.ts'
+import { getObject, putObject, sha256Of, sizeOf } from '../objects.ts'
 import type { ClusterPort, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
+import { unlessDamaged } from './base.ts'
 import { forEach, Semaphore } from './concurrency.ts'
 import { type Draft, emptyCopy, type LogCopy } from './draft.ts'
 import { copyTuning } from './tuning.ts'
@@ -40,10 +41,13 @@ export class Copier {
   readonly #chunksInMemory = new Semaphore(copyTuning.chunksMax)
   /** The chunks that this run has uploaded, or has compared with the log. */
   readonly #confirmed = new WeakSet<Chunk>()
+  readonly #incarnation: number | undefined
   #failure: unknown
   #nextReadMs = -Infinity
 
-  constructor (draft: Draft, options: CopierOptions) {
+  /** @param incarnation  that of a broker at the start of the run */
+  constructor (draft: Draft, options: CopierOptions, incarnation?: number) {
+    this.#incarnation = incarnation
     this.#draft = draft
     this.#options = options
   }
@@ -102,7 +106,7 @@ export class Copier {
 
   /** Returns false if the log changed before the copy reached its end. */
   async #extend ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
-    const copy = await this.#reusablePart(this.#draft.get(name), log, status)
+    const copy = { ...await this.#reusablePart(this.#draft.get(name), log, status), checkedIn: this.#incarnation }
     this.#draft.set(copy)
     return await this.#append(copy, log, status, async longer => await this.#record(longer))
   }
@@ -116,6 +120,7 @@ export class Copier {
     if (start === end || end > status.end || isWasteful || needsUnsafeHead) return emptyCopy(copy)
     if (!await this.#endsLikeLog(copy, log, status)) return emptyCopy(copy)
     if (end < status.end) copy = await withoutSmallChunks(copy, log)
+    if (copy.chunks.length > 0) this.#confirmed.add(copy.chunks.at(-1)!)
     return this.mayMissDeletion(tipOf(copy, status), status) ? emptyCopy(copy) : copy
   }
 
@@ -127,14 +132,33 @@ export class Copier {
     const tip = tipOf(copy, status)
     const [lastOffset, lastChunk] = [tip.end - 1 as Offset, copy.chunks.at(-1)!]
     let crc: number | undefined
-    if (tip.lastCrc !== undefined && !this.#confirmed.has(lastChunk)) {
-      const { batches, cleanEnd } = await this.#read(log, lastOffset, tip.end, 1)
-      // Compaction changes the checksums of batches.
-      if (batches.length > 0 && cleanEnd < tip.end) crc = crcOf(batches, 0)
+    if (!this.#confirmed.has(lastChunk)) {
+      const read = tip.lastCrc === undefined ? undefined : await this.#read(log, lastOffset, tip.end, 1)
+      const last = read?.batches.length ? read.batches : undefined
+      // Compaction changes the checksums of batches, so a different one then proves nothing.
+      if (last !== undefined && read!.cleanEnd < tip.end) crc = crcOf(last, 0)
+      if (!this.isOfThisHistory(copy) && !await this.#sharesLastMessage(copy, log, last)) return false
     }
-    if (this.isRewritten(tip, await log.termAt(lastOffset), crc)) return false
-    this.#confirmed.add(lastChunk)
-    return true
+    return !this.isRewritten(tip, await log.termAt(lastOffset), crc)
+  }
+
+  /** Whether the cluster cannot have been put back since the copy was made. */
+  isOfThisHistory ({ chunks, checkedIn }: LogCopy): boolean {
+    return this.#draft.isNoted(chunks.at(-1)!) || (checkedIn !== undefined && checkedIn === this.#incarnation)
+  }
+
+  /** @param last  the log's batch at the copy's last offset */
+  async #sharesLastMessage (copy: LogCopy, log: LogSource, last: Uint8Array | undefined): Promise<boolean> {
+    if (last === undefined || crcOf(last, 0) !== copy.lastCrc) return false
+    if (!isControl(last, 0)) return true
+    // Two histories can have the same control batch at the same offset, such as a new leader's first entry.
+    const stored = await getObject(this.#draft.store, copy.chunks.at(-1)!).catch(unlessDamaged)
+    if (stored === undefined) return false
+    const message = [...batchesOf(stored)].findLast(batch => !isControl(batch, 0))
+    if (message === undefined) return true
+    const offset = baseOffsetOf(message, 0) as Offset
+    const { batches } = await this.#read(log, offset, offset + 1 as Offset, 1)
+    return batches.length > 0 && crcOf(batches, 0) === crcOf(message, 0)
   }
 
   /** Copies the batches before the copy's start, which this replica has kept longer than the one that was read. */
@@ -201,9 +225,12 @@ export class Copier {
         const isEmpty = tip.start === tip.end
         if (read.batches.length === 0) return undefined
         if (!isEmpty && (this.isRewritten(tip, read.previousTerm) || this.mayMissDeletion(tip, read))) return undefined
-        const found = checkBatches(read.batches, describe(name))
-        if (found.start > tip.end || found.end <= tip.end) {
-          throw new BackupError('damaged', `${describe(name)} has no batch at offset ${tip.end}`)
+        const found = intactStart(read.batches)
+        const isMisplaced = found.start > tip.end || found.end <= tip.end
+        if (isMisplaced || found.bytes < read.batches.length) {
+          if (log.suspect?.() === true) continue
+          const offset = isMisplaced ? tip.end : found.end
+          throw new BackupError('damaged', `${describe(name)} has a damaged batch at offset ${offset}`)
         }
         const part = trimBatches(read.batches, { start: tip.end, end }, describe(name))
         tip = {
@@ -272,5 +299,6 @@ async function withoutSmallChunks (copy: LogCopy, log: LogSource): Promise<LogCo
   )
   if (copy.chunks.length - chunks.length <= smallChunksMax) return copy
   const lastTerm = chunks.length === 0 ? undefined : await log.termAt(chunks.at(-1)!.end - 1 as Offset)
-  return lastTerm === undefined ? emptyCopy(copy) : { ...copy, chunks, lastTerm, lastCrc: undefined }
+  if (lastTerm === undefined) return { ...emptyCopy(copy), extended: copy.extended }
+  return { ...copy, chunks, lastTerm, lastCrc: undefined }
 }

@@ -5,14 +5,15 @@
 import { groupOf, type Term } from '../../base/ids.ts'
 import { BackupError } from '../backup-error.ts'
 import { listBackups } from '../catalog.ts'
-import type { Manifest, PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
+import type { PartitionCopy, PartitionName, StoredObject } from '../manifest.ts'
 import { damageSuffix, dataFolder, draftsFolder, newBackupId } from '../names.ts'
 import { getDocument, putDocument } from '../objects.ts'
 import type { ClusterPort } from '../source.ts'
 import type { ListedObject, Store } from '../stores/store.ts'
+import { findBase, type History } from './base.ts'
 import { copyTuning } from './tuning.ts'
 
-/** How many manifests, and how many drafts, a run reads in search of one that it can extend. */
+/** How many drafts a run reads in search of one that it can extend. */
 const candidatesMax = 8
 const openAttemptsMax = 5
 /** A large draft is saved less often, so that saving takes at most this share of the time. */
@@ -20,7 +21,9 @@ const savingShareMax = 0.05
 
 /** The part of one log that is in the store. */
 export interface LogCopy
-  extends PartitionName, Pick<PartitionCopy, 'chunks' | 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'lastCrc'>
+  extends
+    PartitionName,
+    Pick<PartitionCopy, 'chunks' | 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'lastCrc' | 'checkedIn' | 'extended'>
 {
   readonly state?: StoredObject | undefined
 }
@@ -36,7 +39,7 @@ export interface DraftContent {
   readonly hasEnded: boolean
 }
 
-export interface DraftOptions {
+export interface DraftOptions extends History {
   readonly store: Store
   readonly clusterId: string
   readonly port: Pick<ClusterPort, 'clock' | 'random'>
@@ -66,6 +69,7 @@ export class Draft {
   readonly #dropped: string[] = []
   #copies = new Map<string, LogCopy>()
   #after: string | undefined
+  #noted = new Set<string>()
   #dueMs = 0
 
   private constructor ({ store, clusterId, port, source = 'cluster' }: DraftOptions) {
@@ -80,13 +84,18 @@ export class Draft {
   static async open (options: DraftOptions): Promise<Draft> {
     const draft = new Draft(options)
     for (let attempt = 0; attempt < openAttemptsMax; attempt++) {
-      if (await draft.#takeOver(options.full === true)) return draft
+      if (await draft.#takeOver(options.full === true, options)) return draft
     }
     throw new BackupError('failed', `other runs keep replacing the newest backup in ${options.store.url}`)
   }
 
   get ({ topic, topicId, partition }: PartitionName): LogCopy {
     return this.#copies.get(groupOf(topicId, partition)) ?? emptyCopy({ topic, topicId, partition })
+  }
+
+  /** Whether an object belongs to a backup that the cluster remembers. */
+  isNoted ({ name }: StoredObject): boolean {
+    return this.#noted.has(name)
   }
 
   set (copy: LogCopy): void {
@@ -116,8 +125,9 @@ export class Draft {
   }
 
   /** Returns false if the document that it extends was removed meanwhile, because its objects may be next. */
-  async #takeOver (isFull: boolean): Promise<boolean> {
-    const backup = await this.#newestBackup()
+  async #takeOver (isFull: boolean, history: History): Promise<boolean> {
+    const backup = await findBase(this.store, this.clusterId, history, this.#port.clock.wallMs())
+    this.#noted = new Set(backup?.isNoted === true ? backup.copies.flatMap(namesIn) : [])
     this.#after = backup?.name
     const resumed = await this.#newestDraft()
     const base = isFull ? undefined : resumed ?? backup
@@ -136,19 +146,6 @@ export class Draft {
       if (isDead) await this.store.remove(name).catch(() => {})
     }
     return true
-  }
-
-  async #newestBackup (): Promise<{ readonly name: string, readonly copies: readonly LogCopy[] } | undefined> {
-    const backups = (await listBackups(this.store)).filter(({ clusterId }) => clusterId === this.clusterId).reverse()
-    // A backup that a wrong clock dated in the future is the last choice. Otherwise all runs would extend that one.
-    const future = newBackupId(this.#port.clock.wallMs() + 1, this.#port.random)
-    backups.sort((a, b) => Number(a.id > future) - Number(b.id > future))
-    for (const { name } of backups.slice(0, candidatesMax)) {
-      const manifest = await this.#readIntact<Manifest>(name)
-      // A salvage may have replaced damaged batches with gaps, so it is never extended.
-      if (manifest?.origin === 'cluster') return { name, copies: manifest.partitions }
-    }
-    return undefined
   }
 
   async #newestDraft (): Promise<DraftContent & { readonly name: string } | undefined> {

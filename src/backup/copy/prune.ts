@@ -1,10 +1,12 @@
 /** Removes a cluster's old backups, and then the objects that no backup and no unfinished run needs. */
-import { BackupError } from '../backup-error.ts'
-import { listBackups, readManifest } from '../catalog.ts'
+import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
+import { BackupError, StoreFull } from '../backup-error.ts'
+import { backupsOf, type ListedBackup, readManifest } from '../catalog.ts'
 import type { Manifest } from '../manifest.ts'
-import { damageSuffix, dataFolder, draftsFolder, manifestName, manifestsFolder } from '../names.ts'
-import { checkPresent, getDocument, objectsOf, sizeOf } from '../objects.ts'
+import { damageSuffix, dataFolder, draftsFolder, manifestName, manifestsFolder, removedFolder } from '../names.ts'
+import { checkPresent, getDocument, objectsOf, putDocument, sizeOf } from '../objects.ts'
 import type { ListedObject, Store } from '../stores/store.ts'
+import { unlessDamaged } from './base.ts'
 import { forEach } from './concurrency.ts'
 import { type DraftContent, isDocument, namesIn } from './draft.ts'
 import { copyTuning } from './tuning.ts'
@@ -14,7 +16,21 @@ const roundsMax = 10
 export interface Pruned {
   /** The ids of the removed backups. */
   readonly removed: readonly string[]
+  /** The surplus backups that stay, because each is the last with some excluded topics. */
+  readonly spared: ReadonlyArray<{ readonly id: string, readonly topics: readonly string[] }>
   readonly freedBytes: number
+}
+
+export interface PruningOptions {
+  readonly signal?: AbortSignal | undefined
+  readonly random?: RandomSource
+  /** Gives the objects of removed backups no day of grace. */
+  readonly isStoreFull?: boolean
+}
+
+/** The objects of a removed backup, which a restore may still be reading. */
+interface RemovedList {
+  readonly names: readonly string[]
 }
 
 /**
@@ -29,22 +45,22 @@ export async function makeRoom (
   wallMs: number,
   signal?: AbortSignal
 ): Promise<Pruned | undefined> {
-  for (const listed of (await listBackups(store)).filter(other => other.clusterId === clusterId).reverse()) {
+  for (const listed of (await backupsOf(store, clusterId)).reverse()) {
     const manifest = await readManifest(store, listed)
     if (manifest.origin !== 'cluster' || manifest.createdMs > wallMs) continue
     await checkPresent(store, manifest)
     // An empty file usually still fits, and tells the store's time. Later pruning removes it like any temporary file.
-    const probe = `${listed.name}.tmp`
+    const probe = `${listed.name}.${uuidHex(cryptoRandom)}.tmp`
     const lastWritten = await store.put(probe, []).then(() => probe, () => listed.name)
-    return await new Pruning(store, manifest, signal).run(keep, lastWritten)
+    return await new Pruning(store, manifest, { signal, isStoreFull: true }).run(keep, lastWritten)
   }
   return undefined
 }
 
 export class Pruning {
   readonly #store: Store
-  readonly #backup: Pick<Manifest, 'id' | 'clusterId'>
-  readonly #signal: AbortSignal | undefined
+  readonly #backup: Manifest
+  readonly #options: PruningOptions
   readonly #readDocuments = new Set<string>()
   readonly #needed = new Set<string>()
 
@@ -52,10 +68,10 @@ export class Pruning {
    * @param backup  the backup that has just succeeded. Only its cluster is pruned, so the empty cluster that starts
    *   after a disaster cannot displace the backups of the lost one.
    */
-  constructor (store: Store, backup: Pick<Manifest, 'id' | 'clusterId'>, signal?: AbortSignal) {
+  constructor (store: Store, backup: Manifest, options: PruningOptions = {}) {
     this.#store = store
     this.#backup = backup
-    this.#signal = signal
+    this.#options = options
   }
 
   /**
@@ -65,16 +81,28 @@ export class Pruning {
    * @throws BackupError  if a remaining manifest or draft cannot be read; no data has then been removed
    */
   async run (keep: number, lastWritten = manifestName(this.#backup.clusterId, this.#backup.id)): Promise<Pruned> {
-    const { id, clusterId } = this.#backup
-    const surplus = (await listBackups(this.#store)).filter(other => other.clusterId === clusterId && other.id < id)
-    for (let kept = 1; kept < keep && surplus.length > 0;) {
-      // A salvage may lack data, so it does not count as one of the backups to keep.
-      if ((await getDocument<Manifest>(this.#store, surplus.pop()!.name))?.origin === 'cluster') kept++
+    const { surplus, spared } = await this.#choose(keep)
+    for (const { name } of objectsOf(this.#backup)) this.#needed.add(name)
+    for (const backup of surplus) {
+      if (this.#options.isStoreFull !== true) await this.leaveList(backup)
+      await this.#remove(backup.name)
     }
-    for (const { name } of surplus) await this.#remove(name)
     const unused = await this.#findUnused(lastWritten)
     await forEach(unused, copyTuning.partitionsMax, async ({ name }) => await this.#remove(name))
-    return { removed: surplus.map(({ id }) => id), freedBytes: sizeOf(unused) }
+    return { removed: surplus.map(({ id }) => id), spared, freedBytes: sizeOf(unused) }
+  }
+
+  /** Protects a backup's objects for a day. Those that a later backup shares get their day when that one is removed. */
+  async leaveList ({ id, clusterId, name }: ListedBackup): Promise<void> {
+    const manifest = await getDocument<Manifest>(this.#store, name).catch(unlessDamaged)
+    if (manifest === undefined) return
+    const names = objectsOf(manifest).map(({ name }) => name).filter(name => !this.#needed.has(name))
+    for (const name of names) this.#needed.add(name)
+    const listName = `${removedFolder(clusterId)}${id}-${uuidHex(this.#options.random ?? cryptoRandom)}.json`
+    await putDocument(this.#store, listName, { names } satisfies RemovedList).catch((error: unknown) => {
+      // A full store needs its pruning most.
+      if (!(error instanceof StoreFull)) throw error
+    })
   }
 
   async readDrafts (): Promise<void> {
@@ -88,12 +116,42 @@ export class Pruning {
     return `${manifestsFolder}${this.#backup.clusterId}/`
   }
 
+  async #choose (keep: number): Promise<Pick<Pruned, 'spared'> & { readonly surplus: readonly ListedBackup[] }> {
+    const { id, clusterId, excluded, excludedIds } = this.#backup
+    const older = (await backupsOf(this.#store, clusterId)).filter(other => other.id < id)
+    const sought = new Set(excludedIds ?? excluded)
+    const key = excludedIds === undefined ? 'topic' : 'topicId'
+    const surplus: ListedBackup[] = []
+    const spared: Array<Pruned['spared'][number]> = []
+    let kept = 1
+    for (const backup of older.reverse()) {
+      const isWanted = kept < keep
+      const manifest = isWanted || sought.size > 0 ? await getDocument<Manifest>(this.#store, backup.name) : undefined
+      const lastCopies = manifest?.partitions.filter(copy => sought.has(copy[key])) ?? []
+      if (!isWanted && lastCopies.length === 0) surplus.push(backup)
+      else if (!isWanted) spared.push({ id: backup.id, topics: [...new Set(lastCopies.map(({ topic }) => topic))] })
+      // A salvage may lack data, so it counts neither as one of the backups to keep, nor as a topic's last one.
+      if (manifest?.origin !== 'cluster') continue
+      kept++
+      for (const copy of lastCopies) sought.delete(copy[key])
+    }
+    return { surplus: surplus.reverse(), spared }
+  }
+
   async #findUnused (lastWritten: string): Promise<ListedObject[]> {
     const manifests = await Array.fromAsync(this.#store.list(this.#manifestsFolder))
     // Ages are measured by the store's clock alone, which may differ from this machine's.
     const nowMs = manifests.find(({ name }) => name === lastWritten)?.modifiedMs ?? -Infinity
     const isOld = ({ modifiedMs }: ListedObject): boolean => nowMs - modifiedMs > copyTuning.abandonedMs
     await this.#findNeeded()
+    // A list is written before its manifest is removed, so reading the lists last misses no backup.
+    for (const list of await Array.fromAsync(this.#store.list(removedFolder(this.#backup.clusterId)))) {
+      // A locked bucket may keep a list for much longer than the old objects that it names.
+      if (isOld(list)) await this.#store.remove(list.name).catch(() => {})
+      else if (isDocument(list) && this.#options.isStoreFull !== true) {
+        for (const name of (await getDocument<RemovedList>(this.#store, list.name))?.names ?? []) this.#needed.add(name)
+      }
+    }
     const unused = manifests.filter(object => object.name.endsWith('.tmp') && isOld(object))
     for await (const object of this.#store.list(dataFolder(this.#backup.clusterId))) {
       if (isOld(object) && !this.#needed.has(object.name.replace(damageSuffix, ''))) unused.push(object)
@@ -125,7 +183,7 @@ export class Pruning {
   }
 
   async #remove (name: string): Promise<void> {
-    this.#signal?.throwIfAborted()
+    this.#options.signal?.throwIfAborted()
     await this.#store.remove(name)
   }
 }

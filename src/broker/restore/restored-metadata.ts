@@ -48,11 +48,12 @@ export function restoredMetadata (
     members,
     names,
     ...saved.movePlan && { movePlan: undefined },
+    ...saved.storeNotes && { storeNotes: undefined },
     brokerConfigs: defaults === undefined ? {} : { [allBrokers]: defaults },
     producerIdEnd: saved.producerIdEnd + skippedIds,
     // The saved metadata knows only the backup before this one.
     ...origin === 'cluster' && { lastBackup: { id, createdMs, bytes: bytesOf(manifest) } },
-    topics: saved.topics.map(topic => ({
+    topics: saved.topics.filter(({ id }) => !manifest.deletedIds?.includes(id)).map(topic => ({
       ...topic,
       config: Object.fromEntries(
         Object.entries(topic.config).filter(([name, value]) => !isThrottledReplicas(name) || value === '*')

@@ -10,6 +10,7 @@ import { systemClock } from '../../base/clock.ts'
 import type { NodeId, Term } from '../../base/ids.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
+import { notesOf } from '../../domain/backup-note.ts'
 import { type Inventory, type SalvagedLog, writeInventory } from './inventory.ts'
 import { findCluster } from './lost-identity.ts'
 import type { FoundPartition, Place, Survivor } from './survivor.ts'
@@ -32,7 +33,7 @@ export async function uploadSurvivor (
     onProgress(finished, copiedBytes)
   }
   const openRun = async (source: string): Promise<{ readonly draft: Draft, readonly copier: Copier }> => {
-    const draft = await Draft.open({ store, clusterId, port, source })
+    const draft = await Draft.open({ store, clusterId, port, source, notes: notesOf(entries.machine.state) })
     return { draft, copier: new Copier(draft, { port, onCopied }) }
   }
 

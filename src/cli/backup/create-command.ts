@@ -1,11 +1,9 @@
 /** Implements `ringmq backup create`, which makes one backup or repeats it at an interval. */
 import { StoreFull } from '../../backup/backup-error.ts'
 import { clusterPort } from '../../backup/cluster/cluster-port.ts'
-import { RunningCluster } from '../../backup/cluster/running-cluster.ts'
 import { makeRoom, type Pruned, Pruning } from '../../backup/copy/prune.ts'
 import { createBackup, type CreatedBackup } from '../../backup/create.ts'
-import { bytesOf } from '../../backup/objects.ts'
-import type { ClusterPort } from '../../backup/source.ts'
+import type { ClusterPort, ClusterSource } from '../../backup/source.ts'
 import { openStore } from '../../backup/stores/open-store.ts'
 import type { Store } from '../../backup/stores/store.ts'
 import { formatBytes, parseSize } from '../../base/text/units.ts'
@@ -97,7 +95,7 @@ async function repeat (run: Run, everyMs: number): Promise<void> {
 
 /** Old backups are normally removed after a new one. A full store would then stay full, even with a lower `--keep`. */
 async function copyOrMakeRoom (run: Run): Promise<CreatedBackup> {
-  const { store, port, signal, keep } = run
+  const { store, signal, keep } = run
   for (let isFirst = true;; isFirst = false) {
     try {
       return await copy(run)
@@ -107,8 +105,8 @@ async function copyOrMakeRoom (run: Run): Promise<CreatedBackup> {
       const failure = new StoreFull(keep === 1 ? error.message : `${error.message}; ${remedy}`, { cause: error })
       if (keep === undefined || !isFirst) throw failure
       warn(`${error.message}; looking for old backups and unused data to remove`)
-      const { clusterId } = await new RunningCluster(port, { signal }).describe()
-      const pruned = await makeRoom(store, clusterId, keep, port.clock.wallMs(), signal)
+      const { clusterId, wallMs } = await (await sourceOf(run)).describe()
+      const pruned = await makeRoom(store, clusterId, keep, wallMs, signal)
       if (pruned === undefined) throw failure
       printPruned(run, pruned)
       if (pruned.removed.length === 0 && pruned.freedBytes === 0) throw failure
@@ -116,11 +114,16 @@ async function copyOrMakeRoom (run: Run): Promise<CreatedBackup> {
   }
 }
 
+async function sourceOf ({ port, signal }: Pick<Run, 'port' | 'signal'>): Promise<ClusterSource> {
+  const { RunningCluster } = await import('../../backup/cluster/running-cluster.ts')
+  return new RunningCluster(port, { signal, onWarning: warn, onRepeat: reason => warn(`${reason}; trying again`) })
+}
+
 async function copy ({ store, port, signal, excluded, full, bytesPerSecond }: Run): Promise<CreatedBackup> {
   const bar = await showProgress('copying {bar} {percentage}% {copied}', 100, { copied: '' })
   let [copiedBytes, estimatedBytes] = [0, 0]
   return await createBackup({
-    source: new RunningCluster(port, { signal, onRepeat: reason => warn(`${reason}; trying again`) }),
+    source: await sourceOf({ port, signal }),
     store,
     port,
     signal,
@@ -142,20 +145,20 @@ async function copy ({ store, port, signal, excluded, full, bytesPerSecond }: Ru
 }
 
 /** Reports a finished backup to the user and to the cluster, and then removes old ones. */
-async function report (run: Run, { manifest, uploadedBytes, pauseMs }: CreatedBackup): Promise<void> {
+async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: CreatedBackup): Promise<void> {
   const { session, store, signal, keep, json } = run
   const { id, clusterId, createdMs } = manifest
-  const bytes = bytesOf(manifest)
+  const { bytes } = note
   const result = { id, clusterId, createdMs, bytes, uploadedBytes, pauseMs }
   session.logger?.info(result, 'backup created')
   if (json !== true) printLine(`created backup ${id}: ${formatBytes(bytes)}, ${formatBytes(uploadedBytes)} uploaded`)
   else if (run.everyMs === undefined) printJson(result)
   else console.log(JSON.stringify(result))
-  await new ClusterAdmin(session.cluster).noteBackup({ id, createdMs, bytes }).catch((error: Error) =>
+  await new ClusterAdmin(session.cluster).noteBackup(note).catch((error: Error) =>
     warn(`the backup is complete, but the cluster could not record it for its console and alerts: ${error.message}`)
   )
   if (keep === undefined) return
-  const pruned = await new Pruning(store, manifest, signal).run(keep).catch((error: unknown) => {
+  const pruned = await new Pruning(store, manifest, { signal }).run(keep).catch((error: unknown) => {
     const { text, code } = describeFailure(error)
     const remedy = code === exitCode.damaged ? '; delete that file, which no other backup needs' : ''
     throw new CliError(`backup ${id} is complete, but old backups could not be removed: ${text}${remedy}`, code)
@@ -163,9 +166,10 @@ async function report (run: Run, { manifest, uploadedBytes, pauseMs }: CreatedBa
   printPruned(run, pruned)
 }
 
-function printPruned ({ json }: Run, { removed, freedBytes }: Pruned): void {
+function printPruned ({ json }: Run, { removed, spared, freedBytes }: Pruned): void {
   const print = json === true ? printNote : printLine
   if (removed.length > 0) print(`removed ${plural(removed.length, 'old backup')}`)
+  for (const { id, topics } of spared) print(`kept backup ${id}, which is the last with ${topics.join(', ')}`)
   if (freedBytes > 0) print(`removed ${formatBytes(freedBytes)} of unused data`)
 }
 

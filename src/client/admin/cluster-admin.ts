@@ -1,5 +1,5 @@
 /** The requests behind the `cluster` commands: cluster status, replica placement and reassignments. */
-import type { BackupNote } from '../../domain/backup-note.ts'
+import type { BackupNote, NotedStore } from '../../domain/backup-note.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { levelFeature } from '../../base/versions.ts'
@@ -178,7 +178,7 @@ export class ClusterAdmin {
   }
 
   /** Tells the cluster that a backup has finished. Repeating this is harmless, so temporary failures are retried. */
-  async noteBackup (backup: BackupNote): Promise<void> {
+  async noteBackup (backup: BackupNote & { readonly place?: NotedStore }): Promise<void> {
     await retrying(this.#cluster.timeoutMs, async () => {
       const { errorCode, errorMessage } = await (await this.#cluster.any()).request(noteBackup, 0, backup)
       check(errorCode, errorMessage, { cluster: 'ClusterAction', user: this.#cluster.username })

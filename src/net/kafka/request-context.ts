@@ -66,6 +66,8 @@ export interface RequestOptions {
   readonly features?: FeatureRange
   /** Returns the wall-clock time in milliseconds. If absent, response fields that need the time are -1. */
   readonly wallMs?: () => number
+  /** A random number that changes when the broker restarts. */
+  readonly incarnation?: number
 }
 
 export interface RequestContext {

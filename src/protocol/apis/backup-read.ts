@@ -6,6 +6,9 @@
  * is empty or begins outside the log.
  *
  * With `isSnapshot`, it reads the hold's snapshot instead: `offset` counts bytes, and `bytes` is the whole size.
+ *
+ * Since version 0.4.0, any replica serves a read with `fromFollower`. `cleanTo` says how far it may be compacting its
+ * log, and `schedules` counts a leader's schedules, or is -1 if that is unknown.
  */
 import { defineApi } from '../api.ts'
 import { bool, byteString, int16, int32, int64, string, uuid } from '../schema.ts'
@@ -22,7 +25,8 @@ export const backupRead = defineApi({
     isSnapshot: bool().or(false),
     offset: int64(),
     end: int64().or(0),
-    maxBytes: int32()
+    maxBytes: int32(),
+    fromFollower: bool().tagged(0)
   },
   response: {
     throttleTimeMs: int32().or(0),
@@ -34,6 +38,8 @@ export const backupRead = defineApi({
     cleanEnd: int64().or(0),
     purgeEnd: int64().or(0),
     previousTerm: int32().or(-1),
-    data: byteString().or(new Uint8Array(0))
+    data: byteString().or(new Uint8Array(0)),
+    cleanTo: int64().tagged(0),
+    schedules: int32().or(-1).tagged(1)
   }
 })

@@ -2,7 +2,8 @@
  * Performs one step of a backup's cut. It needs feature level 14. The client chooses `cutId` at random.
  *
  * The step `describe` fills in `cluster` from the current metadata. Unless `cutId` is 0, the broker also holds a
- * snapshot of that metadata, and returns its bounds as the only partition.
+ * snapshot of that metadata, and returns its bounds as the only partition. `wallMs` is the broker's time, and
+ * `incarnation` a random number that changes when it restarts. Brokers before version 0.4.0 leave both at 0.
  *
  * The steps `hold`, `mark`, `resume`, `confirm`, `renew` and `release` go to this broker's replicas of `partitions`,
  * whose results come in the same order. The zero topic id stands for the metadata. RESOURCE_NOT_FOUND means that the
@@ -48,6 +49,8 @@ export const backupStep = defineApi({
         end: int64(),
         lastTerm: int32()
       }).nullable()
-    }).or([])
+    }).or([]),
+    wallMs: int64().tagged(0),
+    incarnation: int64().tagged(1)
   }
 })

@@ -1,9 +1,11 @@
 /**
  * Tells the cluster that a backup has finished, so that it can show its newest backup and alert when that is old. A
  * repeated request, or one for an older backup, succeeds and changes nothing. It needs feature level 14.
+ *
+ * From level 15 on, the cluster also keeps a note for the store in `place`, instead of the notes that it `replaces`.
  */
 import { defineApi } from '../api.ts'
-import { int16, int32, int64, string } from '../schema.ts'
+import { array, int16, int32, int64, string, struct } from '../schema.ts'
 
 export const noteBackup = defineApi({
   key: 10039,
@@ -13,7 +15,8 @@ export const noteBackup = defineApi({
   request: {
     id: string(),
     createdMs: int64(),
-    bytes: int64()
+    bytes: int64(),
+    place: struct({ store: string(), replaces: array(string()) }).nullable().tagged(0)
   },
   response: {
     throttleTimeMs: int32().or(0),

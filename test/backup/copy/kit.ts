@@ -1,4 +1,6 @@
 /** Logs, a cluster and a clock that a test changes at will, behind the ports of a backup. */
+import { decideBackupNote } from '../../../src/actors/controller/active/cluster-decisions.ts'
+import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { batchesOf, trimBatches } from '../../../src/backup/batches.ts'
 import { listBackups, readManifest } from '../../../src/backup/catalog.ts'
 import { Pruning } from '../../../src/backup/copy/prune.ts'
@@ -11,6 +13,7 @@ import type { Store } from '../../../src/backup/stores/store.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import type { Offset, Term, TopicId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
+import { notesOf } from '../../../src/domain/backup-note.ts'
 import { gapBatch, isGap } from '../../../src/record/gap-batch.ts'
 import { baseOffsetOf, leaderEpochOf, nextOffsetOf, stamp } from '../../../src/record/record-batch.ts'
 import { ValueBatch } from '../../../src/record/value-batch.ts'
@@ -90,9 +93,13 @@ export class FakeLog implements LogSource {
 /** A cluster whose topics have one partition each, and the store for its backups. */
 export class World implements ClusterSource {
   nowMs = Date.UTC(2027, 0, 4)
-  /** How far the clock of the backup's machine is ahead of the store's. */
+  /** How far the clocks of the cluster and of the backup's machine are ahead of the store's. */
   skewMs = 0
   clusterId = 'first'
+  incarnation = 1
+  metadata = new MetadataState([])
+  /** Whether the cluster is at a feature level that keeps a note for each store. */
+  notesStores = true
   readonly log = new FakeLog()
   readonly logs = new Map([['orders', this.log]])
   readonly store = new MemoryStore(() => this.nowMs)
@@ -106,7 +113,13 @@ export class World implements ClusterSource {
 
   async describe () {
     const partitions = [...this.logs].map(([topic, log]) => ({ topic, topicId: topic as TopicId, partition: 0, log }))
-    return { clusterId: this.clusterId, featureLevel: 1, securityMode: 'off' as const, partitions }
+    const facts = { clusterId: this.clusterId, featureLevel: 1, securityMode: 'off' as const }
+    const { incarnation, metadata, port } = this
+    return { ...facts, partitions, incarnation, notes: notesOf(metadata), wallMs: port.clock.wallMs() }
+  }
+
+  async countSchedules (): Promise<number> {
+    return 0
   }
 
   async withCut<Result> (excluded: readonly string[], copy: (cut: Cut) => Promise<Result>): Promise<Result> {
@@ -119,12 +132,16 @@ export class World implements ClusterSource {
       return { ...partition, log, bounds, state: async () => Buffer.from(log.state) }
     })
     const metadata = { end: 1 as Offset, lastTerm: 1 as Term, state: new Uint8Array(metadataBytes) }
-    return await copy({ ...cluster, partitions, metadata, createdMs: this.port.clock.wallMs(), pauseMs: 0 })
+    const excludedIds = excluded.filter(topic => this.logs.has(topic)) as TopicId[]
+    return await copy({ ...cluster, partitions, metadata, excludedIds, createdMs: cluster.wallMs, pauseMs: 0 })
   }
 
   async backUp ({ keep, ...options }: Partial<BackupOptions> & { keep?: number } = {}): Promise<CreatedBackup> {
     this.nowMs += 1000
     const backup = await createBackup({ source: this, store: this.store, port: this.port, ...options })
+    const { place, ...note } = backup.note
+    const request = { backup: note, nowMs: this.nowMs, ...this.notesStores && { place } }
+    for (const record of decideBackupNote(request, this.metadata).records) this.metadata.apply(record)
     if (keep !== undefined) await new Pruning(options.store ?? this.store, backup.manifest).run(keep)
     return backup
   }

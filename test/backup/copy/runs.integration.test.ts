@@ -60,9 +60,10 @@ for (const fault of ['killed before', 'killed after', 'fails at', 'sees a late e
       await world.backUp({ keep: 1, full: true })
       await late?.()
       assert.deepEqual(await world.problems(), [])
+      const before = (await world.backUp({ keep: 1 })).manifest
       world.nowMs += 2 * dayMs
-      const { manifest } = await world.backUp({ keep: 1 })
-      assert.deepEqual(world.names('d'), objectsOf(manifest).map(({ name }) => name).sort(), 'no leftovers remain')
+      const needed = [before.metadata, ...objectsOf((await world.backUp({ keep: 1 })).manifest)]
+      assert.deepEqual(world.names('d'), needed.map(({ name }) => name).sort(), 'no leftovers remain')
     }
     t.same([...resumedEnds].sort(), [20, 30, 40, 50, 60], 'runs have resumed after each chunk')
   })
@@ -137,14 +138,14 @@ t.test("a wrong clock removes neither another run's uploads nor the newest backu
   const world = await withOldBackups()
   await world.store.put('data/first/orders-0/in-flight', [])
   world.skewMs = 365 * dayMs
-  const future = await world.backUp({ keep: 1 })
+  await world.backUp({ keep: 1 })
   t.ok(world.store.objects.has('data/first/orders-0/in-flight'))
   world.skewMs = 0
   for (let i = 0; i < 2; i++) {
     world.log.append(5)
     const { manifest, uploadedBytes } = await world.backUp({ keep: 1 })
     t.equal(uploadedBytes, 5 * batchBytes + metadataBytes)
-    t.same(await world.ids(), [manifest.id, future.manifest.id])
+    t.same(await world.ids(), [manifest.id])
   }
 })
 
@@ -183,6 +184,7 @@ t.test('an object that arrives late or is repaired is used again', async t => {
 t.test('a backup that is pruned during its verification is not called damaged', async t => {
   const world = new World()
   const { manifest } = await world.backUp()
+  await world.backUp({ keep: 1 })
   world.nowMs += 2 * dayMs
   await world.backUp({ keep: 1 })
   await t.rejects(verifyBackup(world.store, manifest), { problem: 'notFound', message: /holds no backup/ })

@@ -8,6 +8,7 @@ import { manifestsFolder } from '../../../src/backup/names.ts'
 import type { ClusterPort } from '../../../src/backup/source.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
+import { noteBackup } from '../../../src/protocol/apis/note-backup.ts'
 import { BrokerClock } from '../broker-clock.ts'
 import type { SimClient } from '../clients/sim-client.ts'
 import type { GroupView } from '../group-view.ts'
@@ -48,7 +49,7 @@ export class BackupRun implements ClusterPort {
   readonly #options: BackupRunOptions
   readonly #killed = Promise.withResolvers<'killed'>()
   #requests = 0
-  #lastStep = ''
+  #markedCut: number | undefined
   #stall: Promise<void> | undefined
 
   constructor (options: BackupRunOptions) {
@@ -83,8 +84,11 @@ export class BackupRun implements ClusterPort {
     const { world, client, process, plan: { lagMs = 0 } } = this.#options
     const step = stepOf(request as Partial<StepRequest>)
     await this.#before(step)
-    if (step.startsWith('mark') && this.#lastStep === 'hold') this.#options.onCut()
-    if (step !== 'renew') this.#lastStep = step
+    const { cutId } = request as Partial<StepRequest>
+    if (step.startsWith('mark') && cutId !== this.#markedCut) {
+      this.#markedCut = cutId
+      this.#options.onCut()
+    }
     if (lagMs > 0) await this.sleep(2 * lagMs * this.random.next())
     return await new Promise((resolve, reject) => {
       client.call(client.servers[broker - 1]!, api, 0, request, response => {
@@ -117,8 +121,14 @@ export class BackupRun implements ClusterPort {
       world.note('cut-repeated', 0, () => reason)
       count('cuts-repeated')
     }
-    const { manifest } = await createBackup({ source: new RunningCluster(this, { onRepeat }), store, port: this, full })
-    if (keep !== undefined) await new Pruning(store, manifest).run(keep)
+    const { manifest, note } = await createBackup({
+      source: new RunningCluster(this, { onRepeat }),
+      store,
+      port: this,
+      full
+    })
+    await this.request((await this.brokers())[0]!, noteBackup, note).catch(() => {})
+    if (keep !== undefined) await new Pruning(store, manifest, { random: this.random }).run(keep)
     return 'finished'
   }
 
@@ -144,6 +154,7 @@ export class BackupRun implements ClusterPort {
 }
 
 interface StepRequest {
+  readonly cutId: number
   readonly step: string
   readonly partitions: readonly Located[]
 }

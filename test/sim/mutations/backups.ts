@@ -120,7 +120,11 @@ export const backups: readonly Mutation[] = [
     name: 'extend-rewritten-copy',
     bug: 'a backup extends a copy without comparing the term of its last batch',
     scenario: 'backup-after-lost-writes',
-    inject: () => override(Copier.prototype, 'isRewritten', () => () => false)
+    inject: () =>
+      undoAll(
+        override(Copier.prototype, 'isRewritten', () => () => false),
+        override(Copier.prototype, 'isOfThisHistory', () => () => true)
+      )
   },
   { name: 'cut-without-pause', bug: 'transactions go on during a cut', scenario: 'slow-cut', inject: skipPause },
   {
@@ -167,7 +171,12 @@ export const backups: readonly Mutation[] = [
     name: 'prune-despite-drafts',
     bug: 'pruning removes chunks that only an unfinished run needs',
     scenario: 'pruning-beside-backup',
-    inject: () => override(Pruning.prototype, 'readDrafts', () => async () => {})
+    // The list of a removed backup would conceal the bug from any run that takes less than a day.
+    inject: () =>
+      undoAll(
+        override(Pruning.prototype, 'readDrafts', () => async () => {}),
+        override(Pruning.prototype, 'leaveList', () => async () => {})
+      )
   },
   {
     name: 'write-manifest-first',

@@ -1,4 +1,5 @@
 /** Decides requests about brokers, feature levels, reassignments and backups. These functions change no state. */
+import { notesOf, storeNotesMax } from '../../../domain/backup-note.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
@@ -220,12 +221,17 @@ export function listReassignments (
 
 /**
  * Records a backup if it is the newest. A time in the future comes from a wrong clock, and would make all later backups
- * look older. Such a time is therefore lowered to the present in a request, and ignored in the stored backup.
+ * look older. Such a time is therefore lowered to the present in a request, and ignored in the stored backup. Its
+ * store gets a note in any case.
  */
 export function decideBackupNote (
-  { backup, nowMs }: Pick<NoteBackup, 'backup' | 'nowMs'>,
-  { lastBackup: last }: MetadataState
+  { backup, place, nowMs }: Pick<NoteBackup, 'backup' | 'place' | 'nowMs'>,
+  state: MetadataState
 ): Verdict {
+  const [last, notes] = [state.lastBackup, notesOf(state)]
+  if (place !== undefined && place.store.length > 64) {
+    return denied(ErrorCode.INVALID_REQUEST, "the hash of a store's URL has at most 64 characters")
+  }
   if (!/^[\w-]{1,64}$/.test(backup.id)) {
     return denied(ErrorCode.INVALID_REQUEST, 'the id of a backup has 1 to 64 letters, digits, "_" or "-"')
   }
@@ -234,6 +240,9 @@ export function decideBackupNote (
   }
   const createdMs = Math.min(backup.createdMs, nowMs)
   const isOlder = last !== undefined && createdMs < last.createdMs && last.createdMs <= nowMs
-  if (isOlder || backup.id === last?.id) return allowed()
-  return allowed({ kind: 'backup-noted', backup: { ...backup, createdMs } })
+  if (notes.some(({ id }) => id === backup.id) || (isOlder && place === undefined)) return allowed()
+  const record = { kind: 'backup-noted', backup: isOlder ? last : { ...backup, createdMs } } as const
+  if (place === undefined) return allowed(record)
+  const others = notes.filter(({ id }) => !place.replaces.includes(id))
+  return allowed({ ...record, storeNotes: [...others, { id: backup.id, store: place.store }].slice(-storeNotesMax) })
 }

@@ -3,7 +3,7 @@
  * fields.
  */
 import type { Silence } from '../../../domain/alert.ts'
-import type { BackupNote } from '../../../domain/backup-note.ts'
+import type { BackupNote, StoreNote } from '../../../domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -168,6 +168,8 @@ export interface SilencesChanged {
 export interface BackupNoted {
   readonly kind: 'backup-noted'
   readonly backup: BackupNote
+  /** Replaces the notes of all stores. Since feature level 15. */
+  readonly storeNotes?: readonly StoreNote[]
 }
 
 /** Raises the cluster to a feature level that all brokers support. */

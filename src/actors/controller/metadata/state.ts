@@ -9,7 +9,7 @@ import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
 import type { BrokerConfigs } from '../../../config/replication-rates.ts'
 import type { Silence } from '../../../domain/alert.ts'
-import type { BackupNote } from '../../../domain/backup-note.ts'
+import type { BackupNote, StoreNote } from '../../../domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../domain/message-slots.ts'
 import { admissionLevel, firstFeatureLevel, rebalanceLevel } from '../../../base/versions.ts'
@@ -96,6 +96,8 @@ export interface MetadataTables {
   readonly silences?: readonly Silence[]
   /** Omitted until the first backup has finished. */
   readonly lastBackup?: BackupNote
+  /** Omitted until a backup has named its store. */
+  readonly storeNotes?: readonly StoreNote[] | undefined
   /** Omitted unless a rebalance is running. */
   readonly movePlan?: PackedMovePlan | undefined
   /** These two are omitted if false, as in the snapshots of earlier versions. */
@@ -143,6 +145,7 @@ export class MetadataState {
   /** The silences that mute alerts. The list is replaced, never modified, because clones of this state share it. */
   silences: readonly Silence[] = []
   lastBackup: BackupNote | undefined
+  storeNotes: readonly StoreNote[] | undefined
   security = new SecurityTables()
   movePlan = new MovePlan()
   /** What each member will hold once all reassignments are complete. */
@@ -175,6 +178,7 @@ export class MetadataState {
       ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs },
       ...this.silences.length === 0 ? {} : { silences: this.silences },
       ...this.lastBackup && { lastBackup: this.lastBackup },
+      ...this.storeNotes && { storeNotes: this.storeNotes },
       ...this.movePlan.size > 0 && { movePlan: this.movePlan.pack() },
       ...this.replicatesByDefault && { replicatesByDefault: true },
       ...this.#wereVotersLimited && { wereVotersLimited: true },
@@ -212,6 +216,7 @@ export class MetadataState {
     this.brokerConfigs = brokerConfigs
     this.silences = tables.silences ?? []
     this.lastBackup = tables.lastBackup
+    this.storeNotes = tables.storeNotes
     this.movePlan = new MovePlan(tables.movePlan)
     this.replicatesByDefault = tables.replicatesByDefault ?? false
     this.#wereVotersLimited = tables.wereVotersLimited ?? false
@@ -237,6 +242,7 @@ export class MetadataState {
     copy.brokerConfigs = this.brokerConfigs
     copy.silences = this.silences
     copy.lastBackup = this.lastBackup
+    copy.storeNotes = this.storeNotes
     copy.security = new SecurityTables(this.security)
     return copy
   }
@@ -373,6 +379,7 @@ export class MetadataState {
         return { brokers: true }
       case 'backup-noted':
         this.lastBackup = record.backup
+        this.storeNotes = record.storeNotes ?? this.storeNotes
         return { brokers: true }
       case 'feature-finalized':
         return this.#raiseLevel(record.level)

@@ -46,7 +46,7 @@ export function handleBackupStep (
 }
 
 function describe (exchange: Exchange, cutId: number, context: RequestContext): true {
-  const { broker: { clusterId }, security } = context.options
+  const { broker: { clusterId }, security, wallMs, incarnation } = context.options
   askOne<BackupStepped, StepResponse>(
     exchange,
     context,
@@ -57,7 +57,9 @@ function describe (exchange: Exchange, cutId: number, context: RequestContext): 
     ({ errorCode, metadata, bounds }) => ({
       errorCode,
       cluster: metadata && { clusterId, securityMode: security?.mode ?? 'off', ...metadata },
-      partitions: bounds && [{ errorCode, bounds }]
+      partitions: bounds && [{ errorCode, bounds }],
+      wallMs: Math.floor(wallMs?.() ?? 0),
+      incarnation
     })
   )
   return true
@@ -69,7 +71,7 @@ export function handleBackupRead (
   context: RequestContext
 ): boolean {
   if (rejectsLevel(exchange, context)) return true
-  const { cutId, topicId, partition, isSnapshot, offset, end, maxBytes } = request
+  const { cutId, topicId, partition, isSnapshot, fromFollower, offset, end, maxBytes } = request
   if (offset < 0 || maxBytes < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the offset or size is negative')
   const actor = actorOf(request, context)
   if (actor === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -84,7 +86,8 @@ export function handleBackupRead (
     }
   }
   const bytesMax = Math.min(maxBytes, responseBytesMax)
-  context.gateway.call(actor, { kind: 'backup-read', cutId, isSnapshot, offset, end, bytesMax }, deadlineMs, reply => {
+  const body = { kind: 'backup-read', cutId, isSnapshot, fromFollower, offset, end, bytesMax } as const
+  context.gateway.call(actor, body, deadlineMs, reply => {
     const { plan, ...found } = resultOf<BackupFound>(reply)
     if (plan === undefined) return exchange.respond(found satisfies ReadResponse)
     const directory = context.options.partitionDirectory(topicId as TopicId, partition)

@@ -2,7 +2,7 @@
 import type { NoteDecided, SilenceAltered } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { historyRanges, isSeriesName } from '../../../../base/metrics/series.ts'
-import { backupLevel } from '../../../../base/versions.ts'
+import { backupLevel, storeNotesLevel } from '../../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterSilence } from '../../../../protocol/apis/alter-silence.ts'
 import type { describeHistory } from '../../../../protocol/apis/describe-history.ts'
@@ -73,7 +73,7 @@ export function handleAlterSilence (
 
 export function handleNoteBackup (
   exchange: Exchange,
-  { id, createdMs, bytes }: RequestOf<typeof noteBackup>,
+  { id, createdMs, bytes, place }: RequestOf<typeof noteBackup>,
   context: RequestContext
 ): boolean {
   const { featureLevel } = context.metadata.cluster
@@ -85,7 +85,12 @@ export function handleNoteBackup (
   askController<NoteDecided, ResponseOf<typeof noteBackup>>(
     exchange,
     context,
-    { kind: 'note-backup', backup: { id, createdMs, bytes }, nowMs: Math.floor(context.options.wallMs?.() ?? 0) },
+    {
+      kind: 'note-backup',
+      backup: { id, createdMs, bytes },
+      ...place && featureLevel >= storeNotesLevel && { place },
+      nowMs: Math.floor(context.options.wallMs?.() ?? 0)
+    },
     deadlineMs,
     (errorCode, errorMessage) => ({ errorCode, errorMessage }),
     ({ errorCode, errorMessage }) => ({ errorCode, errorMessage })

@@ -1,0 +1,115 @@
+/**
+ * Sends the reads of one log to its main replica, which is the leader or the one with a cut's hold. Once that replica
+ * has failed to return a batch, each read is checked here, and goes to whichever replica has the batch intact.
+ */
+import { noCut } from '../../domain/cut-steps.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { backupRead } from '../../protocol/apis/backup-read.ts'
+import { BackupError } from '../backup-error.ts'
+import { type CheckedBatches, intactStart } from '../batches.ts'
+import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'
+
+export type ReadRange = Omit<RequestToWrite<typeof backupRead>, 'cutId' | 'topicId' | 'partition'>
+type Response = ResponseToRead<typeof backupRead>
+
+export class ReplicaReads {
+  readonly #brokers: Brokers
+  readonly #located: Located
+  readonly #cutId: number
+  #isSuspect = false
+  /** Is asked first, because replicas compact at their own pace, and a copy that alternates may never finish. */
+  #lastServer: number | undefined
+
+  constructor (brokers: Brokers, located: Located, cutId = noCut) {
+    this.#brokers = brokers
+    this.#located = located
+    this.#cutId = cutId
+  }
+
+  /** Has all further reads checked. Returns false if they already are. */
+  suspect (): boolean {
+    return !this.#isSuspect && (this.#isSuspect = true)
+  }
+
+  /** @throws TopicDeleted, Unavailable, or a BackupError `damaged` if no replica has the first batch intact */
+  async send (range: ReadRange): Promise<Response> {
+    const waitMs = this.#cutId === noCut ? clusterWaits.leaderMs : clusterWaits.holderMs
+    return await this.#brokers.retrying(waitMs, async isRetry => {
+      const main = (this.#cutId === noCut ? this.#brokers.locate(this.#located) : this.#located).broker
+      try {
+        const wantsBatches = range.maxBytes > 0 && range.isSnapshot !== true
+        return await (this.#isSuspect && wantsBatches ? this.#readIntact(main, range) : this.#request(main, range))
+      } catch (error) {
+        if (!(error instanceof Unavailable)) throw error
+        // A file that compaction has just replaced fails once. One that is unreadable or missing fails again.
+        if (isRetry && isFileError(error)) this.suspect()
+        await this.#brokers.tryRefresh()
+        this.#brokers.locate(this.#located)
+        throw new Unavailable(`cannot read ${nameOf(this.#located)}: ${error.message}`, error.errorCode)
+      }
+    })
+  }
+
+  async #readIntact (main: number, range: ReadRange): Promise<Response> {
+    const troubles: string[] = []
+    let mayPass = false
+    for (const broker of new Set([this.#lastServer ?? main, main, ...await this.#brokers.ids()])) {
+      try {
+        const response = await this.#request(broker, { ...range, fromFollower: broker !== main })
+        if (response.data.length === 0) {
+          if (broker === main) return response
+          mayPass ||= response.end <= range.offset
+          continue
+        }
+        const intact = intactStart(response.data)
+        if (intact.start > range.offset || intact.end <= range.offset) {
+          troubles.push(`broker ${broker} has a damaged batch at offset ${range.offset}`)
+          continue
+        }
+        if (broker !== main) await this.#checkFollower(main, range, intact, response.cleanTo)
+        if (troubles.length > 0) this.#warn(broker, troubles)
+        this.#lastServer = broker
+        return { ...response, data: response.data.subarray(0, intact.bytes) }
+      } catch (error) {
+        if (!(error instanceof Unavailable) || (broker === main && !isFileError(error))) throw error
+        // This broker has no replica, or its version serves a backup only as the leader.
+        if (error.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
+        troubles.push(error.message)
+        mayPass = true
+      }
+    }
+    const { topic, partition } = this.#located
+    const problem = `${troubles.join('; ')}, and no other replica has returned that batch; if one is intact, run ` +
+      `"ringmq cluster transfer-leader ${topic} ${partition} --to BROKER", and otherwise exclude the topic, and see ` +
+      'docs/operations/damaged-data.md'
+    throw mayPass
+      ? new Unavailable(problem)
+      : new BackupError('damaged', `cannot read ${nameOf(this.#located)}: ${problem}`)
+  }
+
+  /** @throws Unavailable  unless a follower's batches can stand in for those of the main replica */
+  async #checkFollower (main: number, range: ReadRange, batches: CheckedBatches, cleanTo: number): Promise<void> {
+    const { previousTerm, end } = await this.#request(main, { offset: Math.min(batches.end, range.end!), maxBytes: 0 })
+    if (previousTerm !== batches.lastTerm) throw new Unavailable("a follower's log differs from the leader's")
+    // A follower has no hold, so it may have removed a value in favour of one that the cut lacks.
+    if (cleanTo > end) throw new Unavailable('a follower has compacted its log beyond the cut')
+  }
+
+  #warn (server: number, troubles: readonly string[]): void {
+    const name = nameOf(this.#located)
+    this.#brokers.warnOnce(
+      name,
+      `reading ${name} from broker ${server}, because ${troubles.join('; ')}; see docs/operations/damaged-data.md`
+    )
+  }
+
+  async #request (broker: number, range: ReadRange): Promise<Response> {
+    const { topicId, partition } = this.#located
+    const cutId = range.fromFollower === true ? noCut : this.#cutId
+    return await this.#brokers.request(broker, backupRead, { cutId, topicId, partition, ...range })
+  }
+}
+
+const isFileError = ({ errorCode }: Unavailable): boolean =>
+  errorCode === ErrorCode.KAFKA_STORAGE_ERROR || errorCode === ErrorCode.OFFSET_NOT_AVAILABLE

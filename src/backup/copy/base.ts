@@ -1,0 +1,54 @@
+/** Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md. */
+import { BackupError } from '../backup-error.ts'
+import { backupsOf } from '../catalog.ts'
+import type { Manifest, PartitionCopy } from '../manifest.ts'
+import { getDocument } from '../objects.ts'
+import type { DescribedCluster } from '../source.ts'
+import type { Store } from '../stores/store.ts'
+
+/** How many manifests a run reads in search of one that it can extend. */
+const candidatesMax = 8
+
+export interface Base {
+  /** The name of the manifest. */
+  readonly name: string
+  readonly copies: readonly PartitionCopy[]
+  /** Whether the cluster has a note of this backup, which proves that it belongs to the cluster's present history. */
+  readonly isNoted: boolean
+}
+
+/** What a cluster can tell about its present history. */
+export type History = Partial<Pick<DescribedCluster, 'notes' | 'incarnation'>>
+
+/** Returns the latest backup that provably belongs to the cluster's history, or else the cluster's newest one. */
+export async function findBase (
+  store: Store,
+  clusterId: string,
+  { notes = [], incarnation }: History,
+  wallMs: number
+): Promise<Base | undefined> {
+  const backups = await backupsOf(store, clusterId)
+  const noted = notes.flatMap(note => backups.filter(({ id }) => id === note.id)).reverse()
+  const newest = backups.slice(-candidatesMax).reverse()
+  let [unproven, misdated]: Array<Base | undefined> = []
+  for (const backup of new Set([...newest.slice(0, 1), ...noted, ...newest])) {
+    const [{ id, name }, isNoted] = [backup, noted.includes(backup)]
+    if (!isNoted && unproven !== undefined) break
+    const manifest = await getDocument<Manifest>(store, name).catch(unlessDamaged)
+    // A salvage may have replaced damaged batches with gaps, so it is never extended.
+    if (manifest?.origin !== 'cluster') continue
+    const copies = manifest.partitions.map(copy => ({ ...copy, extended: { backup: id, end: copy.end } }))
+    const base = { name, copies, isNoted }
+    if (isNoted || (incarnation !== undefined && copies[0]?.checkedIn === incarnation)) return base
+    // Versions before 0.4.0 gave later backups lower ids than one that a wrong clock had dated in the future.
+    if (manifest.createdMs > wallMs) misdated ??= base
+    else unproven = base
+  }
+  return unproven ?? misdated
+}
+
+/** Lets a damaged object count as absent. */
+export function unlessDamaged (error: unknown): undefined {
+  if (error instanceof BackupError && error.problem === 'damaged') return undefined
+  throw error
+}
