@@ -131,9 +131,8 @@ export async function intactManifest (
   { reader, warn }: Pick<Sources, 'reader' | 'warn'>,
   backup: ListedBackup
 ): Promise<Manifest | undefined> {
-  return await readManifest(reader.store, backup).catch(
-    ifDamaged(async ({ message }) =>
-      await reader.once(backup.name, async () => void warn(`backup ${backup.id} is not used: ${message}`))
-    )
-  )
+  return await readManifest(reader.store, backup).catch(ifDamaged(async ({ message }) => {
+    await reader.once(backup.name, async () => warn(`backup ${backup.id} is not used: ${message}`))
+    return undefined
+  }))
 }

@@ -23,10 +23,15 @@ export class CheckedReader {
   /** Returns a sentence if the object is missing or has changed. Any other failure of the store is thrown. */
   async problemOf (object: StoredObject | Chunk): Promise<string | undefined> {
     return await this.once(object.name, async () => {
-      const problem = await getObject(this.store, object)
-        .then(bytes => void ('start' in object && checkChunk(bytes, object)))
-        .catch(ifDamaged(({ message }) => message))
-      if (problem !== undefined) await this.#mark(object).catch((error: Error) => this.markFailure = error.message)
+      const problem = await getObject(this.store, object).then(bytes => {
+        if ('start' in object) checkChunk(bytes, object)
+        return undefined
+      }).catch(ifDamaged(async ({ message }) => {
+        await this.#mark(object).catch((error: Error) => {
+          this.markFailure = error.message
+        })
+        return message
+      }))
       this.#onChecked?.(object.bytes)
       return problem
     })

@@ -59,8 +59,9 @@ export class LogAssembly {
     log.state = intact.has(state) ? state : undefined
     log.#isChanged = !chunks.every(chunk => intact.has(chunk))
     for (const piece of piecesOf(chosen, log.#range).filter(({ chunk }) => intact.has(chunk))) {
-      // A repair that has kept no list has put a chunk with one gap in place of each lost one.
-      if (chosen.losses !== undefined || await log.#has(piece, batch => !isGap(batch, 0))) log.#pieces.push(piece)
+      const parts = await log.#withoutUnlistedHoles(chosen, piece)
+      // In a compacted log, a gap is suspect only if it fills its chunk, as those of a repair do.
+      for (const part of chosen.copy.cleanEnd > 0 && parts.length > 0 ? [piece] : parts) log.#pieces.push(part)
     }
     return log
   }
@@ -112,7 +113,7 @@ export class LogAssembly {
     const offered: Piece[] = []
     for (const piece of holes.flatMap(hole => piecesOf(other, hole))) {
       if (!await reader.isIntact(piece.chunk)) continue
-      if (other.losses !== undefined || !await this.#has(piece, batch => isGap(batch, 0))) offered.push(piece)
+      for (const part of await this.#withoutUnlistedHoles(other, piece)) offered.push(part)
     }
     const commonEnd = await this.#history.commonEnd(other, holes[0]!.start, offered.length > 0)
     const hashes = new Set(copy.chunks.map(({ sha256 }) => sha256))
@@ -142,7 +143,7 @@ export class LogAssembly {
     const laterHoles = without({ start: piece.end, end: copy.end }, this.#pieces).map(hole => ({ ...hole, copy }))
     const conflicts = [...this.#pieces, ...laterHoles].filter(part => mayMissDeletion(piece, part))
     if (conflicts.some(({ start }) => start > piece.start)) return false
-    if (!await this.#has(piece, isThinned)) return true
+    if (!(await this.#batchesOf(piece)).some(isThinned)) return true
     return conflicts.length === 0 &&
       (piece.copy === copy || !await mayBeCompactedBeyond(this.#reader, other, commonEnd))
   }
@@ -187,15 +188,22 @@ export class LogAssembly {
     return { ...copy, chunks, cleanEnd, purgeEnd }
   }
 
-  async #batchAt ({ chunk }: Piece, offset: number): Promise<Uint8Array> {
-    return batchesOf(await getObject(this.#reader.store, chunk)).find(batch => nextOffsetOf(batch, 0) > offset)!
+  async #withoutUnlistedHoles ({ losses }: HeldLog, piece: Piece): Promise<Piece[]> {
+    if (losses !== undefined) return [piece]
+    const gaps = (await this.#batchesOf(piece)).filter(batch => isGap(batch, 0)).map(rangeOf)
+    return without(piece, [...gaps]).map(range => ({ ...piece, ...range }))
   }
 
-  async #has ({ chunk, start, end }: Piece, isWanted: (batch: Uint8Array) => boolean): Promise<boolean> {
-    return batchesOf(await getObject(this.#reader.store, chunk))
-      .some(batch => nextOffsetOf(batch, 0) > start && baseOffsetOf(batch, 0) < end && isWanted(batch))
+  async #batchAt (piece: Piece, offset: number): Promise<Uint8Array> {
+    return (await this.#batchesOf(piece)).find(batch => nextOffsetOf(batch, 0) > offset)!
+  }
+
+  async #batchesOf (piece: Piece): Promise<IteratorObject<Uint8Array>> {
+    return batchesOf(await getObject(this.#reader.store, piece.chunk)).filter(batch => overlap(rangeOf(batch), piece))
   }
 }
+
+const rangeOf = (batch: Uint8Array): Range => ({ start: baseOffsetOf(batch, 0), end: nextOffsetOf(batch, 0) })
 
 function insert<Part extends Range> (ascending: Part[], part: Part): void {
   ascending.splice(ascending.findLastIndex(({ start }) => start < part.start) + 1, 0, part)

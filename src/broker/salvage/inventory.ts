@@ -55,7 +55,7 @@ export async function readInventories (
   for await (const { name } of store.list('salvage/')) {
     if (!name.endsWith('.json') || (clusterId !== undefined && name.split('/')[1] !== clusterId)) continue
     const inventory = await getDocument<Inventory>(store, name).catch(
-      ifDamaged(({ message }) => void onDamaged(message, name))
+      ifDamaged(({ message }) => onDamaged(message, name))
     )
     if (inventory !== undefined) inventories.push(inventory)
   }

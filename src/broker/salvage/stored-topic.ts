@@ -55,7 +55,9 @@ async function findNewest (
 ): Promise<Manifest | undefined> {
   let damage: BackupError | undefined
   for (const backup of backups.toReversed()) {
-    const manifest = await readManifest(store, backup).catch(ifDamaged(error => void (damage ??= error)))
+    const manifest = await readManifest(store, backup).catch(ifDamaged(error => {
+      damage ??= error
+    }))
     if (manifest === undefined || !isWanted(manifest)) continue
     if (damage === undefined) return manifest
     // The older backup may hold fewer messages, so the user must choose it.
@@ -86,7 +88,7 @@ export async function storedTopic (store: Store, manifest: Manifest, name: strin
     config: topic.config,
     copies,
     outcomesOf: copy => outcomesOf(manifest, copy),
-    committing: () => committing ??= committingProducers(store, manifest)
+    committing: async () => await (committing ??= committingProducers(store, manifest))
   }
 }
 

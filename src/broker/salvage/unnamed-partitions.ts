@@ -34,9 +34,10 @@ export function fitTopics (
   const ids = new Map(named.map(({ copy }) => [copy.topic, copy.topicId]))
   const newNames = new Map(Array.from(ids, ([name, id]) => [id, name]))
   const listsAll = newer.some(({ kind }) => kind === 'backup') && backup?.origin === 'cluster'
+  const deletedIds = winner?.chosen.source.kind === 'backup' ? backup?.deletedIds : undefined
   for (const { id, name } of [...state.topics.values()]) {
     const isDeleted = !newNames.has(id) && (ids.has(name) || (listsAll && !backup.excluded.includes(name)))
-    if (isDeleted) state.apply({ kind: 'topic-deleted', id })
+    if (isDeleted || deletedIds?.includes(id) === true) state.apply({ kind: 'topic-deleted', id })
   }
   for (const [id, found] of Map.groupBy(logs.map(({ copy }) => copy), ({ topicId }) => topicId)) {
     const count = found.reduce((count, { partition }) => Math.max(count, partition + 1), 0)

@@ -142,5 +142,8 @@ async function withProgress<Result> (
 ): Promise<Result> {
   const bar = await showProgress(`verifying {bar} {percentage}% of ${formatBytes(bytes)}`, bytes)
   let checkedBytes = 0
-  return await check(more => bar?.update(Math.min(bytes, checkedBytes += more))).finally(() => bar?.stop())
+  return await check(more => {
+    checkedBytes += more
+    bar?.update(Math.min(bytes, checkedBytes))
+  }).finally(() => bar?.stop())
 }
