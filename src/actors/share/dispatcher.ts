@@ -143,7 +143,11 @@ export class Dispatcher {
       if (chunk === undefined || offset >= chunk.end) chunk = chunkAt(offset)
       if (chunk === undefined) return
       if (++index >= chunk.count || chunk.offsetAt(index) !== offset) index = chunk.indexFrom(offset)
-      if (this.#keepIfFound(row, chunk, index) && !selection.add(row, chunk, index)) return
+      if (!this.#keepIfFound(row, chunk, index)) continue
+      if (!selection.add(row, chunk, index)) return
+      const count = selection.extend(window, index, countMax - rows.length)
+      row += count
+      index += count
     }
   }
 

@@ -155,14 +155,15 @@ export class Locks {
     return worst === Validity.valid ? ErrorCode.NONE : ErrorCode.INVALID_RECORD_STATE
   }
 
-  /** Adds the rows of a range that the member may acknowledge to `rows`, and returns its {@link Validity}. */
+  /** Adds the rows that the member may acknowledge in a range behind `rows`, and returns its {@link Validity}. */
   collect (memberId: string, first: number, last: number, type: AcknowledgeType, rows: number[], now: number): number {
     const window = this.#window
     const before = rows.length
     let worst: number = last < window.end ? Validity.valid : Validity.wrong
     let held: RecordState | undefined
     let late: Transition | undefined
-    for (let row = window.rowFrom(first); row < window.rowEnd && window.offsets[row]! <= last; row++) {
+    let row = before === 0 ? window.rowFrom(first) : window.rowAfter(rows[before - 1]!, first)
+    for (; row < window.rowEnd && window.offsets[row]! <= last; row++) {
       const state = window.stateAt(row)
       // Comparing the states first saves a comparison of strings for most records.
       if (state === held || state.memberId === memberId) {

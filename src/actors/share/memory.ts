@@ -17,6 +17,7 @@ export class ShareMemory {
   readonly refillQueue: PaceQueue = { endsAt: 0 }
   /** The least recently used chunk comes first. */
   readonly #cached = new Map<Chunk, ChunkOwner>()
+  #newest: Chunk | undefined
 
   /** Whether windows must stay small. */
   get isShort (): boolean {
@@ -30,12 +31,15 @@ export class ShareMemory {
 
   /** Counts a chunk as the most recently used one. It is kept whatever its size, so that its reader makes progress. */
   use (chunk: Chunk, owner: ChunkOwner): void {
+    if (chunk === this.#newest) return
+    this.#newest = chunk
     if (!this.#cached.delete(chunk)) this.cacheBytes += chunk.bytes
     if (this.cacheBytes > shareLimits.cacheBytesMax) this.#evict()
     this.#cached.set(chunk, owner)
   }
 
   forget (chunk: Chunk): void {
+    if (chunk === this.#newest) this.#newest = undefined
     this.#cached.delete(chunk)
     this.cacheBytes -= chunk.bytes
     for (const bytes of chunk.pooled) this.buffers.give(bytes)

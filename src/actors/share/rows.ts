@@ -45,6 +45,17 @@ export class RowSet {
     return (at << 5) + 31 - Math.clz32(word & -word)
   }
 
+  /** Counts the members that follow each other from `row` on, up to a limit. */
+  runLength (row: number, lengthMax: number): number {
+    let length = 0
+    while (length < lengthMax) {
+      const missing = ~this.#words[(row + length) >>> 5]! >>> (row + length)
+      length += missing === 0 ? 32 - ((row + length) & 31) : 31 - Math.clz32(missing & -missing)
+      if (missing !== 0) break
+    }
+    return Math.min(length, lengthMax)
+  }
+
   /** For paths that are not hot. */
   *rows (): Generator<number> {
     for (let row = this.count === 0 ? noRow : this.next(0); row !== noRow; row = this.next(row + 1)) yield row

@@ -16,10 +16,12 @@ export const fixedStates: readonly RecordState[] = [unchanged, finished, undeliv
 
 const escape = 15
 const runBytesMax = 12
+/** Every save reuses this buffer, unless it needs a larger one. */
+const scratch = Buffer.allocUnsafe(16 * 1024)
 
 class RunWriter {
   readonly states = [...fixedStates]
-  #bytes = Buffer.allocUnsafe(256)
+  #bytes = scratch
   #at = 0
   /** The run that is still growing. */
   #state = finished
@@ -63,7 +65,7 @@ class RunWriter {
   }
 }
 
-/** Below `trackedEnd`, the runs describe only the rows that have changed. */
+/** Below `trackedEnd`, the runs describe only the rows that have changed. The bytes are valid until the next call. */
 export function encodeRuns (window: Window, trackedEnd: number): { bytes: Uint8Array, states: RecordState[] } {
   const { changed, firstRow, touchedEnd, offsets, states } = window
   const runs = new RunWriter(window.rowStart)

@@ -168,6 +168,7 @@ export class Scan {
         if (this.isFull) return
         window.add(this.#isOrdered ? chunk.keyAt(index) : noKey)
         index++
+        index = window.addRun(chunk, index, Math.min(indexEnd, index + this.windowMax - window.count), this.#isOrdered)
       } else if (this.skipTo(offset)) index = chunk.indexFrom(window.scanOffset)
       else return
     }

@@ -6,6 +6,7 @@ import { crc32c } from '../../base/encoding/crc32c.ts'
 import { batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../record/record-batch.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import type { Batch, Chunk } from './chunk.ts'
+import type { Window } from './window.ts'
 
 interface Part {
   readonly batch: Batch
@@ -55,6 +56,30 @@ export class Selection {
     part.bytes += end - start
     this.rows.push(row)
     return true
+  }
+
+  /**
+   * Adds up to `countMax` further records of the batch, as long as they follow the last one in the window too.
+   * @param index  the last record's index in its chunk
+   * @returns how many it has added, which is none unless they all fit
+   */
+  extend ({ offsets, available }: Window, index: number, countMax: number): number {
+    const { rows } = this
+    const chunk = this.#chunk!
+    const part = this.#part!
+    const row = rows[rows.length - 1]!
+    const count = available.runLength(row + 1, Math.min(countMax, part.batch.endIndex - index - 1))
+    const lastOffset = offsets[row]! + count
+    if (count === 0 || offsets[row + count] !== lastOffset || chunk.offsetAt(index + count) !== lastOffset) return 0
+    const end = chunk.positionOf(part.batch, index + count + 1)
+    const bytes = end - part.runs[part.runs.length - 1]!
+    if (bytes > this.#bytesLeft) return 0
+    this.#bytesLeft -= bytes
+    part.runs[part.runs.length - 1] = end
+    part.bytes += bytes
+    part.count += count
+    for (let next = 1; next <= count; next++) rows.push(row + next)
+    return count
   }
 
   /** Copies the records out of their chunks, which the cache may evict while the response waits for its save. */

@@ -286,6 +286,7 @@ export class ShareState {
     this.#acquiring.shift()
     this.watchers.wokenUntil = 0
     const { settings: { lockMs }, savedSequence } = this.store
+    const { ranges, lapses } = dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses)
     const reply: ShareAcquired = {
       kind: 'share-acquired',
       correlation: request.correlation,
@@ -293,7 +294,8 @@ export class ShareState {
       lockMs,
       lostCount: this.#lostCount,
       records: selection.toBatches(this.#ports.memory.buffers),
-      ...dispatcher.locks.grant(request.memberId, selection.rows, now, request.openResponses),
+      ranges,
+      lapses,
       suspectsMax: selection.suspectsMax,
       retryCount: dispatcher.retryCount(request.memberId)
     }

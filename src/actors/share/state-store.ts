@@ -145,7 +145,24 @@ export class StateStore implements GroupFacts {
     this.sendAt = Math.max(this.sendAt, now - burstMs) + 1000 * save.bytes.length / shareLimits.saveBytesPerSecond
     const holders = this.#ifAllowed(this.holders.takeReport())
     const report = this.#ifAllowed(this.reports.take(true, now))
-    this.#ask({ kind: 'save-share-state', ...this.#key, ...save, holders, report }, out, now)
+    // The fields are listed, because V8 spreads objects into a literal slowly.
+    const { groupId, topicId, partition } = this.#key
+    const { stateEpoch, sequence, wholeSequence, startOffset, finishedCount, bytes } = save
+    const body = {
+      kind: 'save-share-state',
+      groupId,
+      topicId,
+      partition,
+      stateEpoch,
+      sequence,
+      wholeSequence,
+      startOffset,
+      finishedCount,
+      bytes,
+      holders,
+      report
+    } as const
+    this.#ask(body, out, now)
   }
 
   buildSave (window: Window, now: number): ShareSave {

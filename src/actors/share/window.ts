@@ -10,7 +10,8 @@
  * Rows that come from a saved state have no keys. They are *unscanned*, and not offered until the scan has found them.
  * Row numbers are valid until rows are added or parked, or the window shrinks.
  */
-import { KeyChains } from './key-chains.ts'
+import type { Chunk } from './chunk.ts'
+import { KeyChains, noKey } from './key-chains.ts'
 import { ParkedKeys, type ParkedRange } from './parking/parked-keys.ts'
 import { finished, type RecordState, undelivered } from './record-state.ts'
 import { lowerBound, noRow, RowSet } from './rows.ts'
@@ -118,6 +119,12 @@ export class Window {
     return lowerBound(this.offsets, offset, this.firstRow, this.rowEnd)
   }
 
+  /** As {@link rowFrom}, for an offset beyond that of `row`. Their distance bounds the search. */
+  rowAfter (row: number, offset: number): number {
+    const { offsets } = this
+    return lowerBound(offsets, offset, row + 1, Math.min(this.rowEnd, row + 1 + offset - offsets[row]!) | 0)
+  }
+
   isHead (row: number): boolean {
     return row < this.#unscannedRow && this.states[row] !== finished && this.chains.isHead(row)
   }
@@ -142,6 +149,29 @@ export class Window {
     this.#unscannedRow = this.#unfinishedFrom(row + 1)
     this.scannedCount++
     this.#link(row, key)
+  }
+
+  /**
+   * Does what {@link add} would for a chunk's records from `first` on, while their offsets follow {@link end} and the
+   * columns have room. Returns the index at which it stopped, which is `first` if keys are parked or rows unscanned.
+   */
+  addRun (chunk: Chunk, first: number, endMax: number, isOrdered: boolean): number {
+    if (this.parked.size > 0 || this.#unscannedRow < this.rowEnd) return first
+    const { offsets, states, chains, available, rowEnd, end } = this
+    const countMax = Math.min(endMax - first, offsets.length - rowEnd)
+    let count = 0
+    for (; count < countMax && chunk.offsetAt(first + count) === end + count; count++) {
+      const row = rowEnd + count
+      offsets[row] = end + count
+      states[row] = undelivered
+      chains.add(row, isOrdered ? chunk.keyAt(first + count) : noKey)
+      if (chains.isHead(row)) available.put(row, true)
+    }
+    this.#unscannedRow = this.rowEnd += count
+    this.end += count
+    this.count += count
+    this.scannedCount += count
+    return first + count
   }
 
   /** Parks each of these rows with the rest of its chain. All rows must have been scanned. */

@@ -12,7 +12,8 @@ export function noteResponse ({ openResponses }: ShareSession, parts: DeliveredR
 
 /** Where the offsets of two responses interleave, an acknowledgement counts for the older one. */
 export function noteAcknowledged ({ openResponses }: ShareSession, key: string, ranges: OffsetRanges): void {
-  const open = openResponses.flatMap(({ parts }) => parts.filter(part => part.key === key))
+  const open: DeliveredRecords[] = []
+  for (const { parts } of openResponses) for (const part of parts) if (part.key === key) open.push(part)
   for (let at = 0; at < ranges.length; at += 3) {
     if (ranges[at + 2] === AcknowledgeType.renew) continue
     const first = ranges[at]!

@@ -183,7 +183,8 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
    */
   #candidates (): number[] {
     const parts = this.#parts
-    const promising = parts.keys().filter(i => isPromising(parts[i]!)).toArray()
+    const promising: number[] = []
+    for (let i = 0; i < parts.length; i++) if (isPromising(parts[i]!)) promising.push(i)
     if (this.#request.maxWaitMs > 0) return promising
     const due = promising.filter(i => !parts[i]!.isQuiet)
     return due.length === 0 ? promising : due.filter(i => parts[i]!.wasEmpty === parts[due[0]!]!.wasEmpty)

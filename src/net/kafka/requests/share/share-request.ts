@@ -85,14 +85,15 @@ export function respondWith (
   hasRetries = false
 ): void {
   let hints: LeaderHints | undefined
+  const topics = new Map<string, { topicId: string, partitions: PartitionResult[] }>()
   for (const result of results) {
     const { errorCode, topicId, index } = result
+    if (topics.has(topicId)) topics.get(topicId)!.partitions.push(result)
+    else topics.set(topicId, { topicId, partitions: [result] })
     if (errorCode === ErrorCode.NONE) continue
     context.countError(errorCode)
     hints ??= new LeaderHints(context, exchange.session.listener)
     result.currentLeader = hints.of(errorCode, context.metadata.byId(topicId)?.partitions[index]) ?? undefined
   }
-  const byTopicId = Map.groupBy(results, ({ topicId }) => topicId)
-  const topics = Array.from(byTopicId, ([topicId, partitions]) => ({ topicId, partitions }))
-  exchange.respond({ acquisitionLockTimeoutMs, topics, nodeEndpoints: hints?.endpoints, hasRetries })
+  exchange.respond({ acquisitionLockTimeoutMs, topics: [...topics.values()], nodeEndpoints: hints?.endpoints, hasRetries })
 }
